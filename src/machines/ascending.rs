@@ -10,13 +10,15 @@
 //! assert_eq!((open.remove(&1), open.first()), (Some("a"), Some((&3, &"c"))));
 //! ```
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::sim::SortedMap;
+
 /// A map whose keys mostly come in ascending order. One that comes out of order costs a walk over those after it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
-#[serde(from = "BTreeMap<K, V>", bound(deserialize = "K: Ord + Deserialize<'de>, V: Deserialize<'de>"))]
+#[serde(from = "SortedMap<K, V>", bound(deserialize = "K: Ord + Deserialize<'de>, V: Deserialize<'de>"))]
 pub struct Ascending<K, V>(VecDeque<(K, V)>);
 
 impl<K, V> Default for Ascending<K, V> {
@@ -79,12 +81,12 @@ impl<K: Ord, V> Ascending<K, V> {
 
 impl<K: Ord, V> FromIterator<(K, V)> for Ascending<K, V> {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
-        BTreeMap::from_iter(entries).into()
+        SortedMap::from_iter(entries).into()
     }
 }
 
-impl<K, V> From<BTreeMap<K, V>> for Ascending<K, V> {
-    fn from(entries: BTreeMap<K, V>) -> Self {
+impl<K, V> From<SortedMap<K, V>> for Ascending<K, V> {
+    fn from(entries: SortedMap<K, V>) -> Self {
         Self(entries.into_iter().collect())
     }
 }
@@ -98,6 +100,8 @@ impl<K: Serialize, V: Serialize> Serialize for Ascending<K, V> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use proptest::prelude::*;
 

@@ -3,12 +3,11 @@
 //! "The system reads the transaction request and creates a temporary copy of the state. The transaction modifies
 //! the temporary state" (notes, Definition 6.3). A [`Run`] is a transaction under way: it goes on by itself as
 //! far as its copy reaches, and says what it needs next.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::sim::{Access as Kind, Request, Value};
+use crate::sim::{Access as Kind, Request, Value, SortedMap};
 
 /// One operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -183,7 +182,7 @@ pub type Version = u64;
 pub struct Run {
     /// How many operations are done.
     pub done: u32,
-    copy: BTreeMap<Arc<str>, Cell>,
+    copy: SortedMap<Arc<str>, Cell>,
     /// What the operation under way will write, once that is known.
     half: Option<Value>,
     /// What was done, for the history.

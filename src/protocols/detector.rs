@@ -28,13 +28,13 @@
 //! watched:  Beat --every so often [beat]--> watchers            Heard [on_heard]: it has a lease
 //! watcher:  Beat [on_beat]: up; Heard, if there are leases      Silence: suspected      on_down: over
 //! ```
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
 use crate::machines::arrivals::Arrivals;
 use crate::machines::configuration::Member;
-use crate::sim::{Cx, NodeId, Protocol, Reading, Span, Time};
+use crate::sim::{Cx, NodeId, Protocol, Reading, Span, Time, SortedMap, SortedSet};
 
 /// How many beats may wait for an answer: older ones would give no lease any more.
 const MOST_BEATS: usize = 16;
@@ -135,7 +135,7 @@ pub struct Node {
     pub overlap: Time,
     /// Whom it watches.
     #[serde(default)]
-    pub watched: BTreeSet<NodeId>,
+    pub watched: SortedSet<NodeId>,
     /// Whether it gives no leases, though it hears.
     #[serde(default)]
     pub mute: bool,
@@ -144,16 +144,16 @@ pub struct Node {
     pub watchers: Vec<NodeId>,
     /// Up to which life the lives of others are over.
     #[serde(default)]
-    over: BTreeMap<NodeId, u32>,
+    over: SortedMap<NodeId, u32>,
     /// Who has been silent for long.
     #[serde(default)]
-    silent: BTreeSet<NodeId>,
+    silent: SortedSet<NodeId>,
     /// Whom somebody else suspects: to hear of them changes nothing.
     #[serde(default)]
-    accused: BTreeSet<NodeId>,
+    accused: SortedSet<NodeId>,
     /// To whom a promise was given that still binds.
     #[serde(default)]
-    bound: BTreeSet<NodeId>,
+    bound: SortedSet<NodeId>,
     /// Its own beats that were not answered yet, and when they were sent; kept where there are leases.
     #[serde(default)]
     beats: VecDeque<(u64, Reading)>,
@@ -165,7 +165,7 @@ pub struct Node {
     until: Option<Reading>,
     /// How regularly others made themselves heard, where that matters.
     #[serde(default)]
-    rhythms: BTreeMap<NodeId, Rhythm>,
+    rhythms: SortedMap<NodeId, Rhythm>,
     /// Whether the interval that ends a suspicion counts like any other: a mistake, to be found.
     #[serde(default)]
     pub counts_pauses: bool,

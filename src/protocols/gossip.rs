@@ -15,15 +15,14 @@
 //! ```
 //! A rumour is hot from when a node hears it until it loses interest: after so many peers who knew it already, or with some chance
 //! each time. So rumours end by themselves, and a few nodes never hear them.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::sim::{Cx, Data, NodeId, Protocol, Span, Time};
+use crate::sim::{Cx, Data, NodeId, Protocol, Span, Time, SortedMap, SortedSet};
 
 /// What is known, by topic.
-pub type Facts<K, V> = Arc<BTreeMap<K, V>>;
+pub type Facts<K, V> = Arc<SortedMap<K, V>>;
 
 /// How facts spread.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -72,10 +71,10 @@ pub struct Node<K: Data, V: Data> {
     pub facts: Facts<K, V>,
     /// Rumours that it still spreads, and how often in a row in vain.
     #[serde(default)]
-    hot: BTreeMap<K, u32>,
+    hot: SortedMap<K, u32>,
     /// Rumours that it has heard since it last talked to somebody: whoever tells them now brings news, too.
     #[serde(default)]
-    fresh: BTreeSet<K>,
+    fresh: SortedSet<K>,
 }
 
 /// A message.
@@ -109,7 +108,7 @@ impl<K: Data, V: Data> Default for Node<K, V> {
 impl<K: Data, V: Data> Node<K, V> {
     /// A node that knows nothing yet.
     pub fn new(every: Option<Time>, style: Style, peers: Vec<NodeId>) -> Self {
-        Self { every, style, peers, facts: Facts::default(), hot: BTreeMap::new(), fresh: BTreeSet::new() }
+        Self { every, style, peers, facts: Facts::default(), hot: SortedMap::new(), fresh: SortedSet::new() }
     }
 
     /// It learns a fact otherwise. Whether that is news.

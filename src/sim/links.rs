@@ -1,6 +1,6 @@
 //! What becomes of a message on its way: every ordered pair of nodes is a link with its own random stream, its own
 //! queue and its own cuts. A link costs nothing until it has drawn or kept something.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +10,7 @@ use super::pairs::{Marks, Pairs};
 use super::passing::{Passing, takes};
 use super::protocol::{NodeId, Time};
 use super::rng::{Probability, Purpose, Rng};
+use crate::sim::SortedMap;
 
 /// What becomes of one message, if somebody says so beforehand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -71,7 +72,7 @@ pub(super) struct Links {
     /// When the backbone has passed on all it was given.
     backbone_until: Time,
     /// What becomes of the next messages of some links.
-    told: BTreeMap<(NodeId, NodeId), VecDeque<Foretold>>,
+    told: SortedMap<(NodeId, NodeId), VecDeque<Foretold>>,
 }
 
 /// Links as they are written down.
@@ -88,7 +89,7 @@ struct Saved {
     #[serde(default)]
     backbone_until: Time,
     #[serde(default)]
-    told: BTreeMap<(NodeId, NodeId), VecDeque<Foretold>>,
+    told: SortedMap<(NodeId, NodeId), VecDeque<Foretold>>,
     /// Of older versions: the links of each node, up to the last one that was used.
     #[serde(default)]
     rows: Vec<Vec<OldLink>>,

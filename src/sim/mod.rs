@@ -25,6 +25,7 @@ mod passing;
 mod protocol;
 mod queue;
 mod rng;
+pub mod sorted;
 mod timers;
 mod trace;
 mod trials;
@@ -57,6 +58,7 @@ pub use protocol::{
     OpId, Order, Part, Protocol, Reading, Span, Status, Step, StepKind, Storage, Time, View, Whole, Work,
 };
 pub use rng::{Probability, Purpose, Rng};
+pub use sorted::{SortedMap, SortedSet};
 pub use trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
 pub use trials::{Plan, Trial, trials};
 pub use value::Value;

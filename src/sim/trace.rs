@@ -1,9 +1,10 @@
 //! What happened, as columns: a row of 40 bytes an event, in a ring of bounded size.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
 use super::protocol::{Label, NodeId, Time};
+use crate::sim::SortedMap;
 
 /// How much to keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -114,7 +115,7 @@ pub struct Trace {
     rows: VecDeque<Row>,
     dropped: u64,
     labels: Vec<Label>,
-    numbers: BTreeMap<Label, u32>,
+    numbers: SortedMap<Label, u32>,
 }
 
 impl Trace {
@@ -125,7 +126,7 @@ impl Trace {
             rows: VecDeque::new(),
             dropped: 0,
             labels: Vec::new(),
-            numbers: BTreeMap::new(),
+            numbers: SortedMap::new(),
         }
     }
 

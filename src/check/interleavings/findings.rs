@@ -1,8 +1,8 @@
 //! What was found on the way, each with the shortest way to it.
-use std::collections::BTreeMap;
 
 use super::way::Way;
 use crate::scheduler::{Deadlock, End, Found, Leak, Manner, Program, Race, State, Step};
+use distlab_sim::SortedMap;
 
 /// What a program has printed, and how it has ended.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -34,10 +34,10 @@ type Place = (String, String, u32);
 /// All that was found.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
-    outcomes: BTreeMap<Outcome, Way>,
-    races: BTreeMap<Places, (Way, Race)>,
-    deadlocks: BTreeMap<Vec<Place>, (Way, Deadlock)>,
-    leaks: BTreeMap<Place, (Way, Leak)>,
+    outcomes: SortedMap<Outcome, Way>,
+    races: SortedMap<Places, (Way, Race)>,
+    deadlocks: SortedMap<Vec<Place>, (Way, Deadlock)>,
+    leaks: SortedMap<Place, (Way, Leak)>,
 }
 
 /// The same as lists, with the steps that lead to each.
@@ -54,7 +54,7 @@ pub struct Shown {
 }
 
 /// Keeps the better way to something.
-fn keep<K: Ord, V>(them: &mut BTreeMap<K, (Way, V)>, key: K, way: &Way, value: V) {
+fn keep<K: Ord, V>(them: &mut SortedMap<K, (Way, V)>, key: K, way: &Way, value: V) {
     if them.get(&key).is_none_or(|known| way.is_before(&known.0)) {
         them.insert(key, (way.clone(), value));
     }
@@ -111,7 +111,7 @@ impl Findings {
 
     /// Everything with its steps.
     pub fn show(self) -> Shown {
-        fn list<K, V>(them: BTreeMap<K, (Way, V)>) -> Vec<(V, Vec<Step>)> {
+        fn list<K, V>(them: SortedMap<K, (Way, V)>) -> Vec<(V, Vec<Step>)> {
             them.into_values().map(|(way, it)| (it, way.steps())).collect()
         }
         Shown {

@@ -2,14 +2,14 @@
 //!
 //! An order is told by where it departs from the simplest one, in which whoever runs goes on for as long as he can, and
 //! then the first one that can. Departures without which the same comes out are left out, until none can be.
-use std::collections::BTreeMap;
 
 use super::findings::Outcome;
 use super::model::outcome_of;
 use crate::scheduler::{Error, Host, Program, State, Step};
+use distlab_sim::SortedMap;
 
 /// Behind which step of whom somebody else goes on, or the same one in another way than the first.
-type Departures = BTreeMap<(u32, u32), Step>;
+type Departures = SortedMap<(u32, u32), Step>;
 
 /// The most orders that are tried to make one simpler.
 const MOST_TRIES: u32 = 500;
@@ -63,7 +63,7 @@ fn usual(steps: &[Step], last: u32) -> Step {
 
 /// How many steps each goroutine has made; timers count as number 0.
 #[derive(Default)]
-struct Made(BTreeMap<u32, u32>, u32);
+struct Made(SortedMap<u32, u32>, u32);
 
 impl Made {
     fn key(&self) -> (u32, u32) {

@@ -3,12 +3,11 @@
 //! A plain lot gives every step that is possible the same chance. With priorities, the goroutine with the highest one goes
 //! on for as long as it can, and a few times it loses it: so each fault that takes `d` steps in an order is found with a
 //! chance that does not vanish (Burckhardt, Kothari, Musuvathi and Nagarakatte 2010).
-use std::collections::BTreeMap;
 
 use super::findings::{Findings, Outcome, Shown};
 use super::way::Way;
 use crate::scheduler::{Error, Host, Program, State, Step};
-use distlab_sim::Fingerprint;
+use distlab_sim::{Fingerprint, SortedMap};
 
 /// How steps are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +59,7 @@ pub fn sample(
     watch: &mut dyn FnMut(u64) -> bool,
 ) -> Result<Sampled, (Error, Vec<Step>)> {
     let mut findings = Findings::default();
-    let mut counts: BTreeMap<Outcome, u64> = BTreeMap::new();
+    let mut counts: SortedMap<Outcome, u64> = SortedMap::new();
     let (mut unfinished, mut longest, mut made) = (0, 0, 0);
     for number in 0..orders {
         if !watch(number) {
@@ -68,7 +67,7 @@ pub fn sample(
         }
         let chance = Chance(Fingerprint::of(&(seed, number)), 0);
         let mut walk =
-            Walk { state: start.clone(), way: Way::default(), chance, ranks: BTreeMap::new(), low: 0 };
+            Walk { state: start.clone(), way: Way::default(), chance, ranks: SortedMap::new(), low: 0 };
         let ended = walk.go(program, host, lots, (longest, length), &mut findings);
         let ended = ended.map_err(|error| (error, walk.way.steps()))?;
         made += 1;
@@ -92,7 +91,7 @@ struct Walk {
     way: Way,
     chance: Chance,
     /// The priority of each goroutine, and the lowest that was given to one that lost it.
-    ranks: BTreeMap<u32, i64>,
+    ranks: SortedMap<u32, i64>,
     low: i64,
 }
 

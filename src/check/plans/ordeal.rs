@@ -1,13 +1,12 @@
 //! A run that must survive a plan: faults, then their end, then the question whether everything works again.
 //!
 //! The run is the one that the same world makes with the same faults and without an ordeal: looking changes nothing.
-use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::Plan;
-use crate::sim::{Error, Fault, Node, NodeId, Protocol, Time, Value, World, label};
+use crate::sim::{Error, Fault, Node, NodeId, Protocol, Time, Value, World, label, SortedMap};
 use crate::strikes::{Strike, strikes};
 
 /// What is asked of a run besides its invariants.
@@ -102,7 +101,7 @@ pub struct Ordeal {
     looks_at: Time,
     /// How many events there had been when it was looked at last.
     looked_after: Option<u64>,
-    seen: BTreeMap<String, u64>,
+    seen: SortedMap<String, u64>,
     broken: Option<Broken>,
     over: bool,
 }
@@ -118,7 +117,7 @@ impl Ordeal {
         let unrepaired = unrepaired.filter_map(|it| it.fault.repair()).collect();
         world.schedule_all(plan)?;
         strikes.reverse();
-        let seen = BTreeMap::new();
+        let seen = SortedMap::new();
         Ok(Self {
             terms,
             strikes,
@@ -184,7 +183,7 @@ impl Ordeal {
     }
 
     /// How often faults met which situation so far.
-    pub fn seen(&self) -> &BTreeMap<String, u64> {
+    pub fn seen(&self) -> &SortedMap<String, u64> {
         &self.seen
     }
 

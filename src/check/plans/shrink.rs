@@ -7,10 +7,9 @@
 //! In a real system every fault moves all that comes after it, and so whatever goes spoils the moment that another one
 //! needs. Where faults may change, others are therefore moved a little when one goes: luck finds in a few tries what no
 //! choice of the faults as they are would show.
-use std::collections::BTreeMap;
 
 use crate::Plan;
-use crate::sim::{Fault, Purpose, Rng, Time};
+use crate::sim::{Fault, Purpose, Rng, Time, SortedMap};
 use crate::strikes::{Strike, plan, strikes};
 use crate::weaker::weaker;
 
@@ -51,7 +50,7 @@ pub fn smallest<E>(
     fails: impl FnMut(&[(Time, Fault)]) -> Result<bool, E>,
 ) -> Result<Option<Smallest>, E> {
     let (latest, dice) = (whole.last().map_or(0, |(at, _)| *at), Rng::stream(0, Purpose::Fault, 0, 0));
-    let mut search = Search { all: strikes(whole), known: BTreeMap::new(), runs: 0, latest, dice, fails };
+    let mut search = Search { all: strikes(whole), known: SortedMap::new(), runs: 0, latest, dice, fails };
     if !search.tries(&plan(&search.all))? {
         return Ok(None);
     }
@@ -98,7 +97,7 @@ const ROUND: [Time; 13] = {
 struct Search<F> {
     all: Vec<Strike>,
     /// Which choices of strikes were tried, and whether they failed.
-    known: BTreeMap<Vec<usize>, bool>,
+    known: SortedMap<Vec<usize>, bool>,
     runs: u32,
     /// No fault may move beyond this time.
     latest: Time,

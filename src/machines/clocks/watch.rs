@@ -7,12 +7,11 @@
 //!
 //! Both say how a clock is kept, not that the hardware is sound: hardware that drifts more than a protocol allows for,
 //! or that jumps, breaks the first, and that is what it is for.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Discipline, Software};
-use crate::sim::{Broken, NodeId, Protocol, Step, View};
+use crate::sim::{Broken, NodeId, Protocol, Step, View, SortedMap};
 
 /// *ErrorBound* at the node of a step.
 pub fn within_bound<P: Protocol>(view: &View<'_, P>, step: &Step<'_, P>, report: &mut Vec<Broken>) {
@@ -33,7 +32,7 @@ pub fn within_bound<P: Protocol>(view: &View<'_, P>, step: &Step<'_, P>, report:
 /// *SlewRate*: remembers how every clock was when its node last did something.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Progress {
-    last: BTreeMap<NodeId, Seen>,
+    last: SortedMap<NodeId, Seen>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! A function while it is made: its registers, its instructions, and jumps to places that are not known yet.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_scheduler::{Binary, Function, Instr, Kind, Reg};
 
 use super::problem::{Sense, wrong};
 use super::types::Ty;
+use distlab_sim::SortedMap;
 
 /// Registers from here on lie behind the function's own: arguments and results of calls.
 pub(crate) const BEHIND: Reg = 50_000;
@@ -39,13 +39,13 @@ pub(crate) struct Left {
 pub(crate) struct Builder {
     pub(crate) function: Function,
     /// Registers that nobody uses, by what they can hold.
-    free: BTreeMap<bool, Vec<Reg>>,
+    free: SortedMap<bool, Vec<Reg>>,
     /// Registers that are free again when the statement ends.
     pub(crate) temporary: Vec<Reg>,
     /// The same for blocks.
     pub(crate) scoped: Vec<Reg>,
     /// By where they are declared.
-    pub(crate) locals: BTreeMap<u32, Local>,
+    pub(crate) locals: SortedMap<u32, Local>,
     pub(crate) results: Vec<Ty>,
     /// Where results are until the function returns, if they have names or something is deferred.
     pub(crate) result_variables: Vec<Local>,

@@ -1,5 +1,4 @@
 //! From a tree to a program: what stands at the top level, functions, and what the other parts share.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_scheduler::{Function, Instr, Program, Reg, Site};
@@ -11,6 +10,7 @@ use super::resolve::{Resolved, resolve};
 use super::syntax::{Constants, Declaration, Expr, File, Kind, Name, Parameter, Variables};
 use super::types::{Field, Form, NAMES, Signature, Ty, Types};
 use super::value::{Constant, Value};
+use distlab_sim::SortedMap;
 
 /// What a name means at the top level.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,22 +38,22 @@ pub(crate) struct Compiler {
     pub(crate) resolved: Resolved,
     pub(crate) types: Types,
     pub(crate) program: Program,
-    pub(crate) meanings: BTreeMap<Arc<str>, Meaning>,
-    pub(crate) methods: BTreeMap<(Ty, Arc<str>), Method>,
+    pub(crate) meanings: SortedMap<Arc<str>, Meaning>,
+    pub(crate) methods: SortedMap<(Ty, Arc<str>), Method>,
     /// Local constants and types, by where they are declared.
-    pub(crate) local_meanings: BTreeMap<u32, Meaning>,
+    pub(crate) local_meanings: SortedMap<u32, Meaning>,
     pub(crate) builder: Builder,
     pub(crate) outer: Vec<Builder>,
     /// Whether loops have one variable for all rounds, as before Go 1.22.
     pub(crate) shared_loops: bool,
     /// What Go would refuse, though it is clear what is meant.
     pub(crate) warnings: Vec<Wrong>,
-    imported: BTreeMap<&'static str, (u32, bool)>,
+    imported: SortedMap<&'static str, (u32, bool)>,
     /// What the next thing that is made will be called.
     pub(crate) called: Option<Arc<str>>,
     /// The names that get the values which are made next; empty for what has none.
     pub(crate) names: Vec<Arc<str>>,
-    texts: BTreeMap<Arc<str>, u32>,
+    texts: SortedMap<Arc<str>, u32>,
 }
 
 /// Makes a program of a tree.
@@ -63,17 +63,17 @@ pub(crate) fn compile(text: &str, file: &File, shared_loops: bool) -> Sense<(Pro
         resolved: Resolved::default(),
         types: Types::new(),
         program: Program::default(),
-        meanings: BTreeMap::new(),
-        methods: BTreeMap::new(),
-        local_meanings: BTreeMap::new(),
+        meanings: SortedMap::new(),
+        methods: SortedMap::new(),
+        local_meanings: SortedMap::new(),
         builder: Builder::default(),
         outer: Vec::new(),
         shared_loops,
         warnings: Vec::new(),
-        imported: BTreeMap::new(),
+        imported: SortedMap::new(),
         called: None,
         names: Vec::new(),
-        texts: BTreeMap::new(),
+        texts: SortedMap::new(),
     };
     compiler.file(file)?;
     let Compiler { mut program, types, mut warnings, .. } = compiler;

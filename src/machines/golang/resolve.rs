@@ -2,22 +2,22 @@
 //!
 //! A variable lives in a register unless somebody else could change it: a function that captures it while it gets new
 //! values, or whoever has a pointer to it. What a captured variable holds for good is simply copied.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::syntax::{
     Block, Case, Constants, Declaration, Expr, For, Function, Head, Kind, Name, Signature, Statement,
     Subject, What,
 };
+use distlab_sim::SortedMap;
 
 /// What is known of all names. Names and functions are known by where they stand in the text.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Resolved {
     /// Of a name that means something local, where that is declared.
-    pub(crate) uses: BTreeMap<u32, u32>,
-    pub(crate) variables: BTreeMap<u32, Variable>,
+    pub(crate) uses: SortedMap<u32, u32>,
+    pub(crate) variables: SortedMap<u32, Variable>,
     /// Of a function without a name, what it captures, in order.
-    pub(crate) captures: BTreeMap<u32, Vec<u32>>,
+    pub(crate) captures: SortedMap<u32, Vec<u32>>,
 }
 
 /// What is done with a variable.

@@ -1,9 +1,10 @@
 //! Go's types. A type is a number; types without a name that are written alike have the same one.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_scheduler as scheduler;
 use scheduler::{Kind, Shape};
+
+use distlab_sim::SortedMap;
 
 /// The number of a type; programs use the same ones.
 pub(crate) type Ty = u32;
@@ -148,12 +149,12 @@ const LARGEST: u64 = 1 << 22;
 #[derive(Clone, Debug)]
 pub(crate) struct Types {
     known: Vec<Known>,
-    written: BTreeMap<Form, Ty>,
+    written: SortedMap<Form, Ty>,
 }
 
 impl Types {
     pub(crate) fn new() -> Self {
-        let mut types = Self { known: built_in(), written: BTreeMap::new() };
+        let mut types = Self { known: built_in(), written: SortedMap::new() };
         let times = types.of(Form::Channel(false, true, TIME));
         let field = |name: &str, of| Field { name: name.into(), of, embedded: false };
         for it in [TIMER, TICKER] {

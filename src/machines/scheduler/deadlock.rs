@@ -3,7 +3,6 @@
 //! A cycle of goroutines, each waiting for a lock that the next one holds, is found by the step that closes it, whatever
 //! the others do meanwhile. Locks that are taken in both orders may close one in another run: the orders are taken down.
 //! And a goroutine that waits at something that no goroutine which can still go on refers to will wait for ever.
-use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -16,6 +15,7 @@ use super::program::{Kind, Program};
 use super::timer::Timer;
 use super::word::{NIL, Word, object, reference, refers};
 use crate::sim::Time;
+use distlab_sim::{SortedMap, SortedSet};
 
 /// Goroutines that wait for each other.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -65,7 +65,7 @@ type Taken = (Member, SmallVec<[Word; 2]>);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LockOrder {
     /// By the lock that was held and the one that was taken: who did so first, and what else he held.
-    taken: BTreeMap<(Word, Word), Taken>,
+    taken: SortedMap<(Word, Word), Taken>,
 }
 
 /// The most pairs of locks whose order is taken down.
@@ -102,7 +102,7 @@ impl Machine {
     /// Whether this goroutine, who waits for a lock now, has closed a cycle.
     pub(super) fn look_for_deadlock(&mut self, program: &Program, me: u32) {
         let mut way: Vec<(u32, Word)> = Vec::new();
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         if self.leads_back(program, me, me, &mut way, &mut seen) {
             let members: Vec<Member> = way
                 .iter()
@@ -125,7 +125,7 @@ impl Machine {
         from: u32,
         to: u32,
         way: &mut Vec<(u32, Word)>,
-        seen: &mut BTreeSet<u32>,
+        seen: &mut SortedSet<u32>,
     ) -> bool {
         let Some(wanted) = self.wants(program, &self.goroutines[from as usize]) else { return false };
         way.push((from, wanted.0));
@@ -218,7 +218,7 @@ impl Machine {
         let last = way.last().expect("it begins somewhere").1;
         if last == first.0 {
             let steps: Vec<_> = way.iter().map(|key| &self.order.taken[key]).collect();
-            let goroutines: BTreeSet<u32> = steps.iter().map(|it| it.0.goroutine).collect();
+            let goroutines: SortedSet<u32> = steps.iter().map(|it| it.0.goroutine).collect();
             let around = steps[0]
                 .1
                 .iter()

@@ -1,7 +1,6 @@
 //! What programs make: variables, texts, slices, channels, locks. References are numbers, so that all of it is data.
 //!
 //! What nobody refers to any more is collected now and then, and its number used again.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -12,6 +11,7 @@ use super::lock::{Mutex, Once, RwMutex, WaitGroup};
 use super::program::{Kind, Program, Shape, TypeId};
 use super::races::Shadow;
 use super::word::{NIL, Word, object, reference, refers};
+use distlab_sim::SortedMap;
 
 /// How many words may be made before anybody looks what is still needed.
 const FIRST_LOOK: usize = 1 << 16;
@@ -98,7 +98,7 @@ pub(super) struct Closure {
 /// A map, in order of its keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Map {
-    pub(super) entries: BTreeMap<Key, Word>,
+    pub(super) entries: SortedMap<Key, Word>,
     pub(super) key: TypeId,
     pub(super) value: TypeId,
     pub(super) shadow: Shadow,

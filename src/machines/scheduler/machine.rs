@@ -1,5 +1,4 @@
 //! What goroutines share. How one of them goes on stands in `interpret.rs`; who goes on is somebody else's business.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -16,6 +15,7 @@ use super::races::{Clock, Races};
 use super::timer::Timers;
 use super::word::{NIL, Word};
 use crate::sim::{Rng, Time};
+use distlab_sim::SortedMap;
 
 /// The most words that a program may have made and still need.
 pub(super) const MOST_WORDS: u64 = 1 << 26;
@@ -39,7 +39,7 @@ pub(super) struct Machine {
     pub(super) now: Time,
     pub(super) timers: Timers,
     /// Of what is accessed indivisibly, what knew who did so last.
-    pub(super) atomics: BTreeMap<Word, Clock>,
+    pub(super) atomics: SortedMap<Word, Clock>,
     pub(super) races: Races,
     pub(super) order: LockOrder,
     pub(super) deadlocks: Vec<Deadlock>,
@@ -51,7 +51,7 @@ pub(super) struct Machine {
     /// Names of what was not made by the program's own text: they are numbered on from its sites.
     pub(super) names: Vec<Arc<str>>,
     /// What was made outside, by its handle.
-    pub(super) handles: BTreeMap<Handle, Word>,
+    pub(super) handles: SortedMap<Handle, Word>,
     /// What else the last instruction found out.
     pub(super) also: Word,
     /// What goes into the registers of the function that is called next.
@@ -159,7 +159,7 @@ impl Machine {
             polled: Vec::new(),
             now: 0,
             timers: Timers::default(),
-            atomics: BTreeMap::new(),
+            atomics: SortedMap::new(),
             races: Races::new(races),
             order: LockOrder::default(),
             deadlocks: Vec::new(),
@@ -168,7 +168,7 @@ impl Machine {
             mode: Mode::Runs,
             processors: 1,
             names: Vec::new(),
-            handles: BTreeMap::new(),
+            handles: SortedMap::new(),
             also: NIL,
             handed: SmallVec::new(),
             trouble: None,

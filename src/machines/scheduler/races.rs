@@ -6,10 +6,11 @@
 //!
 //! A clock has a place for each goroutine. A goroutine may take over the place of one that has ended if it comes after
 //! its end in any case, so that programs which wait for their goroutines need few.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
+
+use distlab_sim::SortedMap;
 
 /// The most places of clocks; goroutines beyond them are not looked at.
 pub const MOST_PLACES: usize = 4_096;
@@ -151,7 +152,7 @@ pub struct Races {
     places: Vec<(u32, bool)>,
     /// The races, once for each variable and pair of instructions.
     pub found: Vec<Race>,
-    known: BTreeMap<(u32, u32, u32), ()>,
+    known: SortedMap<(u32, u32, u32), ()>,
     /// Whether there were more goroutines than places.
     pub overflowed: bool,
 }

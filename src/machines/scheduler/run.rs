@@ -8,7 +8,7 @@
 //!
 //! Computing takes no time unless the program says so. Then only the order matters: with one processor it follows from
 //! these rules, with several it is drawn whose goroutine makes the next step.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::hash::Hasher;
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ use super::operate::MOST_PROCESSORS;
 use super::program::{Program, linked};
 use super::timeline::{Timeline, Why};
 use crate::sim::{Fingerprint, Invalid, Purpose, Rng, Time};
+use distlab_sim::SortedMap;
 
 /// How many goroutines fit into a processor's own queue.
 const ROOM: usize = 256;
@@ -173,7 +174,7 @@ pub struct Run {
     /// Goroutines for which something has come from the network.
     pub(super) network: VecDeque<u32>,
     /// Who is in a system call, by when it ends.
-    pub(super) calls: BTreeMap<(Time, u32), u32>,
+    pub(super) calls: SortedMap<(Time, u32), u32>,
     pub(super) kernel: Option<Kernel>,
     threads: u32,
     pub(super) idle_threads: Vec<u32>,
@@ -256,7 +257,7 @@ impl Run {
             processors: Vec::new(),
             global: VecDeque::new(),
             network: VecDeque::new(),
-            calls: BTreeMap::new(),
+            calls: SortedMap::new(),
             kernel,
             threads: 0,
             idle_threads: Vec::new(),

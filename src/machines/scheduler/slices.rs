@@ -1,5 +1,4 @@
 //! Slices and maps.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::heap::{Cells, Form, Key, Map, Name, Object, Slice};
@@ -7,6 +6,7 @@ use super::machine::{Done, Here, Machine, Registers};
 use super::program::{Growth, Program, Shape, TypeId};
 use super::races::{Manner, Shadow, access};
 use super::word::{NIL, Word};
+use distlab_sim::SortedMap;
 
 /// Sizes in bytes in which Go's allocator hands out memory (`runtime/sizeclasses.go`): the capacity of a slice that
 /// grows is rounded up to the next one.
@@ -149,7 +149,7 @@ impl Machine {
             unreachable!("the site of a map says so");
         };
         let name = Name { site, within: NIL };
-        let (entries, shadow) = (BTreeMap::new(), Shadow::default());
+        let (entries, shadow) = (SortedMap::new(), Shadow::default());
         self.heap.add(Object::Map(Box::new(Map { entries, key, value, shadow, name, shared: false })))
     }
 

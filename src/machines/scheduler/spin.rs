@@ -1,7 +1,6 @@
 //! Goroutines that go round and round: they look at something that nobody will change any more.
 //!
 //! No order of steps ends such a program, and none is a deadlock either: everybody who is left could go on for ever.
-use std::collections::BTreeSet;
 
 use super::foreign::Nobody;
 use super::goroutine::Goroutine;
@@ -12,6 +11,7 @@ use super::program::Program;
 use super::run::Error;
 use super::state::{State, Step};
 use super::word::{Word, place};
+use distlab_sim::SortedSet;
 
 /// The most states that are looked at to find out whether anything can still change.
 const MOST_STATES: usize = 1_000;
@@ -26,7 +26,7 @@ impl State {
         if steps.is_empty() || !self.only_looks(program, steps) {
             return Ok(false);
         }
-        let mut known = BTreeSet::from([self.fingerprint(program, 0)]);
+        let mut known = SortedSet::from([self.fingerprint(program, 0)]);
         let mut waiting = vec![(self.clone(), steps.to_vec())];
         while let Some((state, steps)) = waiting.pop() {
             for step in steps {

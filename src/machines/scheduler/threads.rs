@@ -3,11 +3,12 @@
 //! A task is a list of bursts: it computes, or waits for a device. A core that is free takes the task that has been ready
 //! for longest; at the end of a burst, others go first. With [`Policy::List`] it takes the first ready one of the list
 //! (Graham 1969), and with an order it takes whoever is next there.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
 use crate::sim::{Invalid, Time};
+use distlab_sim::SortedMap;
 
 /// What there is to do, and by whom.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,7 +93,7 @@ struct Scheduling<'a> {
     ready: VecDeque<u32>,
     /// Of each core, until when it runs whom, and who ran last.
     cores: Vec<Core>,
-    devices: BTreeMap<Time, Vec<u32>>,
+    devices: SortedMap<Time, Vec<u32>>,
     order: VecDeque<u32>,
     plan: Plan,
 }
@@ -110,7 +111,7 @@ impl Work {
             done: vec![0; self.tasks.len()],
             ready: VecDeque::new(),
             cores: vec![(None, None); self.cores as usize],
-            devices: BTreeMap::new(),
+            devices: SortedMap::new(),
             order: self.order.iter().copied().collect(),
             plan: Plan { runs: Vec::new(), finish: vec![0; self.tasks.len()] },
             waits,

@@ -67,10 +67,7 @@ impl Run {
         for at in 0..self.processors.len() {
             self.interrupt(at, waits);
         }
-        while let Some(entry) = self.calls.first_entry()
-            && entry.key().0 <= time
-        {
-            let ((_, me), thread) = entry.remove_entry();
+        while let Some(((_, me), thread)) = self.calls.pop_first_if(|it| it.0 <= time) {
             self.called(me, thread);
         }
         if self.processors.len() > 1 {

@@ -1,5 +1,4 @@
 //! Timers: sleeping goroutines, channels that get the time, functions that are called later.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,13 +10,14 @@ use super::program::Program;
 use super::races::Clock;
 use super::word::{NIL, Word};
 use crate::sim::Time;
+use distlab_sim::SortedMap;
 
 /// All timers that are set, by when they go off. Those of one instant go off in the order in which they were set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Timers {
-    pub(super) set: BTreeMap<(Time, u64), Timer>,
+    pub(super) set: SortedMap<(Time, u64), Timer>,
     /// When those go off that somebody may stop, by number.
-    stoppable: BTreeMap<u64, Time>,
+    stoppable: SortedMap<u64, Time>,
     next: u64,
 }
 

@@ -16,12 +16,12 @@
 //! ```
 mod timestamps;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::graph::Digraph;
+use crate::sim::SortedMap;
 
 pub use timestamps::{InOrder, in_timestamp_order, one_by_one};
 
@@ -100,7 +100,7 @@ impl Footprint {
 pub fn dependencies(batch: &[Footprint]) -> Digraph {
     /// Who did something with a key, each with a version.
     type Who = Vec<(usize, u64)>;
-    let (mut readers, mut writers) = (BTreeMap::<&str, Who>::new(), BTreeMap::<&str, Who>::new());
+    let (mut readers, mut writers) = (SortedMap::<&str, Who>::new(), SortedMap::<&str, Who>::new());
     for (i, it) in batch.iter().enumerate() {
         it.reads.iter().for_each(|(key, version)| readers.entry(key).or_default().push((i, *version)));
         it.writes.iter().for_each(|(key, version)| writers.entry(key).or_default().push((i, *version)));

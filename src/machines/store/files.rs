@@ -1,7 +1,6 @@
 //! What the master of a file system remembers: names, which chunks a file consists of, and their versions. Not where they are.
 //!
 //! It is a state machine that is fed with the records of the log, so whoever has the log has it too.
-use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
@@ -10,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Answer, Op, Refusal};
 use crate::machines::answered::{Answered, Memory, Once, Session};
 use crate::machines::locks::Mode;
-use crate::sim::{Chunked, NodeId, Reading};
+use crate::sim::{Chunked, NodeId, Reading, SortedMap};
 
 /// The name of a chunk, never given twice: its place in the master's table.
 pub type Handle = u64;
@@ -180,13 +179,13 @@ impl Known {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Names {
     /// Everything that has a name, but the root.
-    pub names: BTreeMap<Arc<str>, Name>,
+    pub names: SortedMap<Arc<str>, Name>,
     /// Files that were deleted, oldest first.
     pub trash: Vec<Trashed>,
     /// Every chunk, by its handle.
     pub chunks: Chunked<Known>,
     /// Chunks that are to be copies of others, until they are.
-    pub copies: BTreeMap<Handle, Handle>,
+    pub copies: SortedMap<Handle, Handle>,
     /// How many files there have been.
     files: u64,
     /// What was done for whom.
@@ -230,7 +229,7 @@ impl Verb {
 
 /// The locks of whoever wants some paths: their folders to read, they themselves so. By level, then by the alphabet.
 pub fn locks(paths: &[&Arc<str>], mode: Mode) -> Vec<(Arc<str>, Mode)> {
-    let mut all = BTreeMap::<(usize, Arc<str>), Mode>::new();
+    let mut all = SortedMap::<(usize, Arc<str>), Mode>::new();
     let level = |path: &str| if path == "/" { 0 } else { path.matches('/').count() };
     for path in paths {
         let mut above = parent(path);

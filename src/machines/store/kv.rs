@@ -1,15 +1,14 @@
 //! Keys and values.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
-use crate::sim::Value;
+use crate::sim::{Value, SortedMap};
 
 /// Keys and values, in the order of the keys. Copies share everything until one of them writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Kv(Arc<BTreeMap<Arc<str>, Value>>);
+pub struct Kv(Arc<SortedMap<Arc<str>, Value>>);
 
 impl Kv {
     /// What `key` holds; null if nothing.

@@ -1,15 +1,14 @@
 //! Lists by name that only grow: of all that can be checked, they tell the most (Kingsbury and Alvaro, *Elle*, 2020).
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
-use crate::sim::{Chunked, Value};
+use crate::sim::{Chunked, Value, SortedMap};
 
 /// Lists that hold something.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Lists(Arc<BTreeMap<Arc<str>, Chunked<Value>>>);
+pub struct Lists(Arc<SortedMap<Arc<str>, Chunked<Value>>>);
 
 impl Lists {
     /// Carries out one operation. Unlike that of keys and values, an append answers nothing.

@@ -1,16 +1,15 @@
 //! Locks with fencing tokens, as a lock service gives them out (Burrows, *Chubby*, 2006, section 2.4).
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
-use crate::sim::Value;
+use crate::sim::{Value, SortedMap};
 
 /// Locks by name, and who holds them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Locks {
-    held: Arc<BTreeMap<Arc<str>, Holder>>,
+    held: Arc<SortedMap<Arc<str>, Holder>>,
     /// The last token given out. Whoever uses what a lock protects shows its token: a later one has been seen if the
     /// lock has changed hands since.
     token: i64,

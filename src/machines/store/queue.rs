@@ -1,15 +1,15 @@
 //! Queues by name, first in, first out.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
-use crate::sim::Value;
+use crate::sim::{Value, SortedMap};
 
 /// Queues that hold something.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Queues(Arc<BTreeMap<Arc<str>, VecDeque<Value>>>);
+pub struct Queues(Arc<SortedMap<Arc<str>, VecDeque<Value>>>);
 
 impl Queues {
     /// Carries out one operation.

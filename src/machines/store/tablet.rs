@@ -9,7 +9,6 @@
 //! ```
 //! Of two outcomes of a transaction the first counts. Whoever writes stamps records in rising order, so a replica knows up
 //! to which time nothing more can come: its *safe time*.
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -17,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
 use crate::machines::commitment::Txn;
-use crate::sim::{Reading, Value};
+use crate::sim::{Reading, Value, SortedMap, SortedSet};
 
 /// The time of a version, in nanoseconds.
 pub type Stamp = Reading;
@@ -153,13 +152,13 @@ pub struct Version {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tablet {
     /// Of every key, oldest first.
-    versions: Arc<BTreeMap<Arc<str>, Vec<Version>>>,
-    prepared: BTreeMap<Txn, Arc<Prepared>>,
+    versions: Arc<SortedMap<Arc<str>, Vec<Version>>>,
+    prepared: SortedMap<Txn, Arc<Prepared>>,
     /// The same by stamp.
-    in_order: BTreeSet<(Stamp, Txn)>,
+    in_order: SortedSet<(Stamp, Txn)>,
     /// Keys that what is prepared writes, with its stamp: the lowest, if there are several.
-    writing: BTreeMap<Arc<str>, (Stamp, Txn)>,
-    outcomes: Arc<BTreeMap<Txn, End>>,
+    writing: SortedMap<Arc<str>, (Stamp, Txn)>,
+    outcomes: Arc<SortedMap<Txn, End>>,
     highest: Stamp,
     committed: Stamp,
     safe: Stamp,
@@ -169,23 +168,23 @@ pub struct Tablet {
     moves: Vec<Arc<Move>>,
     /// Those that have left, and of which it is not known whether the other group has them.
     #[serde(default)]
-    leaving: BTreeMap<Stamp, Arc<Move>>,
+    leaving: SortedMap<Stamp, Arc<Move>>,
 }
 
 impl Default for Tablet {
     fn default() -> Self {
         Self {
             versions: Arc::default(),
-            prepared: BTreeMap::new(),
-            in_order: BTreeSet::new(),
-            writing: BTreeMap::new(),
+            prepared: SortedMap::new(),
+            in_order: SortedSet::new(),
+            writing: SortedMap::new(),
             outcomes: Arc::default(),
             highest: 0,
             committed: 0,
             safe: 0,
             horizon: never(),
             moves: Vec::new(),
-            leaving: BTreeMap::new(),
+            leaving: SortedMap::new(),
         }
     }
 }
@@ -392,7 +391,7 @@ impl Tablet {
     }
 
     /// What waits for the decision of others.
-    pub fn prepared(&self) -> &BTreeMap<Txn, Arc<Prepared>> {
+    pub fn prepared(&self) -> &SortedMap<Txn, Arc<Prepared>> {
         &self.prepared
     }
 

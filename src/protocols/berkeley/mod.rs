@@ -17,15 +17,12 @@
 //!
 //! # Deviations
 //! - The master does not change; while it is down, clocks drift apart.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Discipline, Exchange, Progress, Software};
-use crate::sim::{
-    self, Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View,
-};
+use crate::sim::{self, Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View, SortedMap};
 
 const MILLISECOND: Time = 1_000_000;
 
@@ -103,7 +100,7 @@ pub struct Node {
     /// Of the master: when this round's questions left.
     asked: Option<Reading>,
     /// Of the master: how far each clock is ahead of its hardware, as far as it knows.
-    ahead: BTreeMap<NodeId, i64>,
+    ahead: SortedMap<NodeId, i64>,
 }
 
 impl Protocol for Node {
@@ -162,7 +159,7 @@ impl Node {
             return;
         }
         let sent = cx.now();
-        (self.asked, self.ahead) = (Some(sent), BTreeMap::new());
+        (self.asked, self.ahead) = (Some(sent), SortedMap::new());
         for member in &self.config.members {
             cx.send(*member, Msg::Ask { sent });
         }

@@ -10,13 +10,12 @@
 //! Kept, from all --> Done                                     [on_message]
 //! Beat, every so often --> whoever counts them                [on_timer]
 //! ```
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Protocol, Span, Status, Time, Whole, Work};
+use crate::sim::{Cx, NodeId, OpId, Protocol, Span, Status, Time, Whole, Work, SortedMap};
 
 /// What a message weighs beside its content, in bytes.
 const HEADER: u64 = 64;
@@ -30,9 +29,9 @@ pub struct Node {
     /// How many others have told it that they live.
     pub heard: u64,
     /// What its disk is writing, by who asked for it.
-    writing: BTreeMap<(NodeId, u64), Content>,
+    writing: SortedMap<(NodeId, u64), Content>,
     /// What it was asked: the operation, and how many have yet to keep it.
-    asked: BTreeMap<u64, (OpId, u32)>,
+    asked: SortedMap<u64, (OpId, u32)>,
     /// The number of the last push.
     last: u64,
 }

@@ -13,7 +13,7 @@
 //!   '-------[abort] --> waiting -'  <----------'
 //!    no attempts left
 //! ```
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ use super::config::{Config, Control, Deadlock, Mutant};
 use super::disk::Write;
 use super::message::{Body, Call, End, Item, Msg, Reply, Timer, TxnId};
 use crate::machines::program::{Need, Next, Op, Reason, Run, Style};
-use crate::sim::{Cx, NodeId, OpId, Span, Status};
+use crate::sim::{Cx, NodeId, OpId, Span, Status, SortedMap};
 
 /// A client. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ struct Work {
     /// How many accesses it has asked for.
     step: u32,
     /// The servers it has got something from, with the incarnation of each.
-    epochs: BTreeMap<NodeId, u32>,
+    epochs: SortedMap<NodeId, u32>,
     phase: Phase,
 }
 
@@ -178,7 +178,7 @@ impl Client {
             program,
             run: Run::default(),
             step: 0,
-            epochs: BTreeMap::new(),
+            epochs: SortedMap::new(),
             phase: Phase::Waiting,
         });
         self.proceed(cx, lane);
@@ -263,7 +263,7 @@ impl Client {
                 Phase::Running(server, _) => Some(*server),
                 _ => None,
             };
-            let servers: std::collections::BTreeSet<_> = work.epochs.keys().copied().chain(asked).collect();
+            let servers: crate::sim::SortedSet<_> = work.epochs.keys().copied().chain(asked).collect();
             servers.into_iter().for_each(|server| cx.send(server, Msg::Release { txn: work.txn }));
         }
         if !reason.may_pass() || config.attempts.is_some_and(|most| work.txn.attempt >= most) {

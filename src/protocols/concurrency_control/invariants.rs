@@ -6,7 +6,6 @@
 //! | LocksCompatible, PreparedLocked | strict two-phase locking, by definition |
 //! | NoDeadlock | Rosenkrantz, Stearns and Lewis (1978), theorem of wound-wait and wait-die |
 //! | VersionsBehind | notes, Definition 6.4: the servers commit on OK, and not before |
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -16,13 +15,13 @@ use super::disk::{Disk, Write};
 use super::message::TxnId;
 use super::server::Server;
 use crate::machines::locks::{Mode, WaitGraph};
-use crate::sim::{self, Broken, Step, StepKind, View};
+use crate::sim::{self, Broken, Step, StepKind, View, SortedMap};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// What the coordinator has said: whether a transaction committed.
-    outcomes: BTreeMap<TxnId, bool>,
+    outcomes: SortedMap<TxnId, bool>,
 }
 
 impl sim::Monitor<Node> for Monitor {

@@ -1,12 +1,11 @@
 //! What the service keeps.
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::machines::configuration::{Member, Register};
 use crate::raft;
-use crate::sim::{NodeId, Storage};
+use crate::sim::{NodeId, Storage, SortedSet};
 
 /// What survives a crash of the service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -16,7 +15,7 @@ pub struct Disk {
     /// Who wants to know.
     pub clients: Arc<[NodeId]>,
     /// Who does not belong any more, and may not know it.
-    pub left_out: BTreeSet<Member>,
+    pub left_out: SortedSet<Member>,
     /// What Raft keeps, where several nodes keep what was decided.
     pub raft: Option<Box<raft::Disk>>,
     /// The other parts of the service keep nothing.
@@ -33,7 +32,7 @@ pub enum Write {
     /// Who wants to know.
     Clients(Arc<[NodeId]>),
     /// Who does not belong any more, and may not know it.
-    LeftOut(BTreeSet<Member>),
+    LeftOut(SortedSet<Member>),
     /// Raft writes.
     Raft(raft::Write),
     /// Nothing.

@@ -2,7 +2,7 @@
 //!
 //! Whatever happens is only noted down; then [`consider`](Service::consider) looks at everything that is known and does what
 //! follows from it. So it does not matter in which order things become known, or how often.
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use super::message::{Call, Msg, Reply, Timer, Told};
 use crate::detector::{self, Standing};
 use crate::machines::configuration::{Configuration, Member, Register};
 use crate::raft;
-use crate::sim::{Cx, NodeId, OpId, Part, Protocol, Status};
+use crate::sim::{Cx, NodeId, OpId, Part, Protocol, Status, SortedMap, SortedSet};
 
 /// The service. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -27,13 +27,13 @@ pub struct Service {
     pub detector: detector::Node,
     /// Members that are bound to the epoch that has begun, and how long their logs are.
     #[serde(default)]
-    sealed: BTreeMap<NodeId, u64>,
+    sealed: SortedMap<NodeId, u64>,
     /// Who wants to belong.
     #[serde(default)]
-    knocking: BTreeMap<NodeId, Knock>,
+    knocking: SortedMap<NodeId, Knock>,
     /// Who has not answered the present question, or heard of the present configuration.
     #[serde(default)]
-    unheard: BTreeSet<NodeId>,
+    unheard: SortedSet<NodeId>,
     /// Whether it waits for them.
     #[serde(default)]
     waiting: bool,
@@ -89,9 +89,9 @@ impl Service {
         Self {
             config,
             detector: detector::Node::default(),
-            sealed: BTreeMap::new(),
-            knocking: BTreeMap::new(),
-            unheard: BTreeSet::new(),
+            sealed: SortedMap::new(),
+            knocking: SortedMap::new(),
+            unheard: SortedSet::new(),
             waiting: false,
             untold: false,
             keeper: None,
@@ -140,7 +140,7 @@ impl Service {
         self.unheard.clear();
         let register = &cx.disk().register;
         let known = self.config.servers.iter().copied().chain(cx.disk().left_out.iter().map(|it| it.node));
-        let known: BTreeSet<NodeId> = known.chain(register.decided.members().map(|it| it.node)).collect();
+        let known: SortedSet<NodeId> = known.chain(register.decided.members().map(|it| it.node)).collect();
         if register.epoch > 1 && !register.is_changing() {
             self.unheard = register.decided.members().map(|it| it.node).collect();
             let others = known.iter().filter(|node| !self.unheard.contains(node));
@@ -401,7 +401,7 @@ impl Service {
     }
 
     /// These do not belong any more, and may not know it: if they live, they will ask to join.
-    fn leave_out(&mut self, cx: &mut Cx<'_, Self>, left_out: BTreeSet<Member>) {
+    fn leave_out(&mut self, cx: &mut Cx<'_, Self>, left_out: SortedSet<Member>) {
         if self.config.lease.is_some() {
             left_out.iter().for_each(|it| self.detector.accuse(it.node)); // no new lease until they join
         }

@@ -1,5 +1,4 @@
 //! What survives a crash.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use super::members::Facts;
 use super::ring::Place;
 use super::shelves::Shelves;
 use crate::machines::versions::{Actor, Change, Dot, Siblings, Version};
-use crate::sim::{NodeId, Storage};
+use crate::sim::{NodeId, Storage, SortedMap};
 
 /// A node's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -26,7 +25,7 @@ pub struct Disk {
     pub copies: Shelves<Record>,
     /// What owners have missed.
     #[serde(with = "distlab_data::shared")]
-    pub hints: Arc<BTreeMap<Place, Hint>>,
+    pub hints: Arc<SortedMap<Place, Hint>>,
     /// The parts of a server keep nothing.
     #[serde(skip)]
     pub nothing: (),

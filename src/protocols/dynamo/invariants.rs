@@ -11,7 +11,6 @@
 //! | RingsMeet | section 4.5: R + W > N makes quorums meet, if they are of one N |
 //!
 //! A step is looked at by what it has written: that is little, however many keys there are.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -21,26 +20,26 @@ use super::message::What;
 use super::server::Work;
 use super::{Node, Place, Ring, Server};
 use crate::machines::versions::{Actor, Dot, Seen, Siblings, Version};
-use crate::sim::{self, Broken, NodeId, Step, StepKind, Value, View};
+use crate::sim::{self, Broken, NodeId, Step, StepKind, Value, View, SortedMap};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// What was written under which name.
-    named: BTreeMap<(Place, Dot), Option<Value>>,
+    named: SortedMap<(Place, Dot), Option<Value>>,
     /// Of each key the last write that a client was told of, and on how many disks it must be.
-    told: BTreeMap<Place, (Dot, u32)>,
+    told: SortedMap<Place, (Dot, u32)>,
     /// The last of them that each server has told of.
     #[serde(default)]
-    heard: BTreeMap<NodeId, (Place, Dot, u32)>,
+    heard: SortedMap<NodeId, (Place, Dot, u32)>,
     /// What each server has kept for an owner that was away for too long.
     #[serde(default)]
-    dropped: BTreeMap<(Place, NodeId), Siblings>,
+    dropped: SortedMap<(Place, NodeId), Siblings>,
     /// What each server had of a key that others own now, and after how many changes it gave that away.
     #[serde(default)]
-    given: BTreeMap<(Place, NodeId), (u32, Siblings)>,
+    given: SortedMap<(Place, NodeId), (u32, Siblings)>,
     /// By which rings each server goes, as how many changes are made, and how far the next one is.
-    rings: BTreeMap<NodeId, (u32, Option<bool>)>,
+    rings: SortedMap<NodeId, (u32, Option<bool>)>,
 }
 
 /// Says that an invariant does not hold for a key.

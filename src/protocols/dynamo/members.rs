@@ -13,14 +13,13 @@
 //! A member takes step 1 when its writes to the old ring alone are over, and step 3 when its reads from that are. So any two
 //! members are one step apart at most, and the quorums of two such rings meet. A member that is down holds all changes up, not the
 //! clients. If it is lost for good, the administrator says so: from then on no change waits for it, and nobody listens to it.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::ring::{Member, Plan, Ring, Step};
 use crate::gossip::Facts as Gossiped;
-use crate::sim::NodeId;
+use crate::sim::{NodeId, SortedMap, SortedSet};
 
 /// What is known, by topic.
 pub type Facts = Gossiped<Topic, Fact>;
@@ -73,7 +72,7 @@ pub struct View {
     pub next: Option<Next>,
     /// Who is lost for good.
     #[serde(default)]
-    pub lost: BTreeSet<NodeId>,
+    pub lost: SortedSet<NodeId>,
 }
 
 /// A change that is under way.
@@ -89,7 +88,7 @@ pub struct Next {
 }
 
 /// Who is lost for good, as far as the facts say.
-fn lost(facts: &Facts) -> BTreeSet<NodeId> {
+fn lost(facts: &Facts) -> SortedSet<NodeId> {
     let changes = facts.values().map_while(|it| match it {
         Fact::Change(change) => Some(change),
         Fact::Progress(..) => None, // changes come first
@@ -122,7 +121,7 @@ pub fn after(ring: &Ring, change: &Change) -> Option<Ring> {
 impl View {
     /// Before any change.
     pub fn new(ring: Arc<Ring>) -> Self {
-        Self { made: 0, ring, next: None, lost: BTreeSet::new() }
+        Self { made: 0, ring, next: None, lost: SortedSet::new() }
     }
 
     /// Makes of it what the facts say.
@@ -175,7 +174,7 @@ impl View {
     }
 
     /// Everybody who belongs, or will.
-    pub fn members(&self) -> BTreeMap<NodeId, &Member> {
+    pub fn members(&self) -> SortedMap<NodeId, &Member> {
         self.writes().flat_map(|it| it.members()).map(|it| (it.node, it)).collect()
     }
 }

@@ -1,15 +1,14 @@
 //! Whom a node can reach, in its own opinion.
-use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::Node;
 use super::message::{Msg, Timer};
-use crate::sim::{Cx, NodeId, Span, Time};
+use crate::sim::{Cx, NodeId, Span, Time, SortedSet};
 
 /// Who did not answer in time, and has not been heard of since: passed over, and tried again every so often.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Silent(pub BTreeSet<NodeId>);
+pub struct Silent(pub SortedSet<NodeId>);
 
 impl Silent {
     /// Whether a node is among them.

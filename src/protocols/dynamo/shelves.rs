@@ -1,12 +1,11 @@
 //! What is known of each key, in parts of the ring: a fork copies only the part that is written next.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::de::Deserializer;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::ring::Place;
-use crate::sim::Data;
+use crate::sim::{Data, SortedMap};
 
 /// Something about each key. Written down, it is one map.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,7 +19,7 @@ pub struct Shelves<V> {
 }
 
 /// All keys whose places begin alike.
-type Shelf<V> = Arc<BTreeMap<Place, V>>;
+type Shelf<V> = Arc<SortedMap<Place, V>>;
 
 impl<V> Default for Shelves<V> {
     fn default() -> Self {
@@ -37,7 +36,7 @@ impl<V: Serialize> Serialize for Shelves<V> {
 impl<'de, V: Data> Deserialize<'de> for Shelves<V> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut all = Self::default();
-        for (place, value) in BTreeMap::<Place, V>::deserialize(deserializer)? {
+        for (place, value) in SortedMap::<Place, V>::deserialize(deserializer)? {
             all.put(place, Some(value));
         }
         Ok(all)
@@ -105,7 +104,7 @@ impl<V: Data> Shelves<V> {
     }
 
     /// The shelf of a place, on which something is about to be put.
-    fn shelf_of(&mut self, place: &Place) -> &mut BTreeMap<Place, V> {
+    fn shelf_of(&mut self, place: &Place) -> &mut SortedMap<Place, V> {
         let at = self.find(place).unwrap_or_else(|| {
             let number = shelf(place.hash);
             let at = self.before(number);

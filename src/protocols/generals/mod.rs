@@ -32,12 +32,11 @@
 mod config;
 mod invariants;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::sim::{Cx, NodeId, Protocol, Span, Status, Work};
+use crate::sim::{Cx, NodeId, Protocol, Span, Status, Work, SortedMap, SortedSet};
 
 pub use config::{Config, Lie, Mutant, Order};
 pub use invariants::{INVARIANTS, Monitor};
@@ -56,7 +55,7 @@ pub struct Node {
     pub decided: Option<Order>,
     /// What it has heard, by which way.
     #[serde(default)]
-    heard: BTreeMap<Path, Order>,
+    heard: SortedMap<Path, Order>,
     /// How many lies it has told.
     #[serde(default)]
     lies: u32,
@@ -144,7 +143,7 @@ impl Protocol for Node {
 impl Node {
     /// A general before its first start.
     pub fn new(config: Config) -> Self {
-        Self { config: config.into(), decided: None, heard: BTreeMap::new(), lies: 0 }
+        Self { config: config.into(), decided: None, heard: SortedMap::new(), lies: 0 }
     }
 
     fn breaks(&self, rule: Mutant) -> bool {
@@ -263,7 +262,7 @@ impl Node {
         let order = match () {
             () if self.config.signed => {
                 // Two orders, both signed: the commander is a traitor.
-                let all: BTreeSet<Order> = self.heard.values().copied().collect();
+                let all: SortedSet<Order> = self.heard.values().copied().collect();
                 if all.len() == 1 { all.first().copied().unwrap_or_default() } else { Order::Retreat }
             }
             () if self.breaks(Mutant::TrustCommander) => {

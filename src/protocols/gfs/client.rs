@@ -7,7 +7,6 @@
 //! ```
 //! What it was told of a chunk it believes for a while, and does without the first two messages. If something fails or nobody
 //! answers for long, it tells the master so, and begins anew [fail].
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -20,7 +19,7 @@ use super::message::{
 };
 use super::names::{Handle, Reason, Verb};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status};
+use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, SortedMap};
 
 /// How often it asks for what nobody has before it gives up.
 const PATIENCE: u32 = 20;
@@ -48,7 +47,7 @@ pub struct Client {
     idle: Vec<u32>,
     /// Where chunks of files are, and until when it believes that.
     #[serde(default)]
-    known: BTreeMap<(Arc<str>, u64), (Arc<Chunk>, Reading)>,
+    known: SortedMap<(Arc<str>, u64), (Arc<Chunk>, Reading)>,
     /// Whose turn it is to be asked first, of those who are as close.
     #[serde(default)]
     turn: usize,
@@ -128,7 +127,7 @@ enum Stage {
 impl Client {
     /// A client before its first start.
     pub fn new(config: Arc<Config>, rack: u32) -> Self {
-        let (lanes, idle, known) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let (lanes, idle, known) = (Vec::new(), Vec::new(), SortedMap::new());
         Self { config, rack, master: 0, lanes, idle, known, turn: 0, logged: 0, landed: None }
     }
 

@@ -1,5 +1,4 @@
 //! What survives a crash: the log of a master, and the replicas of a server.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use super::names::{Handle, Names, Record};
 use super::shelf::Shelf;
 use crate::machines::content::Content;
 use crate::raft;
-use crate::sim::{Chunked, NodeId, Storage};
+use crate::sim::{Chunked, NodeId, Storage, SortedMap};
 
 /// A node's disk: of a master the log, of a server the replicas.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -73,7 +72,7 @@ pub struct Marks {
     /// What was written, in order. The rest is padding, and holes.
     pub written: Vec<Mark>,
     /// The checksums of blocks whose bytes have changed by themselves. Of all others it is that of their bytes.
-    pub sums: BTreeMap<u64, u64>,
+    pub sums: SortedMap<u64, u64>,
 }
 
 /// Bytes that were written together.
@@ -149,7 +148,7 @@ impl Replica {
         let appended = || Mark { from: 0, to, by: None };
         let marks = self.marks.get_or_insert_with(|| {
             let written = if to > 0 { vec![appended()] } else { Vec::new() };
-            Arc::new(Marks { written, sums: BTreeMap::new() })
+            Arc::new(Marks { written, sums: SortedMap::new() })
         });
         Arc::make_mut(marks)
     }

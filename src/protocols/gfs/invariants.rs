@@ -14,7 +14,6 @@
 //! Replicas count whose version is at least the latest under which anybody may have written, also those on servers that are
 //! down: they come back. Where a disk has damaged bytes and knows it, they are no matter. With `ack="eager"` clients are told of
 //! changes that some replicas may never have, so `AcknowledgedEverywhere` does not hold; that is what the option shows.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -24,7 +23,7 @@ use super::message::Tag;
 use super::names::{Handle, Names};
 use super::{Client, Disk, Master, Node, Replica, Server, Write};
 use crate::machines::content::Content;
-use crate::sim::{self, Broken, NodeId, Step, StepKind, View};
+use crate::sim::{self, Broken, NodeId, Step, StepKind, View, SortedMap};
 
 /// How many changes of a chunk are remembered.
 const REMEMBERED: usize = 64;
@@ -33,13 +32,13 @@ const REMEMBERED: usize = 64;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// Who was the last to lead a chunk, and under which version.
-    leaders: BTreeMap<Handle, (u32, NodeId)>,
+    leaders: SortedMap<Handle, (u32, NodeId)>,
     /// Where changes of a chunk belong, by version and number.
-    places: BTreeMap<Handle, BTreeMap<(u32, u64), u64>>,
+    places: SortedMap<Handle, SortedMap<(u32, u64), u64>>,
     /// Records that clients were told of, by chunk and place; those that touch are one.
-    records: BTreeMap<Handle, BTreeMap<u64, Content>>,
+    records: SortedMap<Handle, SortedMap<u64, Content>>,
     /// The last change that each client was told of.
-    landed: BTreeMap<NodeId, Tag>,
+    landed: SortedMap<NodeId, Tag>,
     /// The longest log that an answer rested on.
     logged: u64,
 }

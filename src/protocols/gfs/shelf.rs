@@ -1,5 +1,4 @@
 //! The replicas of a server: thousands of them, in order, and shared with forks until one of them changes.
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -8,6 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::disk::Replica;
 use super::names::Handle;
+use crate::sim::SortedMap;
 
 /// How many replicas lie in one piece of memory at most.
 const BOARD: usize = 128;
@@ -154,12 +154,14 @@ impl Serialize for Shelf {
 }
 impl<'de> Deserialize<'de> for Shelf {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        BTreeMap::deserialize(deserializer).map(Self::of_sorted)
+        SortedMap::deserialize(deserializer).map(Self::of_sorted)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use proptest::prelude::*;
 
     use super::*;

@@ -4,12 +4,11 @@
 //! |---|---|
 //! | StrongAccuracy | strong accuracy: no process is suspected before it crashes |
 //! | PausesDoNotCount | the distribution is that of intervals between heartbeats, not of outages |
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::Node;
-use crate::sim::{self, Broken, NodeId, Step, View};
+use crate::sim::{self, Broken, NodeId, Step, View, SortedMap};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["StrongAccuracy", "PausesDoNotCount"];
@@ -18,10 +17,10 @@ pub const INVARIANTS: &[&str] = &["StrongAccuracy", "PausesDoNotCount"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// Who suspected whom after its last step, and how many intervals counted then.
-    suspicions: BTreeMap<(NodeId, NodeId), u64>,
+    suspicions: SortedMap<(NodeId, NodeId), u64>,
     /// How many intervals had counted when the last suspicion ended.
     #[serde(default)]
-    ended: BTreeMap<(NodeId, NodeId), u64>,
+    ended: SortedMap<(NodeId, NodeId), u64>,
 }
 
 impl sim::Monitor<Node> for Monitor {

@@ -24,14 +24,13 @@
 //! Among n nodes that is n(n - 1) messages an interval.
 mod invariants;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::detector::{self, Detector, Standing};
 use crate::machines::configuration::Member;
-use crate::sim::{Cx, NodeId, Part, Protocol, Span, Status, Time};
+use crate::sim::{Cx, NodeId, Part, Protocol, Span, Status, Time, SortedMap, SortedSet};
 
 pub use invariants::{INVARIANTS, Monitor};
 
@@ -71,10 +70,10 @@ pub struct Node {
     detector: detector::Node,
     /// The latest life of others that it has heard of.
     #[serde(default)]
-    lives: BTreeMap<NodeId, u32>,
+    lives: SortedMap<NodeId, u32>,
     /// Whom it takes for down.
     #[serde(default)]
-    suspected: BTreeSet<NodeId>,
+    suspected: SortedSet<NodeId>,
 }
 
 /// A message.
@@ -163,12 +162,12 @@ impl Protocol for Node {
 impl Node {
     /// A node before its first start.
     pub fn new(config: Config) -> Self {
-        let (lives, suspected) = (BTreeMap::new(), BTreeSet::new());
+        let (lives, suspected) = (SortedMap::new(), SortedSet::new());
         Self { config: config.into(), detector: detector::Node::default(), lives, suspected }
     }
 
     /// Whom it takes for down.
-    pub fn suspected(&self) -> &BTreeSet<NodeId> {
+    pub fn suspected(&self) -> &SortedSet<NodeId> {
         &self.suspected
     }
 

@@ -8,7 +8,6 @@
 //! | OutputAtomic | 3.3: the final file system state contains just the data produced by one execution of a reduce task |
 //!
 //! Those of the file system are checked as well, on what its parts of these nodes do.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -19,19 +18,19 @@ use super::message::{AttemptId, Write};
 use super::{Coordinator, Course, Machine, Node, Stage};
 use crate::gfs;
 use crate::machines::content::Content;
-use crate::sim::{self, Broken, NodeId, NodeView, Step, View};
+use crate::sim::{self, Broken, NodeId, NodeView, Step, View, SortedMap, SortedSet};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     files: gfs::Monitor,
     /// Files of outputs that were found to be whole.
-    whole: BTreeSet<Arc<str>>,
+    whole: SortedSet<Arc<str>>,
     /// Jobs whose end was looked at.
-    over: BTreeSet<u32>,
+    over: SortedSet<u32>,
     /// By job and reduce task the attempt whose output has its name.
     #[serde(default)]
-    named: BTreeMap<u32, BTreeMap<u32, AttemptId>>,
+    named: SortedMap<u32, SortedMap<u32, AttemptId>>,
 }
 
 impl sim::Monitor<Node> for Monitor {
@@ -179,7 +178,7 @@ impl Monitor {
 fn check_pieces(id: NodeId, machine: &Machine, report: &mut Vec<Broken>) {
     for running in machine.running.values() {
         let Stage::Spill(Some(had)) = &running.stage else { continue };
-        let mut counts = BTreeMap::<u32, u32>::new();
+        let mut counts = SortedMap::<u32, u32>::new();
         had.iter().for_each(|Made { task, .. }| *counts.entry(*task).or_default() += 1);
         let task = running.attempt.task;
         if let Some(map) = (0..running.maps()).find(|it| counts.get(it) != Some(&1)) {

@@ -5,7 +5,6 @@
 //!  reduce:  begins --> fetches its pieces [shuffle] --> sorts --> writes a draft of its output --> tells
 //! ```
 //! A step ends with a timer, or with an answer of the file system [go_on]. What it has made is lost with its process.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +16,7 @@ use super::message::{Attempt, AttemptId, Ended, Failure, Kind, Msg, Report, Task
 use super::shuffle::Shuffle;
 use super::{Node, with_client};
 use crate::gfs::{self, Reason, Verb};
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, Time, Work};
+use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, Time, Work, SortedMap, SortedSet};
 
 /// Bytes that a reduce task has fetched go to its disk when there are so many.
 const SPILL: u64 = 16 << 20;
@@ -48,10 +47,10 @@ pub struct Machine {
     heard: u64,
     /// What it has of jobs.
     #[serde(default)]
-    pub jobs: BTreeMap<u32, Held>,
+    pub jobs: SortedMap<u32, Held>,
     /// What it is doing.
     #[serde(default)]
-    pub running: BTreeMap<AttemptId, Running>,
+    pub running: SortedMap<AttemptId, Running>,
     /// What has ended, and the report that first said so.
     #[serde(default)]
     ended: Vec<(u64, Ended)>,
@@ -62,7 +61,7 @@ pub struct Machine {
 pub struct Held {
     job: Submitted,
     /// Attempts to map whose pieces are on its disk.
-    pub made: BTreeSet<AttemptId>,
+    pub made: SortedSet<AttemptId>,
     /// Those that count.
     kept: Arc<Kept>,
     /// What has become of map tasks.
@@ -130,8 +129,8 @@ impl Machine {
             edition: 0,
             reports: 0,
             heard: 0,
-            jobs: BTreeMap::new(),
-            running: BTreeMap::new(),
+            jobs: SortedMap::new(),
+            running: SortedMap::new(),
             ended: Vec::new(),
         }
     }
@@ -196,7 +195,7 @@ impl Machine {
     fn report(&mut self, cx: &mut Cx<'_, Node>) {
         self.reports += 1;
         let now = cx.now();
-        let mut jobs: BTreeMap<u32, (u32, [u64; 3])> =
+        let mut jobs: SortedMap<u32, (u32, [u64; 3])> =
             self.jobs.iter().map(|(job, it)| (*job, (it.news.len() as u32, it.moved))).collect();
         for it in self.running.values() {
             if let Some((_, moved)) = jobs.get_mut(&it.attempt.job) {
@@ -223,7 +222,7 @@ impl Machine {
         if tasks.era != self.era {
             // It was given up: others do what it was doing.
             self.running.keys().copied().collect::<Vec<_>>().into_iter().for_each(|it| self.stop(cx, it));
-            (self.era, self.jobs, self.ended) = (tasks.era, BTreeMap::new(), Vec::new());
+            (self.era, self.jobs, self.ended) = (tasks.era, SortedMap::new(), Vec::new());
         }
         self.ended.retain(|(since, _)| *since > tasks.number);
         tasks.stop.iter().for_each(|it| self.stop(cx, *it));
@@ -259,7 +258,7 @@ impl Machine {
         let id = attempt.id;
         let held = self.jobs.entry(attempt.job).or_insert_with(|| Held {
             job: job.clone(),
-            made: BTreeSet::new(),
+            made: SortedSet::new(),
             kept: Arc::default(),
             news: Chronicle::default(),
             moved: [0; 3],

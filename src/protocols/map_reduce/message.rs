@@ -1,5 +1,4 @@
 //! What nodes say, what they can be asked, and what survives a crash.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -8,7 +7,7 @@ use super::coordinator::{Saved, Won};
 use super::job::{Job, Made};
 use super::known::{Chronicle, Kept, Submitted};
 use crate::gfs::{self, Reason};
-use crate::sim::{Chunked, NodeId, OpId, Reading, Storage};
+use crate::sim::{Chunked, NodeId, OpId, Reading, Storage, SortedMap};
 
 /// The name of an attempt to do a task: no other one ever has it.
 pub type AttemptId = u64;
@@ -269,7 +268,7 @@ pub struct Open {
     /// What there is to do.
     pub job: Submitted,
     /// The attempts of reduce tasks that count, if a coordinator may need to know after a crash.
-    pub won: BTreeMap<u32, Arc<Decided>>,
+    pub won: SortedMap<u32, Arc<Decided>>,
     /// Why it comes to nothing, if it does: what it has written is being deleted.
     #[serde(default)]
     pub failed: Option<Failure>,
@@ -290,7 +289,7 @@ pub struct Disk {
     /// Of the file system.
     pub files: gfs::Disk,
     /// Jobs that nobody has been answered about.
-    pub open: BTreeMap<u32, Open>,
+    pub open: SortedMap<u32, Open>,
     /// How far they were when that was last written down.
     pub saved: Option<Arc<Saved>>,
 }

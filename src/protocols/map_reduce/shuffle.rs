@@ -2,7 +2,7 @@
 //!
 //! The coordinator tells with its heartbeats how many map tasks have ended where. A machine that has few is not asked before
 //! all have ended: M x R pieces take a few messages for each machine and reduce task.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use super::config::{Config, Mutant};
 use super::job::Made;
 use super::known::{Chronicle, Holding, Kept};
 use super::message::News;
-use crate::sim::Reading;
+use crate::sim::{Reading, SortedMap};
 
 /// How many machines are asked at a time.
 const ASKED: usize = 4;
@@ -54,12 +54,12 @@ struct Fetched {
     /// Those whose piece is there.
     tasks: Vec<u64>,
     /// Attempts that are not the first of their task.
-    later: BTreeMap<u32, u32>,
+    later: SortedMap<u32, u32>,
 }
 
 impl Fetched {
     fn new(maps: u32) -> Self {
-        Self { maps, tasks: vec![0; maps.div_ceil(64) as usize], later: BTreeMap::new() }
+        Self { maps, tasks: vec![0; maps.div_ceil(64) as usize], later: SortedMap::new() }
     }
 
     /// Takes note of a piece. False: there was one of that task.

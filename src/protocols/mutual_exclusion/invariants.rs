@@ -4,13 +4,12 @@
 //! |---|---|---|
 //! | MutualExclusion | condition I: who is inside must leave before another one enters | `Mutex` |
 //! | GrantOrder | condition II: requests are granted in the order in which they are made | |
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::message::Stamp;
 use super::{Node, Phase};
-use crate::sim::{self, Broken, NodeId, Step, View};
+use crate::sim::{self, Broken, NodeId, Step, View, SortedMap};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["MutualExclusion", "GrantOrder"];
@@ -19,7 +18,7 @@ pub const INVARIANTS: &[&str] = &["MutualExclusion", "GrantOrder"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// Who is inside, by which request. Who has crashed there stays: nobody knows that it has left.
-    inside: BTreeMap<NodeId, Stamp>,
+    inside: SortedMap<NodeId, Stamp>,
     /// The latest request that was granted.
     latest: Option<Stamp>,
 }

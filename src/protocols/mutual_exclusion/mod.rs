@@ -32,13 +32,13 @@ mod config;
 mod invariants;
 mod message;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Lamport, Rule};
-use crate::sim::{Cx, NodeId, OpId, Outcome, Protocol, Request, Span, Status, Time, Whole};
+use crate::sim::{Cx, NodeId, OpId, Outcome, Protocol, Request, Span, Status, Time, Whole, SortedMap, SortedSet};
 
 pub use config::{Algorithm, Config, Mutant};
 pub use invariants::{INVARIANTS, Monitor};
@@ -58,11 +58,11 @@ pub struct Node {
     /// Who asks next: (whom to answer, how long to stay; none: until it is told).
     next: VecDeque<(OpId, Option<Time>)>,
     /// All requests that are not done (Lamport).
-    queue: BTreeSet<Stamp>,
+    queue: SortedSet<Stamp>,
     /// The latest stamp of everybody else (Lamport).
-    heard: BTreeMap<NodeId, u64>,
+    heard: SortedMap<NodeId, u64>,
     /// Who has answered this node's request (Ricart and Agrawala).
-    answered: BTreeSet<NodeId>,
+    answered: SortedSet<NodeId>,
     /// Whose requests are answered when this node leaves (Ricart and Agrawala).
     deferred: Vec<Stamp>,
     forgotten: bool,

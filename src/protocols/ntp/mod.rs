@@ -51,13 +51,12 @@ mod message;
 mod stage;
 mod upstream;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Interval, Software, truechimers};
-use crate::sim::{Believed, Cx, NodeId, Protocol, Reading, Status, Time};
+use crate::sim::{Believed, Cx, NodeId, Protocol, Reading, Status, Time, SortedMap};
 
 pub use config::{Config, Mutant};
 pub use invariants::{INVARIANTS, Monitor};
@@ -75,7 +74,7 @@ pub struct Node {
     pub clock: Software,
     /// Whom it has the time from; nobody, if it does not have it.
     pub system: Option<System>,
-    upstreams: BTreeMap<NodeId, Upstream>,
+    upstreams: SortedMap<NodeId, Upstream>,
     /// Whom the majority contradicts.
     falsetickers: Vec<NodeId>,
     /// Whether its clock was set, and whether it should be stepped.
@@ -180,7 +179,7 @@ impl Node {
             config: config.into(),
             clock: Software::default(),
             system: None,
-            upstreams: BTreeMap::new(),
+            upstreams: SortedMap::new(),
             falsetickers: Vec::new(),
             stage: Stage::default(),
         }

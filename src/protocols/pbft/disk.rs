@@ -1,11 +1,10 @@
 //! What survives a crash: what a replica has agreed to, so that it does not agree to something else afterwards.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::message::{Certificate, Proposal, Stable};
-use crate::sim::Storage;
+use crate::sim::{Storage, SortedMap};
 
 /// A node's disk; a client only counts its lives.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -15,7 +14,7 @@ pub struct Disk {
     /// The latest view that it works in or wants.
     pub view: View,
     /// What has a number after the last checkpoint.
-    pub slots: BTreeMap<u64, Slot>,
+    pub slots: SortedMap<u64, Slot>,
     /// The last checkpoint that enough others share.
     pub stable: Arc<Stable>,
 }

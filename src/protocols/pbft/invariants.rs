@@ -4,7 +4,6 @@
 //! |---|---|
 //! | SameRequests | section 4.2: if committed-local(m, v, n, i) is true, no other request commits with number n |
 //! | OnlyAsked | section 3: a faulty replica cannot forge a client's request |
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +11,7 @@ use super::Node;
 use super::disk::Write;
 use super::message::digest;
 use super::proof::Proof;
-use crate::sim::{self, Broken, Step, StepKind, View};
+use crate::sim::{self, Broken, Step, StepKind, View, SortedMap};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["SameRequests", "OnlyAsked"];
@@ -21,7 +20,7 @@ pub const INVARIANTS: &[&str] = &["SameRequests", "OnlyAsked"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// Which request has which number.
-    agreed: BTreeMap<u64, Proof>,
+    agreed: SortedMap<u64, Proof>,
 }
 
 impl sim::Monitor<Node> for Monitor {

@@ -2,7 +2,6 @@
 //!
 //! This file has what happens while the primary does its work; `views.rs` has what comes when it does not, and `missed.rs` how
 //! a replica learns of what it has missed.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -14,7 +13,7 @@ use super::message::{Certificate, Msg, NewView, Proposal, Request, Timer, ViewCh
 use super::proof::{Proof, Said, prove};
 use crate::machines::answered::Memory;
 use crate::replicas;
-use crate::sim::{Cx, NodeId, Span, Status};
+use crate::sim::{Cx, NodeId, Span, Status, SortedMap, SortedSet};
 
 /// How many proposals for later views are kept until those begin.
 const MOST_EARLY: usize = 1_024;
@@ -45,25 +44,25 @@ pub struct Replica {
     pub(super) last: u64,
     /// What others have said about numbers.
     #[serde(default)]
-    pub(super) votes: BTreeMap<u64, Votes>,
+    pub(super) votes: SortedMap<u64, Votes>,
     /// Requests that are not carried out yet, one for each lane of a client.
     #[serde(default)]
-    pub(super) pending: BTreeMap<(NodeId, u32), Arc<Request>>,
+    pub(super) pending: SortedMap<(NodeId, u32), Arc<Request>>,
     /// Proposals for views that have not begun here.
     #[serde(default)]
     pub(super) early: Vec<(u32, u64, Proposal)>,
     /// The latest view that every replica wants, and what it has.
     #[serde(default)]
-    pub(super) changes: BTreeMap<NodeId, Arc<ViewChange>>,
+    pub(super) changes: SortedMap<NodeId, Arc<ViewChange>>,
     /// What the present view began with.
     #[serde(default)]
     pub(super) begun: Option<Arc<NewView>>,
     /// The latest state of every replica, as it says.
     #[serde(default)]
-    pub(super) checkpoints: BTreeMap<NodeId, (u64, u64)>,
+    pub(super) checkpoints: SortedMap<NodeId, (u64, u64)>,
     /// Its own states that are not known yet to be those of others.
     #[serde(default)]
-    pub(super) states: BTreeMap<u64, replicas::Replica>,
+    pub(super) states: SortedMap<u64, replicas::Replica>,
     /// How many views have gone without a request being carried out.
     #[serde(default)]
     pub(super) failures: u32,
@@ -75,7 +74,7 @@ pub struct Replica {
     pub(super) waits: bool,
     /// The greatest number that every other replica has spoken of.
     #[serde(default)]
-    pub(super) heard_of: BTreeMap<NodeId, u64>,
+    pub(super) heard_of: SortedMap<NodeId, u64>,
     /// Its own name.
     #[serde(default)]
     id: NodeId,
@@ -84,18 +83,18 @@ pub struct Replica {
 /// What replicas have said about a number: the latest of each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Votes {
-    prepares: BTreeMap<NodeId, (u32, Proof)>,
-    commits: BTreeMap<NodeId, (u32, Proof)>,
+    prepares: SortedMap<NodeId, (u32, Proof)>,
+    commits: SortedMap<NodeId, (u32, Proof)>,
 }
 
 impl Votes {
     /// Who has said something, of those that count.
-    fn of(votes: &BTreeMap<NodeId, (u32, Proof)>, said: (u32, Proof)) -> Vec<NodeId> {
+    fn of(votes: &SortedMap<NodeId, (u32, Proof)>, said: (u32, Proof)) -> Vec<NodeId> {
         votes.iter().filter(|(_, it)| **it == said).map(|(node, _)| *node).collect()
     }
 
     /// Somebody says something; in one view the first word counts.
-    fn note(votes: &mut BTreeMap<NodeId, (u32, Proof)>, from: NodeId, said: (u32, Proof)) {
+    fn note(votes: &mut SortedMap<NodeId, (u32, Proof)>, from: NodeId, said: (u32, Proof)) {
         if votes.get(&from).is_none_or(|it| it.0 < said.0) {
             votes.insert(from, said);
         }
@@ -111,17 +110,17 @@ impl Replica {
             executed: 0,
             state: replicas::Replica::default(),
             last: 0,
-            votes: BTreeMap::new(),
-            pending: BTreeMap::new(),
+            votes: SortedMap::new(),
+            pending: SortedMap::new(),
             early: Vec::new(),
-            changes: BTreeMap::new(),
+            changes: SortedMap::new(),
             begun: None,
-            checkpoints: BTreeMap::new(),
-            states: BTreeMap::new(),
+            checkpoints: SortedMap::new(),
+            states: SortedMap::new(),
             failures: 0,
             nudges: 0,
             waits: false,
-            heard_of: BTreeMap::new(),
+            heard_of: SortedMap::new(),
             id: NodeId::default(),
         }
     }
@@ -313,7 +312,7 @@ impl Replica {
     /// The primary proposes what has no number in this view.
     pub(super) fn propose_pending(&mut self, cx: &mut Cx<'_, Node>) {
         let of_view = cx.disk().slots.values().filter(|it| it.view == self.view.number);
-        let proposed: BTreeSet<Proof> = of_view.map(|it| digest(&it.proposal)).collect();
+        let proposed: SortedSet<Proof> = of_view.map(|it| digest(&it.proposal)).collect();
         let open: Vec<_> =
             self.pending.values().filter(|it| !proposed.contains(&it.proof)).cloned().collect();
         open.into_iter().for_each(|it| self.propose(cx, it));

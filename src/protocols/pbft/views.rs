@@ -6,7 +6,6 @@
 //!     |                                                   enough want it, and nobody leads it '--'
 //!     '---- the new primary proves that enough want it, and what they have [begin_view] ------'
 //! ```
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Node;
@@ -15,7 +14,7 @@ use super::disk::{View, Write};
 use super::message::{Certificate, Msg, NewView, Proposal, ViewChange, digest};
 use super::proof::{Proof, Said};
 use super::replica::Replica;
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedMap};
 
 impl Replica {
     /// Works in no view until this one, or a later one, begins.
@@ -101,7 +100,7 @@ impl Replica {
         cx.write(Write::View(self.view));
         cx.note("view", new.view.into());
         let (base, agreed) = match self.config.breaks(Mutant::ForgetPrepared) {
-            true => (self.executed, BTreeMap::new()),
+            true => (self.executed, SortedMap::new()),
             false => what_is_left(&new),
         };
         self.begun = Some(new);
@@ -162,10 +161,10 @@ impl Config {
 
 /// The last checkpoint of those who want a view, and what may have been agreed on since: of each number what was agreed on last;
 /// nothing where there is a gap.
-fn what_is_left(new: &NewView) -> (u64, BTreeMap<u64, Proposal>) {
+fn what_is_left(new: &NewView) -> (u64, SortedMap<u64, Proposal>) {
     let changes = || new.changes.iter().map(|(_, change, _)| change);
     let base = changes().map(|it| it.stable).max().unwrap_or(0);
-    let mut latest: BTreeMap<u64, &Certificate> = BTreeMap::new();
+    let mut latest: SortedMap<u64, &Certificate> = SortedMap::new();
     for (number, agreed) in changes().flat_map(|it| &it.prepared).filter(|it| it.0 > base) {
         let known = latest.entry(*number).or_insert(agreed);
         if known.view < agreed.view {

@@ -21,7 +21,6 @@
 //!
 //! What is on a disk but not yet durable may be lost, and then a term or a vote falls back, harmlessly: nobody
 //! has heard of it. A vote that a candidate has counted was heard.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -31,7 +30,7 @@ use super::config::ConfEffective;
 use super::quorum::{Tally, Voters};
 use super::states::States;
 use super::{Command, Disk, Entry, Node, Role, Server, Write};
-use crate::sim::{self, Broken, Chunked, Fingerprint, NodeId, Step, StepKind, View};
+use crate::sim::{self, Broken, Chunked, Fingerprint, NodeId, Step, StepKind, View, SortedMap};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -41,13 +40,13 @@ pub struct Monitor {
     /// What was committed, by index less one.
     committed: Chunked<Committed>,
     /// Who led which term.
-    leaders: BTreeMap<u64, NodeId>,
+    leaders: SortedMap<u64, NodeId>,
     /// In which term whose vote was counted, and for whom.
-    votes: BTreeMap<(u64, NodeId), NodeId>,
+    votes: SortedMap<(u64, NodeId), NodeId>,
     /// Whether it saw a log whose beginning nobody knew.
     guessed: bool,
     /// Hashes of the states that snapshots hold, by the index of the last entry they stand for.
-    snapshots: BTreeMap<u64, u64>,
+    snapshots: SortedMap<u64, u64>,
     /// The states of machines from outside.
     states: States,
 }

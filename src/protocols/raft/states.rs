@@ -3,12 +3,11 @@
 //! The machines of this crate cannot do otherwise. One from outside may: it draws lots, reads a clock, or goes through a set
 //! in the order of addresses; then logs agree, and states do not. Of the last indices at which somebody stood after a
 //! step, the states are kept; a difference stays, so that looking at some indices is enough.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::machines::store::{Custom, Machine};
-use crate::sim::{Broken, Bytes, NodeId, StepKind};
+use crate::sim::{Broken, Bytes, NodeId, StepKind, SortedMap};
 
 /// How many states are kept.
 const KEPT: usize = 64;
@@ -17,9 +16,9 @@ const KEPT: usize = 64;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct States {
     /// By the index of the last entry that was applied: the first node that stood there, and its state.
-    at: BTreeMap<u64, (NodeId, Bytes)>,
+    at: SortedMap<u64, (NodeId, Bytes)>,
     /// Where each node stood after its last step.
-    stood: BTreeMap<NodeId, (u32, u64)>,
+    stood: SortedMap<NodeId, (u32, u64)>,
 }
 
 impl States {

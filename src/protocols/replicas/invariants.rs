@@ -11,7 +11,6 @@
 //! Who serves says the configuration service; where there is none, everybody who thinks so. Logs are compared where one of them
 //! has grown: as long as every entry agrees when it is written, all do. Nodes that are down count with what is on their disks,
 //! until they come up again and are others.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -20,19 +19,19 @@ use super::{Client, Disk, Kept, Log, Node, Server, Write};
 use crate::configuration::Scheme;
 use crate::machines::answered::Session;
 use crate::machines::configuration::Member;
-use crate::sim::{self, Broken, NodeId, Step, StepKind, View};
+use crate::sim::{self, Broken, NodeId, Step, StepKind, View, SortedMap};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// Who was the first, and who the last, of which epoch.
-    ends: BTreeMap<(u32, bool), NodeId>,
+    ends: SortedMap<(u32, bool), NodeId>,
     /// The requests that every client waits for.
-    open: BTreeMap<NodeId, Vec<Session>>,
+    open: SortedMap<NodeId, Vec<Session>>,
     /// Of those that clients were told of, the one with the greatest number.
     answered: Option<(u64, Session)>,
     /// Every server's copy of the state.
-    copies: BTreeMap<NodeId, Seen>,
+    copies: SortedMap<NodeId, Seen>,
 }
 
 /// A copy of the state after the last step of its server.
@@ -43,7 +42,7 @@ struct Seen {
     /// How many it has carried out.
     count: u64,
     /// The last request that it has seen of every lane.
-    lanes: BTreeMap<(NodeId, u32), u64>,
+    lanes: SortedMap<(NodeId, u32), u64>,
     /// Whether these are all lanes: it was handed over otherwise.
     whole: bool,
 }
@@ -94,7 +93,7 @@ impl Monitor {
         let (applied, count) = (server.applied, server.replica.count);
         let seen = self.copies.entry(step.node).or_default();
         if another || applied < seen.applied {
-            *seen = Seen { applied, count, whole: applied == 0, lanes: BTreeMap::new() };
+            *seen = Seen { applied, count, whole: applied == 0, lanes: SortedMap::new() };
             return;
         }
         let (mut new, mut unsure) = (0, 0);

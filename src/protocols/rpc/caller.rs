@@ -8,7 +8,6 @@
 //!                        over <-----------------------'------------' no more tries [end]
 //! ```
 //! Servers whose methods ask other services are such askers, too.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -20,7 +19,7 @@ use super::shape::Shape;
 use super::{Node, lines::Lines};
 use crate::machines::ascending::Ascending;
 use crate::machines::json::Json;
-use crate::sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, Span, Time};
+use crate::sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, Span, Time, SortedMap};
 
 /// The calls of a node. All of it is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -31,7 +30,7 @@ pub struct Caller {
     /// Calls that are not over, by the number that they had first.
     pub open: Ascending<u64, Open>,
     /// The latest known life of each server, where that is not the first.
-    lives: BTreeMap<NodeId, u32>,
+    lives: SortedMap<NodeId, u32>,
     /// What has been taken out of the budget.
     spent: u32,
     /// How many requests were sent.

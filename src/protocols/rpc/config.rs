@@ -1,12 +1,11 @@
 //! What nodes are told when they are set up, and the ways to set them up wrong on purpose.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::service::split;
 use crate::protocols::tcp;
-use crate::sim::{NodeId, Span, Time};
+use crate::sim::{NodeId, Span, Time, SortedMap};
 
 /// What is promised about a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -123,11 +122,11 @@ pub struct Config {
     /// What carries them.
     pub transport: Transport,
     /// Who offers which service.
-    pub services: BTreeMap<Arc<str>, NodeId>,
+    pub services: SortedMap<Arc<str>, NodeId>,
     /// Who is asked for a service that nobody offers.
     pub server: NodeId,
     /// How long methods take, by their names; that of `""` holds for all others.
-    pub compute: BTreeMap<Arc<str>, Span>,
+    pub compute: SortedMap<Arc<str>, Span>,
     /// What the layers below a program take, on each side and each way.
     pub cost: Time,
     /// How connections are set up.

@@ -1,5 +1,4 @@
 //! What survives a crash: a service's state in every semantics, and its replies where calls are carried out exactly once.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -8,7 +7,7 @@ use super::memory::{Known, Memory, Reply};
 use super::message::Head;
 use super::service::Service;
 use crate::machines::json::Json;
-use crate::sim::{NodeId, Reading, Storage};
+use crate::sim::{NodeId, Reading, Storage, SortedMap};
 
 /// A call, as a server knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -43,9 +42,9 @@ pub struct Disk {
     /// The number of its next question to another service, where that is to survive.
     pub next: u64,
     /// The unfinished methods that have asked others: whoever runs them anew asks by the same numbers.
-    pub asked: BTreeMap<Key, Box<Begun>>,
+    pub asked: SortedMap<Key, Box<Begun>>,
     /// The calls that have failed, where nothing else is remembered: a late copy of one must not be carried out.
-    pub failed: BTreeMap<Key, Reply>,
+    pub failed: SortedMap<Key, Reply>,
     /// Of connections, nothing is kept.
     #[serde(skip)]
     pub none: (),
@@ -184,7 +183,7 @@ impl Storage for Disk {
 }
 
 /// Puts a value where another one was, or none; returns what was there.
-fn swap<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> Option<V> {
+fn swap<K: Ord, V>(map: &mut SortedMap<K, V>, key: K, value: Option<V>) -> Option<V> {
     match value {
         Some(value) => map.insert(key, value),
         None => map.remove(&key),

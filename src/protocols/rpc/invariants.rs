@@ -8,13 +8,12 @@
 //!
 //! A run that a crash takes back, with everything that hung on it, does not count. Of calls that were open when somebody
 //! began to look, nobody knows whether they had been carried out.
-use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::Node;
 use super::disk::{Key, Write};
-use crate::sim::{self, Broken, NodeId, NodeView, Outcome, Step, StepKind, View};
+use crate::sim::{self, Broken, NodeId, NodeView, Outcome, Step, StepKind, View, SortedMap, SortedSet};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["RunsOnce", "DoneHasRun", "FailedHasNotRun"];
@@ -23,13 +22,13 @@ pub const INVARIANTS: &[&str] = &["RunsOnce", "DoneHasRun", "FailedHasNotRun"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// How often the method of each call has returned.
-    runs: BTreeMap<Key, u32>,
+    runs: SortedMap<Key, u32>,
     /// The calls that were open when somebody began to look.
     #[serde(default)]
-    earlier: BTreeSet<Key>,
+    earlier: SortedSet<Key>,
     /// The calls that have failed.
     #[serde(default)]
-    failed: BTreeSet<Key>,
+    failed: SortedSet<Key>,
 }
 
 impl sim::Monitor<Node> for Monitor {

@@ -1,5 +1,4 @@
 //! What carries letters: datagrams, or connections, one from each asker to each server.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -8,10 +7,10 @@ use super::config::{Semantics, Transport};
 use super::message::{Head, Kind, Letter, Msg, Timer};
 use super::{Node, disk::Disk, disk::Write};
 use crate::protocols::tcp::{self, Failure, Payload, Socket};
-use crate::sim::{Cx, NodeId, Part};
+use crate::sim::{Cx, NodeId, Part, SortedMap};
 
 /// Connections of an asker, by server.
-pub type Lines = BTreeMap<NodeId, Line>;
+pub type Lines = SortedMap<NodeId, Line>;
 
 /// The connection with a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

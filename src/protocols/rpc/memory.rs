@@ -2,16 +2,15 @@
 //!
 //! Calls of one client run side by side, so the last reply alone would not do: a late copy of an earlier call must find
 //! its own.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::message::{Head, Letter};
-use crate::sim::NodeId;
+use crate::sim::{NodeId, SortedMap};
 
 /// The clients that a server remembers.
-pub type Memory = BTreeMap<NodeId, Known>;
+pub type Memory = SortedMap<NodeId, Known>;
 
 /// What is known of a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -11,7 +11,7 @@
 //! ```
 //! A method that asks other services is run anew with each answer, until it ends, and only then what it does counts: so
 //! whatever it raises has changed nothing. More of that stands in `asking.rs`.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -26,19 +26,19 @@ use super::service::{Question, Ran, Service, Told};
 use crate::machines::json::Json;
 use crate::machines::store::Custom;
 use crate::protocols::tcp::Socket;
-use crate::sim::{Cx, NodeId, Reading, Time};
+use crate::sim::{Cx, NodeId, Reading, Time, SortedMap};
 
 /// What a server has in hand. All of it is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Desk {
     /// The methods that run.
-    pub(super) works: BTreeMap<u64, Work>,
+    pub(super) works: SortedMap<u64, Work>,
     pub(super) count: u64,
     /// Its replies, where they are lost in a crash.
     replies: Memory,
     /// The unfinished methods that have asked others, likewise.
-    pub(super) asked: BTreeMap<Key, Box<Begun>>,
+    pub(super) asked: SortedMap<Key, Box<Begun>>,
     /// Those that keep the service's state until they end.
     pub(super) keepers: Vec<u64>,
     /// Those that wait for that, in their order.
@@ -82,7 +82,7 @@ impl Desk {
     }
 
     fn take(&mut self, key: Key) -> Option<(u64, Work)> {
-        self.find(key).and_then(|id| self.works.remove_entry(&id))
+        self.find(key).and_then(|id| Some((id, self.works.remove(&id)?)))
     }
 }
 
@@ -201,7 +201,7 @@ impl Node {
     }
 
     /// Where the questions of unfinished methods are.
-    pub(super) fn asked<'a>(&'a self, cx: &'a Cx<'_, Self>) -> &'a BTreeMap<Key, Box<Begun>> {
+    pub(super) fn asked<'a>(&'a self, cx: &'a Cx<'_, Self>) -> &'a SortedMap<Key, Box<Begun>> {
         if self.config.semantics == Semantics::ExactlyOnce { &cx.disk().asked } else { &self.desk.asked }
     }
 

@@ -5,7 +5,6 @@
 //!  if somebody keeps too many diffs: who has written to a page last gets all diffs of it, the others give it up,
 //!  they meet again, and all diffs and notices are forgotten                           2(n - 1) more
 //! ```
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -16,14 +15,14 @@ use super::log::Event;
 use super::machine::{Machine, Phase, Provided};
 use super::message::{Arrival, Departure, Interval, Msg, News, Tag};
 use super::requests::What;
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// Who manages the barrier.
 const MANAGER: NodeId = NodeId(0);
 
 /// Who has come to the barrier.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Gathered(BTreeMap<NodeId, (Tag, Arc<Arrival>)>);
+pub struct Gathered(SortedMap<NodeId, (Tag, Arc<Arrival>)>);
 
 impl Gathered {
     /// The machines that wait for the others.
@@ -57,7 +56,7 @@ impl Machine {
         }
         let news = News { vector: self.knows.vector.clone(), intervals: self.knows.untold(self.me) };
         let full = self.phase == Phase::Told && self.config.causal && self.kept > self.config.collect_above;
-        let tag = self.begin(cx, What::Barrier, BTreeSet::new());
+        let tag = self.begin(cx, What::Barrier, SortedSet::new());
         self.say(cx, MANAGER, Msg::Arrive(tag, Arc::new(Arrival { news, full })));
         Provided::Awaited
     }

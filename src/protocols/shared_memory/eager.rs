@@ -2,7 +2,6 @@
 //! changed goes to all who have a copy, and they say that it is in.
 //!
 //! Whose copies there are knows the home of a page, where they come from.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::config::Start;
@@ -11,7 +10,7 @@ use super::machine::{Machine, Phase};
 use super::memory::Access;
 use super::message::{Dated, Msg, Tag};
 use super::requests::What;
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// What has changed on some pages.
 type Changes = Vec<(u32, Arc<Diff>)>;
@@ -21,11 +20,11 @@ const LATER: u64 = 1 << 63;
 
 impl Machine {
     /// Who has copies of a page, as far as this machine knows.
-    pub(super) fn copies(&mut self, page: u32) -> &mut BTreeSet<NodeId> {
+    pub(super) fn copies(&mut self, page: u32) -> &mut SortedSet<NodeId> {
         let (all, home) = (self.config.machines, self.memory.pages[page as usize].home);
         let first = match self.config.start {
             Start::Everywhere => (0..all).map(NodeId).collect(),
-            Start::Divided | Start::First => BTreeSet::from([home]),
+            Start::Divided | Start::First => SortedSet::from([home]),
         };
         self.copied.entry(page).or_insert(first)
     }
@@ -47,7 +46,7 @@ impl Machine {
                 changes.push((number, Arc::new(diff)));
             }
         }
-        self.tell(cx, changes, BTreeMap::new())
+        self.tell(cx, changes, SortedMap::new())
     }
 
     /// Sends changes to all who have a copy and have not been told.
@@ -55,9 +54,9 @@ impl Machine {
         &mut self,
         cx: &mut Cx<'_, Self>,
         changes: Changes,
-        mut told: BTreeMap<u32, BTreeSet<NodeId>>,
+        mut told: SortedMap<u32, SortedSet<NodeId>>,
     ) -> bool {
-        let mut parts: BTreeMap<NodeId, Changes> = BTreeMap::new();
+        let mut parts: SortedMap<NodeId, Changes> = SortedMap::new();
         for (page, diff) in &changes {
             let (copies, told) = (self.copies(*page).clone(), told.entry(*page).or_default());
             for machine in copies.into_iter().filter(|it| *it != self.me) {

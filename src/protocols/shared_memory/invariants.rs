@@ -1,5 +1,4 @@
 //! The invariants of a shared memory: see the list in `mod.rs`.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -8,20 +7,20 @@ use super::diff::WORD;
 use super::log::Event;
 use super::machine::Machine;
 use super::memory::Access;
-use crate::sim::{self, Broken, NodeId, Step, StepKind, View};
+use crate::sim::{self, Broken, NodeId, Step, StepKind, View, SortedMap};
 
 /// What the invariants remember between steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Monitor {
     /// Who holds which lock.
-    holders: BTreeMap<u32, NodeId>,
+    holders: SortedMap<u32, NodeId>,
     /// Of each machine: its vector, and whether it had written something in its open interval.
-    vectors: BTreeMap<NodeId, (Vec<u32>, bool)>,
+    vectors: SortedMap<NodeId, (Vec<u32>, bool)>,
     /// What happened before what, as locks and barriers order it.
     order: Order,
     /// The last value that was written to each word, by page.
-    written: BTreeMap<u32, Vec<Word>>,
+    written: SortedMap<u32, Vec<Word>>,
 }
 
 /// A word, as it should be.
@@ -39,18 +38,18 @@ struct Word {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Order {
     /// Of each machine: how far its log was read, and how much of its last event.
-    read: BTreeMap<NodeId, (u64, u64)>,
-    clocks: BTreeMap<NodeId, Clock>,
+    read: SortedMap<NodeId, (u64, u64)>,
+    clocks: SortedMap<NodeId, Clock>,
     /// The clock of a machine as it gave a lock back at the end of an epoch.
-    releases: BTreeMap<(NodeId, u32), Clock>,
+    releases: SortedMap<(NodeId, u32), Clock>,
     /// Of each barrier that not all have left: the clocks of all who have come, together, and how many have left.
-    barriers: BTreeMap<u32, (Clock, u32)>,
+    barriers: SortedMap<u32, (Clock, u32)>,
     /// How many barriers each machine has come to.
-    met: BTreeMap<NodeId, u32>,
+    met: SortedMap<NodeId, u32>,
 }
 
 /// Of each machine: up to which of its epochs all is known; 0: nothing is, 1: its first one.
-type Clock = BTreeMap<NodeId, u32>;
+type Clock = SortedMap<NodeId, u32>;
 
 fn join(clock: &mut Clock, other: &Clock) {
     for (machine, epochs) in other {

@@ -8,7 +8,6 @@
 //!    machine ([`Machine::on_want`]).
 //! 6. Only machines are asked whose last interval on the page nobody else's follows: they have the others' diffs
 //!    ([`Machine::whom_to_ask`]). Diffs go in by vector, not as they come ([`Machine::put_in`]).
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::config::{Kind, Mutant};
@@ -17,7 +16,7 @@ use super::memory::{Access, Frame, Writer};
 use super::message::{Dated, Found, Msg, Tag, Want};
 use super::requests::What;
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedMap};
 
 /// Of which machines diffs are wanted, after which interval of each, and up to which.
 type Wanted = Vec<(NodeId, u32, u32)>;
@@ -43,7 +42,7 @@ impl Machine {
     }
 
     /// Who has what is missing of a page.
-    fn whom_to_ask(&self, page: u32) -> BTreeMap<NodeId, Wanted> {
+    fn whom_to_ask(&self, page: u32) -> SortedMap<NodeId, Wanted> {
         let stale = self.memory.pages[page as usize].writers.iter().filter(|it| it.noticed > it.applied);
         let stale: Vec<&Writer> = stale.collect();
         // Who has nothing of the page gets all diffs: others may ask for them here.
@@ -60,7 +59,7 @@ impl Machine {
         let is_last =
             |it: &&Writer| !stale.iter().any(|other| other.machine != it.machine && follows(other, it));
         let last: Vec<&Writer> = stale.iter().copied().filter(is_last).collect();
-        let mut asked: BTreeMap<NodeId, Wanted> = BTreeMap::new();
+        let mut asked: SortedMap<NodeId, Wanted> = SortedMap::new();
         for it in &stale {
             let who = last.iter().find(|last| last.machine == it.machine || follows(last, it)).unwrap_or(it);
             asked.entry(who.machine).or_default().push(after(it));

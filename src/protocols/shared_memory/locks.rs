@@ -3,7 +3,6 @@
 //! ```text
 //!  asker --Lock--> manager --Pass--> who wanted it last --Grant--> asker      3 messages, 2 if roles coincide
 //! ```
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -14,7 +13,7 @@ use super::log::Event;
 use super::machine::{Job, Machine, Phase, Provided};
 use super::message::{Grant, Msg, Notice, Reason, Tag, Wish};
 use super::requests::What;
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// A lock, as one machine knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -33,7 +32,7 @@ pub struct Lock {
     /// Who has given it back last, and at the end of which epoch.
     released: Option<(NodeId, u32)>,
     /// If a lock brings nothing else: the last interval in which each machine has written to each page under it.
-    pub(super) under: BTreeMap<(u32, NodeId), u32>,
+    pub(super) under: SortedMap<(u32, NodeId), u32>,
 }
 
 impl Machine {
@@ -73,7 +72,7 @@ impl Machine {
             self.close();
         }
         let manager = self.config.manager(number);
-        let tag = self.begin(cx, What::Lock(number), BTreeSet::new());
+        let tag = self.begin(cx, What::Lock(number), SortedSet::new());
         let wish = Wish { lock: number, vector: self.knows.vector.clone() };
         self.say(cx, manager, Msg::Lock(tag, Arc::new(wish)));
         Provided::Awaited

@@ -5,7 +5,7 @@
 //!                                               '--elsewhere--> waits --it comes--> [go_on]
 //! ```
 //! What others ask of it meanwhile is done at once, but for pages that it is just using.
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ use super::owned::Managed;
 use super::programs::{Here, Next, Program};
 use super::requests::{Pending, Served};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Span, Status, Time, Value};
+use crate::sim::{Cx, NodeId, OpId, Span, Status, Time, Value, SortedMap, SortedSet};
 
 /// How long after a crash the others notice.
 const NOTICED: Time = 100_000_000;
@@ -44,13 +44,13 @@ pub struct Machine {
     pub memory: Memory,
     /// The locks that it has had to do with.
     #[serde(default)]
-    pub locks: BTreeMap<u32, Lock>,
+    pub locks: SortedMap<u32, Lock>,
     /// What it knows of everybody's writes.
     #[serde(default)]
     pub knows: Knowledge,
     /// Diffs, its own and those of others, by page.
     #[serde(default)]
-    pub(super) diffs: BTreeMap<u32, BTreeMap<(NodeId, u32), Dated>>,
+    pub(super) diffs: SortedMap<u32, SortedMap<(NodeId, u32), Dated>>,
     /// How many bytes of changes are in them.
     #[serde(default)]
     pub(super) kept: u64,
@@ -59,10 +59,10 @@ pub struct Machine {
     pub(super) keeps: Vec<u32>,
     /// Who has copies of pages, if all are told of changes.
     #[serde(default)]
-    pub(super) copied: BTreeMap<u32, BTreeSet<NodeId>>,
+    pub(super) copied: SortedMap<u32, SortedSet<NodeId>>,
     /// Pages that it manages.
     #[serde(default)]
-    pub(super) managed: BTreeMap<u32, Managed>,
+    pub(super) managed: SortedMap<u32, Managed>,
     /// Who has come to the barrier, if it manages that.
     #[serde(default)]
     pub(super) gathered: Gathered,
@@ -83,7 +83,7 @@ pub struct Machine {
     #[serde(default)]
     pub(super) pending: Option<Pending>,
     #[serde(default)]
-    pub(super) served: BTreeMap<NodeId, Served>,
+    pub(super) served: SortedMap<NodeId, Served>,
     /// What waits until a page is here and not in use.
     #[serde(default)]
     deferred: VecDeque<(NodeId, Msg)>,
@@ -186,13 +186,13 @@ impl Machine {
             initial,
             me: NodeId(0),
             memory: Memory::default(),
-            locks: BTreeMap::new(),
+            locks: SortedMap::new(),
             knows: Knowledge::default(),
-            diffs: BTreeMap::new(),
+            diffs: SortedMap::new(),
             kept: 0,
             keeps: Vec::new(),
-            copied: BTreeMap::new(),
-            managed: BTreeMap::new(),
+            copied: SortedMap::new(),
+            managed: SortedMap::new(),
             gathered: Gathered::default(),
             phase: Phase::Begins,
             job: None,
@@ -200,7 +200,7 @@ impl Machine {
             stopped: Vec::new(),
             requests: 0,
             pending: None,
-            served: BTreeMap::new(),
+            served: SortedMap::new(),
             deferred,
             arriving,
             lost: None,

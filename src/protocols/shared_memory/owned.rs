@@ -5,7 +5,7 @@
 //!  ivy    asker --Ask--> manager --Invalidate--> each reader --Invalidated--> manager      only to write
 //!                        manager --Forward--> owner --Page--> asker --Confirm--> manager
 //! ```
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ use super::machine::{Machine, Provided};
 use super::memory::{Access, Frame};
 use super::message::{Answer, Msg, Place, Sent, Tag};
 use super::requests::What;
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedSet};
 
 /// A page, as its manager knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -24,9 +24,9 @@ pub struct Managed {
     /// Who has it, or gets it before all who ask from now on.
     owner: NodeId,
     /// Who may read it.
-    copies: BTreeSet<NodeId>,
+    copies: SortedSet<NodeId>,
     /// On its way to somebody, and who must give up a copy before that.
-    busy: Option<(Tag, Place, BTreeSet<NodeId>)>,
+    busy: Option<(Tag, Place, SortedSet<NodeId>)>,
     /// Who else wants it.
     waiting: VecDeque<(Tag, Place)>,
 }
@@ -37,7 +37,7 @@ impl Machine {
         let owner = if config.start == Start::First { NodeId(0) } else { me };
         let copies = match config.start {
             Start::Everywhere => (0..config.machines).map(NodeId).collect(),
-            Start::Divided | Start::First => BTreeSet::from([owner]),
+            Start::Divided | Start::First => SortedSet::from([owner]),
         };
         self.managed.entry(page).or_insert_with(|| Managed { owner, copies, ..Managed::default() })
     }
@@ -45,7 +45,7 @@ impl Machine {
     /// Asks for a page.
     pub(super) fn ask_for(&mut self, cx: &mut Cx<'_, Self>, page: u32, write: bool) -> Provided {
         let manager = self.memory.pages[page as usize].home;
-        let tag = self.begin(cx, What::Page(page, write), BTreeSet::new());
+        let tag = self.begin(cx, What::Page(page, write), SortedSet::new());
         self.say(cx, manager, Msg::Ask(tag, Place { page, write, whole: true, version: 0 }));
         Provided::Awaited
     }
@@ -69,7 +69,7 @@ impl Machine {
         }
         let Some((tag, place)) = managed.waiting.pop_front() else { return };
         let others = managed.copies.iter().copied().filter(|it| *it != tag.machine && *it != managed.owner);
-        let readers: BTreeSet<NodeId> = if place.write { others.collect() } else { BTreeSet::new() };
+        let readers: SortedSet<NodeId> = if place.write { others.collect() } else { SortedSet::new() };
         let place = Place { whole: !managed.copies.contains(&tag.machine), ..place };
         managed.busy = Some((tag, place, readers.clone()));
         if readers.is_empty() {
@@ -149,7 +149,7 @@ impl Machine {
         }
         managed.busy = None;
         if place.write {
-            (managed.owner, managed.copies) = (tag.machine, BTreeSet::from([tag.machine]));
+            (managed.owner, managed.copies) = (tag.machine, SortedSet::from([tag.machine]));
         } else {
             managed.copies.insert(tag.machine);
         }

@@ -7,7 +7,6 @@
 //! ```
 //! A machine has one request after the other, so of each machine only the last one needs to be remembered. On a network
 //! that loses nothing this costs no message.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -16,7 +15,7 @@ use super::diff::Diff;
 use super::machine::Machine;
 use super::message::{Dated, Msg, Tag, Timer};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, Span, Time};
+use crate::sim::{Cx, NodeId, Span, Time, SortedMap, SortedSet};
 
 /// How long a byte may take on a busy network.
 const NS_A_BYTE: u64 = 1_000;
@@ -29,7 +28,7 @@ pub struct Pending {
     /// For what.
     pub what: What,
     /// Who has not answered yet.
-    pub awaited: BTreeSet<NodeId>,
+    pub awaited: SortedSet<NodeId>,
     /// What was said, to be said again.
     said: Vec<(NodeId, Msg)>,
     attempt: u32,
@@ -54,7 +53,7 @@ pub enum What {
     /// That nobody else reads a page any more; whether its owner has given it away, and to whom.
     Claim(u32, bool, NodeId),
     /// That what it has written is everywhere, and where it was sent.
-    Update(Vec<(u32, Arc<Diff>)>, BTreeMap<u32, BTreeSet<NodeId>>),
+    Update(Vec<(u32, Arc<Diff>)>, SortedMap<u32, SortedSet<NodeId>>),
 }
 
 /// What a machine has done for the last request of another one.
@@ -69,7 +68,7 @@ pub struct Served {
 
 impl Machine {
     /// Begins a request, and returns its tag.
-    pub(super) fn begin(&mut self, cx: &mut Cx<'_, Self>, what: What, awaited: BTreeSet<NodeId>) -> Tag {
+    pub(super) fn begin(&mut self, cx: &mut Cx<'_, Self>, what: What, awaited: SortedSet<NodeId>) -> Tag {
         self.requests += 1;
         let number = self.requests;
         self.pending = Some(Pending { number, what, awaited, said: Vec::new(), attempt: 0, bytes: 0 });

@@ -1,5 +1,4 @@
 //! What all nodes are told when they are set up, and the ways to set them up wrong on purpose.
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -7,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::machines::store::MachineKind;
 use crate::raft;
-use crate::sim::{NodeId, Span, Time};
+use crate::sim::{NodeId, Span, Time, SortedMap};
 
 const MILLISECOND: Time = 1_000_000;
 const SECOND: Time = 1_000 * MILLISECOND;
@@ -23,7 +22,7 @@ pub struct Config {
     pub groups: Vec<Vec<NodeId>>,
     /// Where ranges of keys begin, and whose each is; none: keys are spread by a hash of their names.
     #[serde(default)]
-    pub ranges: BTreeMap<Arc<str>, u32>,
+    pub ranges: SortedMap<Arc<str>, u32>,
     /// The zone of each server.
     #[serde(default)]
     pub zones: Vec<(NodeId, u32)>,
@@ -67,7 +66,7 @@ impl Config {
     pub fn new(groups: Vec<Vec<NodeId>>) -> Self {
         Self {
             groups,
-            ranges: BTreeMap::new(),
+            ranges: SortedMap::new(),
             zones: Vec::new(),
             lease: lease(),
             heartbeat: heartbeat(),

@@ -1,10 +1,9 @@
 //! What survives a crash.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::raft;
-use crate::sim::Storage;
+use crate::sim::{Storage, SortedMap};
 
 /// What a server keeps of its groups; a client keeps only how often it has come up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -13,7 +12,7 @@ pub struct Disk {
     /// How often a client has come up, so that it never gives two transactions one name.
     pub incarnation: u32,
     /// What Raft keeps, by group.
-    pub groups: BTreeMap<u32, raft::Disk>,
+    pub groups: SortedMap<u32, raft::Disk>,
     /// Clocks keep nothing.
     #[serde(skip)]
     pub nothing: (),

@@ -10,7 +10,6 @@
 //!
 //! And those of Raft, for each group. A record is looked at once for its group, when the first replica applies it, and once
 //! for each replica, whose reads it must not belie.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -22,18 +21,18 @@ use crate::machines::store::Op;
 use crate::machines::store::tablet::{End, Record, Stamp, Writes};
 use crate::protocols::spanner::server::Group;
 use crate::raft;
-use crate::sim::{self, Broken, NodeId, NodeView, Step, View};
+use crate::sim::{self, Broken, NodeId, NodeView, Step, View, SortedMap, SortedSet};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    groups: BTreeMap<u32, Log>,
+    groups: SortedMap<u32, Log>,
     /// What each replica has shown and applied.
-    replicas: BTreeMap<(NodeId, u32), Replica>,
+    replicas: SortedMap<(NodeId, u32), Replica>,
     /// How transactions ended.
-    ends: BTreeMap<Txn, End>,
+    ends: SortedMap<Txn, End>,
     /// Those that clients have asked to commit, with the highest stamp that had been answered by then.
-    open: BTreeMap<Txn, Stamp>,
+    open: SortedMap<Txn, Stamp>,
     /// The highest stamp of a commit that was answered.
     answered: Stamp,
 }
@@ -44,11 +43,11 @@ struct Log {
     applied: u64,
     /// The last stamp that a leader gave.
     last: Stamp,
-    prepared: BTreeMap<Txn, Arc<Writes>>,
+    prepared: SortedMap<Txn, Arc<Writes>>,
     /// What is over here: a second outcome counts for nothing.
-    over: BTreeSet<Txn>,
+    over: SortedSet<Txn>,
     /// By index, what keys have gained, and from when on.
-    gained: BTreeMap<u64, (Stamp, Arc<Writes>)>,
+    gained: SortedMap<u64, (Stamp, Arc<Writes>)>,
     raft: raft::Monitor,
 }
 
@@ -58,7 +57,7 @@ struct Replica {
     /// The last index that it has ever applied.
     applied: u64,
     /// At which time each key was read here last.
-    reads: BTreeMap<Arc<str>, Stamp>,
+    reads: SortedMap<Arc<str>, Stamp>,
 }
 
 impl sim::Monitor<Node> for Monitor {
@@ -257,7 +256,7 @@ impl Log {
 }
 
 /// A commit has a larger stamp than all that were answered before it began.
-fn check_order(txn: Txn, end: End, open: &BTreeMap<Txn, Stamp>, report: &mut Vec<Broken>) {
+fn check_order(txn: Txn, end: End, open: &SortedMap<Txn, Stamp>, report: &mut Vec<Broken>) {
     if let (End::Committed(stamp), Some(answered)) = (end, open.get(&txn))
         && stamp <= *answered
     {

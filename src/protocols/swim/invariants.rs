@@ -4,13 +4,12 @@
 //! |---|---|
 //! | NobodyAhead | "the incarnation number of a member can be incremented only by that member itself" |
 //! | KnowledgeGrows | the order of preference of messages: later incarnations, then suspect over alive, and confirm over all |
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::message::{Incarnation, Standing};
 use super::{Known, Node};
-use crate::sim::{self, Broken, NodeId, Step, View};
+use crate::sim::{self, Broken, NodeId, Step, View, SortedMap};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];
@@ -19,7 +18,7 @@ pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// What every member knew after its last step, in this life of it.
-    knew: BTreeMap<NodeId, BTreeMap<NodeId, (Incarnation, Standing)>>,
+    knew: SortedMap<NodeId, SortedMap<NodeId, (Incarnation, Standing)>>,
 }
 
 impl sim::Monitor<Node> for Monitor {

@@ -38,12 +38,11 @@ mod invariants;
 mod message;
 mod news;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::sim::{Cx, NodeId, Protocol, Span, Status, Whole};
+use crate::sim::{Cx, NodeId, Protocol, Span, Status, Whole, SortedMap, SortedSet};
 
 pub use config::{Config, Mutant, Targets};
 pub use invariants::{INVARIANTS, Monitor};
@@ -60,13 +59,13 @@ pub struct Node {
     pub incarnation: Incarnation,
     /// What it knows of the others.
     #[serde(default)]
-    pub members: BTreeMap<NodeId, Known>,
+    pub members: SortedMap<NodeId, Known>,
     /// Of these, who is not alive.
     #[serde(default)]
-    unwell: BTreeSet<NodeId>,
+    unwell: SortedSet<NodeId>,
     /// Whom it has news about, and how often it has told them.
     #[serde(default)]
-    news: BTreeMap<NodeId, u32>,
+    news: SortedMap<NodeId, u32>,
     /// Whom it has still to ask in this round; the next one is the last.
     #[serde(default)]
     round: Vec<NodeId>,
@@ -188,9 +187,9 @@ impl Node {
         Self {
             config: config.into(),
             incarnation: Incarnation::default(),
-            members: BTreeMap::new(),
-            unwell: BTreeSet::new(),
-            news: BTreeMap::new(),
+            members: SortedMap::new(),
+            unwell: SortedSet::new(),
+            news: SortedMap::new(),
             round: Vec::new(),
             probe: Probe::default(),
             misses: 0,

@@ -1,5 +1,4 @@
 //! A host: its connections by who is at the other end. Programs and other protocols use it from here.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use super::config::Config;
 use super::connection::{At, Connection, Failure, State, transmit};
 use super::message::{Socket, Timer};
 use super::segment::{Kind, Msg, Payload, Segment};
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedMap};
 
 /// How far apart the first numbers of a host's connections are.
 const APART: u32 = 64_000;
@@ -22,7 +21,7 @@ pub struct Host {
     pub config: Arc<Config>,
     /// Who may connect.
     listens: Listens,
-    connections: BTreeMap<Socket, Connection>,
+    connections: SortedMap<Socket, Connection>,
     /// How many there have been.
     count: u32,
     /// The last one that another host has opened.
@@ -59,7 +58,7 @@ impl Host {
     }
 
     /// Its connections.
-    pub fn connections(&self) -> &BTreeMap<Socket, Connection> {
+    pub fn connections(&self) -> &SortedMap<Socket, Connection> {
         &self.connections
     }
 

@@ -1,10 +1,11 @@
 //! The receiving half of a connection: puts in order what comes in any, and tells how much more may come.
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
 use super::config::{Config, Mutant};
 use super::segment::{Numbers, Payload};
+use crate::sim::SortedMap;
 
 /// Something that takes numbers, as it arrived.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -25,7 +26,7 @@ pub struct Incoming {
     /// The place that is expected next.
     pub next: u64,
     /// What has overtaken something that is missing.
-    early: BTreeMap<u64, Arrived>,
+    early: SortedMap<u64, Arrived>,
     unread: VecDeque<Payload>,
     /// How many bytes wait for the program.
     pub ahead: u64,
@@ -93,8 +94,7 @@ impl Incoming {
         }
         self.next = self.next.max(place + arrived.takes);
         self.append(arrived);
-        while let Some(first) = self.early.first_entry().filter(|it| *it.key() <= self.next) {
-            let (place, arrived) = first.remove_entry();
+        while let Some((place, arrived)) = self.early.pop_first_if(|it| *it <= self.next) {
             if place == self.next {
                 self.next += arrived.takes;
                 self.append(arrived);

@@ -1,5 +1,4 @@
 //! The coordinator: collects votes, tells everybody that all are YES, and then decides.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use crate::machines::commitment::{
     Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
 };
 use crate::protocols::two_phase_commit as two_phase;
-use crate::sim::{Cx, NodeId, Status};
+use crate::sim::{Cx, NodeId, Status, SortedMap, SortedSet};
 
 /// A coordinator. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -21,10 +20,10 @@ pub struct Coordinator {
     pub config: Arc<Config>,
     /// Transactions that it has not decided.
     #[serde(default)]
-    undecided: BTreeMap<Txn, Undecided>,
+    undecided: SortedMap<Txn, Undecided>,
     /// Who has not acknowledged which decision.
     #[serde(default)]
-    unacknowledged: BTreeMap<Txn, BTreeSet<NodeId>>,
+    unacknowledged: SortedMap<Txn, SortedSet<NodeId>>,
 }
 
 /// A transaction that is not decided.
@@ -40,7 +39,7 @@ enum Phase {
     /// Not everybody has voted.
     Voting,
     /// All have voted YES; these have not acknowledged that they know.
-    Precommitting(BTreeSet<NodeId>),
+    Precommitting(SortedSet<NodeId>),
     /// The coordinator has been down, and the participants may have decided without it: it asks them.
     Asking,
 }
@@ -48,7 +47,7 @@ enum Phase {
 impl Coordinator {
     /// A coordinator before its first start.
     pub fn new(config: Config) -> Self {
-        Self { config: config.into(), undecided: BTreeMap::new(), unacknowledged: BTreeMap::new() }
+        Self { config: config.into(), undecided: SortedMap::new(), unacknowledged: SortedMap::new() }
     }
 
     /// Asks the participants what became of what it had not decided; announces what it had.

@@ -1,5 +1,4 @@
 //! A participant: tries the work, votes, and does what was decided. What it does in doubt is `resolve.rs`.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use crate::machines::commitment::{
     Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Txn, Values, Write, stage,
 };
 use crate::protocols::two_phase_commit as two_phase;
-use crate::sim::{Cx, NodeId, Status};
+use crate::sim::{Cx, NodeId, Status, SortedMap};
 
 /// A participant. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -22,10 +21,10 @@ pub struct Participant {
     pub config: Arc<Config>,
     /// Transactions that it has not voted on.
     #[serde(default)]
-    working: BTreeMap<Txn, Working>,
+    working: SortedMap<Txn, Working>,
     /// Transactions that it has voted YES to and knows no decision about.
     #[serde(default)]
-    pub(super) doubts: BTreeMap<Txn, Doubt>,
+    pub(super) doubts: SortedMap<Txn, Doubt>,
     /// What is locked by them.
     #[serde(default)]
     pub locks: Locks,
@@ -45,8 +44,8 @@ impl Participant {
     pub fn new(config: Config) -> Self {
         Self {
             config: config.into(),
-            working: BTreeMap::new(),
-            doubts: BTreeMap::new(),
+            working: SortedMap::new(),
+            doubts: SortedMap::new(),
             locks: Locks::default(),
         }
     }

@@ -14,7 +14,6 @@
 //! it voted resolves. Nobody commits before everybody who is up has the pre-commit, so that whoever is left after
 //! more crashes comes to the same end. Who has been down may know less than was decided, so it neither resolves nor
 //! counts, unless all participants are up and all have been down.
-use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +23,7 @@ use super::coordinator::told;
 use super::message::{Msg, Standing, Timer};
 use super::participant::{Participant, write};
 use crate::machines::commitment::{Decision, Open, Participants, Txn, Values};
-use crate::sim::{Cx, NodeId};
+use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// A transaction that a participant has voted YES to and knows no decision about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -41,9 +40,9 @@ pub(super) enum Stage {
     /// Waits to be told.
     Waiting,
     /// Has asked everybody; these have answered.
-    Polling(BTreeMap<NodeId, Standing>),
+    Polling(SortedMap<NodeId, Standing>),
     /// Has passed on the pre-commit; these have not acknowledged it.
-    Precommitting(BTreeSet<NodeId>),
+    Precommitting(SortedSet<NodeId>),
 }
 
 impl Participant {
@@ -76,7 +75,7 @@ impl Participant {
     /// Asks everybody.
     pub(super) fn poll(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(doubt) = self.doubts.get_mut(&txn) else { return };
-        doubt.stage = Stage::Polling(BTreeMap::new());
+        doubt.stage = Stage::Polling(SortedMap::new());
         cx.note("poll", txn.number());
         self.tell_everybody(cx, txn, &Msg::Poll { txn });
         cx.disarm(Timer::Decision(txn));
@@ -117,7 +116,7 @@ impl Participant {
     }
 
     /// All that are up and in doubt, this participant among them. One of them resolves.
-    fn on_standings(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, standings: BTreeMap<NodeId, Standing>) {
+    fn on_standings(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, standings: SortedMap<NodeId, Standing>) {
         let all_there = standings.len() == participants(cx, txn).len();
         let mut counted = standings.clone();
         if !self.breaks(Mutant::CountRecovered) {
@@ -137,14 +136,14 @@ impl Participant {
 
     /// Decides in the coordinator's place: aborts if nobody can have committed, else makes sure that all who are up
     /// can, and commits.
-    fn resolve(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, counted: &BTreeMap<NodeId, Standing>) {
+    fn resolve(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, counted: &SortedMap<NodeId, Standing>) {
         cx.note("resolve", txn.number());
         if counted.values().all(|it| !it.precommitted) {
             return self.end(cx, txn, Decision::Abort);
         }
         let this = cx.id;
         let lacking = |(id, it): (&NodeId, &Standing)| (!it.precommitted && *id != this).then_some(*id);
-        let waiting: BTreeSet<NodeId> = counted.iter().filter_map(lacking).collect();
+        let waiting: SortedSet<NodeId> = counted.iter().filter_map(lacking).collect();
         if waiting.is_empty() || self.breaks(Mutant::SkipPrecommit) {
             return self.end(cx, txn, Decision::Commit);
         }

@@ -8,13 +8,12 @@
 //! ErrorBound takes for granted hardware that drifts as little as it should, and masters most of which are right: a clock
 //! fault breaks it, at the latest when its node does something. ExternalConsistency is checked by what is waited for:
 //! a commit has begun when its node waits for it, and has ended when the node is up and does not wait any more.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::Node;
 use crate::machines::clocks::within_bound;
-use crate::sim::{self, Broken, NodeId, OpId, Reading, Step, View};
+use crate::sim::{self, Broken, NodeId, OpId, Reading, Step, View, SortedMap};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "ExternalConsistency"];
@@ -23,7 +22,7 @@ pub const INVARIANTS: &[&str] = &["ErrorBound", "ExternalConsistency"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// The commits that have not ended.
-    open: BTreeMap<OpId, (NodeId, Reading)>,
+    open: SortedMap<OpId, (NodeId, Reading)>,
     /// The largest stamp of one that has.
     ended: Option<Reading>,
 }

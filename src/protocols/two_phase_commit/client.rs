@@ -5,7 +5,6 @@
 //!                       ^  |
 //!                       '--'--no result: asks again [on_timer]
 //! ```
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -14,7 +13,7 @@ use super::Node;
 use super::config::ClientConfig;
 use super::message::{Call, Msg, Reply, Timer};
 use crate::machines::commitment::{self, Answers, Decision, Part, Participants, Txn, Write};
-use crate::sim::{Cx, OpId, Request, Status};
+use crate::sim::{Cx, OpId, Request, Status, SortedMap};
 
 /// A client. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -30,7 +29,7 @@ pub struct Client {
     count: u32,
     /// Those that it does not know the end of.
     #[serde(default)]
-    asking: BTreeMap<Txn, Asking>,
+    asking: SortedMap<Txn, Asking>,
 }
 
 /// A transaction under way.
@@ -49,7 +48,7 @@ const fn first() -> u32 {
 impl Client {
     /// A client before its first start.
     pub fn new(config: ClientConfig) -> Self {
-        Self { config: config.into(), epoch: first(), count: 0, asking: BTreeMap::new() }
+        Self { config: config.into(), epoch: first(), count: 0, asking: SortedMap::new() }
     }
 
     pub(crate) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {

@@ -1,5 +1,4 @@
 //! The coordinator: collects votes, decides, and announces.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -10,7 +9,7 @@ use super::message::{Msg, Timer};
 use crate::machines::commitment::{
     Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
 };
-use crate::sim::{Cx, NodeId, Status};
+use crate::sim::{Cx, NodeId, Status, SortedMap, SortedSet};
 
 /// A coordinator. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -20,13 +19,13 @@ pub struct Coordinator {
     pub config: Arc<Config>,
     /// Transactions that it has not decided. Unless it presumes, they are on disk too.
     #[serde(default)]
-    collecting: BTreeMap<Txn, Collecting>,
+    collecting: SortedMap<Txn, Collecting>,
     /// Who has not acknowledged which decision.
     #[serde(default)]
-    unacknowledged: BTreeMap<Txn, BTreeSet<NodeId>>,
+    unacknowledged: SortedMap<Txn, SortedSet<NodeId>>,
     /// What it has aborted since it came up, where it keeps no record of that.
     #[serde(default)]
-    aborted: BTreeSet<Txn>,
+    aborted: SortedSet<Txn>,
 }
 
 impl Coordinator {
@@ -34,9 +33,9 @@ impl Coordinator {
     pub fn new(config: Config) -> Self {
         Self {
             config: config.into(),
-            collecting: BTreeMap::new(),
-            unacknowledged: BTreeMap::new(),
-            aborted: BTreeSet::new(),
+            collecting: SortedMap::new(),
+            unacknowledged: SortedMap::new(),
+            aborted: SortedSet::new(),
         }
     }
 

@@ -10,13 +10,12 @@
 //! | LocksHeld | definition 6.6: who is in doubt holds its locks, and nobody else holds any | |
 //!
 //! A decision that is not durable yet counts: whoever loses it in a crash has told nobody.
-use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::Node;
 use crate::machines::commitment::{Decision, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write};
-use crate::sim::{self, Broken, Protocol, Step, StepKind, View};
+use crate::sim::{self, Broken, Protocol, Step, StepKind, View, SortedSet};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["Agreement", "DecisionStable", "CommitValid", "AppliedOnce", "LocksHeld"];
@@ -52,7 +51,7 @@ pub fn check<P: Protocol<Disk = Ledger>>(
     if step.kind == StepKind::Edited {
         // What was there before is not known; what is there now is looked at as a whole.
         let ledger = node.disk;
-        let txns: BTreeSet<Txn> = ledger.open.keys().chain(ledger.settled.keys()).copied().collect();
+        let txns: SortedSet<Txn> = ledger.open.keys().chain(ledger.settled.keys()).copied().collect();
         txns.into_iter().for_each(|txn| check_decisions(view, txn, report));
         return;
     }

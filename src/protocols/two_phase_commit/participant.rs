@@ -1,5 +1,4 @@
 //! A participant: tries the work, votes, and does what was decided.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use super::message::{Msg, Timer};
 use crate::machines::commitment::{
     Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Staged, Txn, Values, Write, stage,
 };
-use crate::sim::{Cx, NodeId, Status};
+use crate::sim::{Cx, NodeId, Status, SortedMap};
 
 /// A participant. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -21,7 +20,7 @@ pub struct Participant {
     pub config: Arc<Config>,
     /// Transactions that it has not voted on.
     #[serde(default)]
-    working: BTreeMap<Txn, Working>,
+    working: SortedMap<Txn, Working>,
     /// What is locked by transactions that it has voted YES to.
     #[serde(default)]
     pub locks: Locks,
@@ -39,7 +38,7 @@ struct Working {
 impl Participant {
     /// A participant before its first start.
     pub fn new(config: Config) -> Self {
-        Self { config: config.into(), working: BTreeMap::new(), locks: Locks::default() }
+        Self { config: config.into(), working: SortedMap::new(), locks: Locks::default() }
     }
 
     /// Locks again what it is in doubt about, and asks for the decisions.

@@ -1,7 +1,8 @@
 //! What the built-in jobs of MapReduce find in texts.
-use std::collections::BTreeSet;
 
 use pyo3::prelude::*;
+
+use crate::sim::SortedSet;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
@@ -25,7 +26,7 @@ fn count_words(text: &str) -> Vec<(&str, u8)> {
 /// Each word once, in order.
 #[pyfunction]
 fn distinct_words(text: &str) -> Vec<&str> {
-    words(text).collect::<BTreeSet<_>>().into_iter().collect()
+    words(text).collect::<SortedSet<_>>().into_iter().collect()
 }
 
 /// The lines that contain a text.

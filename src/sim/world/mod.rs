@@ -18,7 +18,7 @@ mod tests;
 mod transit;
 mod whoever;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,7 @@ use super::protocol::{Input, NodeId, OpId, Protocol, Storage, Time};
 use super::queue::{MOST_PENDING, Queue};
 use super::trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
 use super::workload::Generator;
+use crate::sim::SortedMap;
 
 pub use invariants::Invariants;
 use invariants::Watch;
@@ -331,7 +332,7 @@ impl<P: Protocol> World<P> {
     /// [`Error::UnknownNode`].
     pub fn fingerprint_of(&self, nodes: &[NodeId]) -> Result<u64, Error> {
         nodes.iter().try_for_each(|&node| self.known(node))?;
-        let own: BTreeMap<_, _> = nodes.iter().map(|&node| (node, self.node(node).fingerprint)).collect();
+        let own: SortedMap<_, _> = nodes.iter().map(|&node| (node, self.node(node).fingerprint)).collect();
         Ok(Fingerprint::of(&own))
     }
 

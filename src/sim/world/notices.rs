@@ -1,17 +1,17 @@
 //! Notices of crashes: whoever watches a node is told when it has crashed, as late as it wanted and never wrongly.
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::sim::protocol::{NodeId, Protocol, Time};
 
 use super::{Event, World};
+use crate::sim::SortedMap;
 
 /// Who is to be told of whose crashes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Watchers {
     /// By who is watched.
-    of: BTreeMap<NodeId, Vec<Watcher>>,
+    of: SortedMap<NodeId, Vec<Watcher>>,
     /// Who has begun to watch whom in the handler that runs, or has just run.
     new: Vec<(Watcher, NodeId)>,
 }

@@ -44,8 +44,8 @@ impl Server {
 
     /// Hints for an owner are kept for so long.
     fn expect_back(&mut self, cx: &mut Cx<'_, Node>, owner: NodeId) {
-        if let std::collections::btree_map::Entry::Vacant(entry) = self.away.entry(owner) {
-            entry.insert(false);
+        if !self.away.contains_key(&owner) {
+            self.away.insert(owner, false);
             cx.arm(Timer::Window(owner), Span::exactly(self.config.window));
         }
     }
@@ -72,7 +72,7 @@ impl Server {
     /// Sees to it that hints are handed off.
     pub(super) fn hand_off_soon(&mut self, cx: &mut Cx<'_, Node>) {
         if self.handing.is_none() && !cx.disk().hints.is_empty() {
-            self.handing = Some(BTreeSet::new());
+            self.handing = Some(SortedSet::new());
             cx.arm(Timer::HandOff, Span::exactly(self.pause()));
         }
     }
@@ -85,7 +85,7 @@ impl Server {
         }
         let hints = cx.disk().hints.clone();
         let rate = u128::from(self.config.hint_rate) * u128::from(self.pause()) / 1_000_000_000;
-        let (mut left, mut sent) = (rate.max(1), BTreeSet::new());
+        let (mut left, mut sent) = (rate.max(1), SortedSet::new());
         for (place, hint) in hints.iter() {
             for owner in hint.owners.iter().filter(|it| !self.down.has(**it)) {
                 if left == 0 {

@@ -7,7 +7,6 @@ mod tombstones;
 mod trees;
 mod writes;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -23,7 +22,7 @@ use super::{GOSSIP, Node, Nodes};
 use crate::gossip::{self, Style};
 use crate::machines::answered::Answered;
 use crate::machines::versions::{Dot, Rule, Siblings};
-use crate::sim::{Cx, NodeId, OpId, Protocol, Span, Status};
+use crate::sim::{Cx, NodeId, OpId, Protocol, Span, Status, SortedMap, SortedSet};
 
 pub use moving::Fetching;
 pub use requests::{Asker, Home, Request, Work};
@@ -50,7 +49,7 @@ pub struct Server {
     pub down: Silent,
     /// What it coordinates, or has handed on.
     #[serde(default)]
-    pub requests: BTreeMap<u64, Box<Request>>,
+    pub requests: SortedMap<u64, Box<Request>>,
     /// How many requests there were.
     #[serde(default)]
     count: u64,
@@ -65,13 +64,13 @@ pub struct Server {
     unsure: bool,
     /// Owners for whom it has hints, and whether they have been away for too long to get any more.
     #[serde(default)]
-    away: BTreeMap<NodeId, bool>,
+    away: SortedMap<NodeId, bool>,
     /// Whether the time to hand off is set, and to whom something is on its way.
     #[serde(default)]
-    handing: Option<BTreeSet<NodeId>>,
+    handing: Option<SortedSet<NodeId>>,
     /// The trees of the parts that it owns, as far as they were needed.
     #[serde(default)]
-    trees: BTreeMap<u32, Arc<Grown>>,
+    trees: SortedMap<u32, Arc<Grown>>,
     /// With whom it has compared last.
     #[serde(default)]
     compared: u32,
@@ -97,14 +96,14 @@ impl Server {
             view: None,
             gossip: gossip::Node::default(),
             down: Silent::default(),
-            requests: BTreeMap::new(),
+            requests: SortedMap::new(),
             count: 0,
             waits: None,
             taken: Answered::default(),
             unsure: false,
-            away: BTreeMap::new(),
+            away: SortedMap::new(),
             handing: None,
-            trees: BTreeMap::new(),
+            trees: SortedMap::new(),
             compared: 0,
             tombstones: Tombstones::default(),
             fetching: None,

@@ -9,7 +9,7 @@ use crate::dynamo::ring::{Ring, Step};
 pub struct Fetching {
     number: u32,
     /// Who has not sent it yet.
-    waits: BTreeSet<NodeId>,
+    waits: SortedSet<NodeId>,
 }
 
 /// Whether a node owns something by one ring that it does not own by another.
@@ -98,7 +98,7 @@ impl Server {
         }
         let view = self.view();
         let Some(next) = &view.next else { return true };
-        let mut waits = BTreeSet::new();
+        let mut waits = SortedSet::new();
         if gains(&view.ring, &next.ring, cx.id) {
             waits = view.concerned().filter(|it| view.ring.has(*it) && *it != cx.id).collect();
         }

@@ -248,7 +248,7 @@ impl Server {
     pub(super) fn look_who_is_silent(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(until) = self.waits.take() else { return };
         let late: Vec<u64> = self.requests.range(..=until).map(|it| *it.0).collect();
-        let silent = late.iter().flat_map(|it| &self.requests[it].waits).copied().collect::<BTreeSet<_>>();
+        let silent = late.iter().flat_map(|it| &self.requests[it].waits).copied().collect::<SortedSet<_>>();
         silent.into_iter().for_each(|node| self.pass_over(cx, node));
         for number in late {
             let Some(mut request) = self.requests.remove(&number).map(|it| *it) else { continue };

@@ -13,10 +13,10 @@ use super::*;
 /// Tombstones by age: those that have seen no, or one, end of a period of grace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tombstones {
-    young: BTreeSet<Place>,
-    old: BTreeSet<Place>,
+    young: SortedSet<Place>,
+    old: SortedSet<Place>,
     /// Who else has those that are to be forgotten.
-    agreed: BTreeMap<Place, BTreeSet<NodeId>>,
+    agreed: SortedMap<Place, SortedSet<NodeId>>,
     /// Whether the time is set.
     is_timed: bool,
 }

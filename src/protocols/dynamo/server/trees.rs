@@ -16,7 +16,7 @@ use crate::machines::versions::Stamp;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Grown {
     tree: Tree,
-    marked: BTreeSet<Place>,
+    marked: SortedSet<Place>,
 }
 
 /// What a tree says of a key: the names of its versions.
@@ -48,7 +48,7 @@ impl Grown {
     fn new(leaves: u32, (first, last): (u64, u64)) -> Option<Self> {
         let scheme = Scheme::new(Hash::Blake3, Encoding::Framed).ok()?;
         let shape = Shape::hashed(leaves.into(), ring::Hash::Xxh3, 64, first.into(), last.into()).ok()?;
-        Some(Self { tree: Tree::new(scheme, shape).ok()?, marked: BTreeSet::new() })
+        Some(Self { tree: Tree::new(scheme, shape).ok()?, marked: SortedSet::new() })
     }
 
     /// Brings it up to date with what is on the disk.
@@ -191,12 +191,12 @@ impl Server {
         if made != self.view().made {
             return;
         }
-        let theirs: BTreeMap<&Place, u128> = keys.iter().map(|(place, hash)| (place, *hash)).collect();
+        let theirs: SortedMap<&Place, u128> = keys.iter().map(|(place, hash)| (place, *hash)).collect();
         let Some(tree) = self.tree(cx.disk(), part).filter(|it| (leaf as usize) < it.shape().leaves()) else {
             return;
         };
         let own = tree.keys(leaf, leaf + 1).filter_map(|(key, hash)| Some((place(key)?, short(hash))));
-        let own: BTreeMap<Place, u128> = own.collect();
+        let own: SortedMap<Place, u128> = own.collect();
         let unlike = own.iter().filter(|(place, hash)| theirs.get(place) != Some(hash)).map(|it| it.0);
         let lacking = theirs.keys().copied().filter(|it| !own.contains_key(it));
         for place in unlike.chain(lacking) {

@@ -15,7 +15,7 @@ pub struct Request {
     /// How many locks it takes.
     locks: usize,
     /// Chunks that nobody may write to until it is done, and whether nobody can by now.
-    ending: BTreeMap<Handle, bool>,
+    ending: SortedMap<Handle, bool>,
     /// Whether it has begun.
     begun: bool,
 }
@@ -63,7 +63,7 @@ impl Master {
             return; // it was sent again
         }
         self.last += 1;
-        let request = Request { from, what, locks: locks.len(), ending: BTreeMap::new(), begun: false };
+        let request = Request { from, what, locks: locks.len(), ending: SortedMap::new(), begun: false };
         self.requests.insert(self.last, request);
         for (path, mode) in locks {
             self.locks.request(self.last, path, *mode, Prevention::Nothing);
@@ -98,7 +98,7 @@ impl Master {
     fn release(&mut self, cx: &mut Cx<'_, Node>, number: u64) {
         self.requests.remove(&number);
         let granted = self.locks.release(number, Prevention::Nothing).granted;
-        let next: BTreeSet<u64> = granted.into_iter().map(|(owner, _)| owner).collect();
+        let next: SortedSet<u64> = granted.into_iter().map(|(owner, _)| owner).collect();
         next.into_iter().for_each(|it| self.begin(cx, it));
     }
 
@@ -134,7 +134,7 @@ impl Master {
         };
         let matters = |it: &(Handle, bool)| !it.1 || self.askers.contains_key(&it.0);
         let all = files.flat_map(Chunked::iter).map(|it| (*it, is_over(it))).filter(matters);
-        let mut ending: BTreeMap<Handle, bool> = all.collect();
+        let mut ending: SortedMap<Handle, bool> = all.collect();
         if self.config.breaks(Mutant::SnapshotUnderLease) {
             ending.clear();
         }

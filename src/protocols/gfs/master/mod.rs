@@ -12,7 +12,7 @@ mod log;
 mod lookups;
 mod upkeep;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ use super::disk::{Disk, Journal, Write};
 use super::message::{Call, Msg, Place, Reply, Timer};
 use super::names::{Handle, Names, Reason, Record};
 use crate::machines::locks::LockTable;
-use crate::sim::{Chunked, Cx, NodeId, OpId, Protocol, Span, Status};
+use crate::sim::{Chunked, Cx, NodeId, OpId, Protocol, Span, Status, SortedMap, SortedSet};
 
 use elected::Elected;
 pub use leases::Lease;
@@ -53,24 +53,24 @@ pub struct Master {
     pub places: Chunked<SmallVec<[NodeId; 4]>>,
     /// Who may change chunks.
     #[serde(default)]
-    pub leases: BTreeMap<Handle, Lease>,
+    pub leases: SortedMap<Handle, Lease>,
     /// Chunks that get a new version.
     #[serde(default)]
-    rounds: BTreeMap<Handle, Round>,
+    rounds: SortedMap<Handle, Round>,
     /// Who waits to write to which chunk.
     #[serde(default)]
-    askers: BTreeMap<Handle, Vec<Asker>>,
+    askers: SortedMap<Handle, Vec<Asker>>,
     /// What it knows of servers.
     #[serde(default)]
-    known: BTreeMap<NodeId, Known>,
+    known: SortedMap<NodeId, Known>,
     /// Chunks that too few have, the neediest first; and by chunk.
     #[serde(default)]
-    needy: BTreeSet<(Need, Handle)>,
+    needy: SortedSet<(Need, Handle)>,
     #[serde(default)]
-    needs: BTreeMap<Handle, Need>,
+    needs: SortedMap<Handle, Need>,
     /// Chunks that are being cloned.
     #[serde(default)]
-    clones: BTreeMap<Handle, Cloning>,
+    clones: SortedMap<Handle, Cloning>,
     /// A chunk that a server with many has, for one with few.
     #[serde(default)]
     movable: Option<Handle>,
@@ -91,7 +91,7 @@ pub struct Master {
     locks: LockTable<u64>,
     /// Requests that have locks, or wait for them.
     #[serde(default)]
-    requests: BTreeMap<u64, Request>,
+    requests: SortedMap<u64, Request>,
     /// The name of the last one.
     #[serde(default)]
     last: u64,
@@ -118,20 +118,20 @@ impl Master {
             leads: false,
             names: Names::default(),
             places: Chunked::default(),
-            leases: BTreeMap::new(),
-            rounds: BTreeMap::new(),
-            askers: BTreeMap::new(),
-            known: BTreeMap::new(),
-            needy: BTreeSet::new(),
-            needs: BTreeMap::new(),
-            clones: BTreeMap::new(),
+            leases: SortedMap::new(),
+            rounds: SortedMap::new(),
+            askers: SortedMap::new(),
+            known: SortedMap::new(),
+            needy: SortedSet::new(),
+            needs: SortedMap::new(),
+            clones: SortedMap::new(),
             movable: None,
             load: (0, false),
             deck: Vec::new(),
             reported: false,
             inherited: false,
             locks: LockTable::default(),
-            requests: BTreeMap::new(),
+            requests: SortedMap::new(),
             last: 0,
             remotes: Vec::new(),
             held: VecDeque::new(),

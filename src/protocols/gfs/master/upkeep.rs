@@ -470,7 +470,7 @@ impl Master {
         self.log(cx, Record::Install { files: records });
         self.deck.clear();
         let apart = self.are_apart(&servers);
-        let mut stock: BTreeMap<NodeId, Vec<(Handle, Content)>> = BTreeMap::new();
+        let mut stock: SortedMap<NodeId, Vec<(Handle, Content)>> = SortedMap::new();
         for (_, content) in files {
             for index in 0..chunks(content) {
                 let part = content.slice(index * chunk_size..(index + 1) * chunk_size);

@@ -17,7 +17,7 @@ pub struct Lead {
     /// The number of the last change.
     pub serial: u64,
     /// Changes that not all have answered about.
-    open: BTreeMap<u64, Open>,
+    open: SortedMap<u64, Open>,
     /// Whether it takes no more changes, since the master wants the lease back.
     pub ending: bool,
     /// Whether there were changes since the lease was last made longer.
@@ -77,7 +77,7 @@ impl Server {
         let lead = role.lead.get_or_insert_with(|| Lead {
             members: commit.members.clone(),
             serial: 0,
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
             ending: false,
             used: true,
             flawed: false,

@@ -10,7 +10,7 @@
 mod changes;
 mod upkeep;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ use super::disk::{Replica, Write};
 use super::message::{Call, Data, DataId, Grant, Msg, Origin, Pushing, Read, Reply, Tag, Timer};
 use super::names::{Handle, Reason};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, Work};
+use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, Work, SortedMap, SortedSet};
 
 pub use changes::Lead;
 use upkeep::Making;
@@ -37,7 +37,7 @@ pub struct Server {
     pub config: Arc<Config>,
     /// What it may do with chunks.
     #[serde(default)]
-    pub roles: BTreeMap<Handle, Role>,
+    pub roles: SortedMap<Handle, Role>,
     /// The number of its last heartbeat, and when that was.
     #[serde(default)]
     beat: (u64, Reading),
@@ -46,13 +46,13 @@ pub struct Server {
     confirmed: bool,
     /// Data that waits, and its names by age.
     #[serde(default)]
-    pushed: (BTreeMap<DataId, Content>, VecDeque<DataId>),
+    pushed: (SortedMap<DataId, Content>, VecDeque<DataId>),
     /// Replicas whose bytes have changed by themselves.
     #[serde(default)]
-    bad: BTreeSet<Handle>,
+    bad: SortedSet<Handle>,
     /// Replicas that it copies from others.
     #[serde(default)]
-    making: BTreeMap<Handle, Making>,
+    making: SortedMap<Handle, Making>,
     /// Replicas that the master does not know of yet.
     #[serde(default)]
     new: Vec<Handle>,
@@ -61,7 +61,7 @@ pub struct Server {
     reported: Handle,
     /// What leaves when the disk has done something.
     #[serde(default)]
-    working: BTreeMap<u64, (NodeId, Msg)>,
+    working: SortedMap<u64, (NodeId, Msg)>,
     /// How much that has been.
     #[serde(default)]
     works: u64,
@@ -96,12 +96,12 @@ impl Server {
         let (pushed, working) = Default::default();
         Self {
             config,
-            roles: BTreeMap::new(),
+            roles: SortedMap::new(),
             beat: (0, 0),
             confirmed: false,
             pushed,
-            bad: BTreeSet::new(),
-            making: BTreeMap::new(),
+            bad: SortedSet::new(),
+            making: SortedMap::new(),
             new: Vec::new(),
             reported: 0,
             working,

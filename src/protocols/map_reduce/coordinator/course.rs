@@ -1,5 +1,4 @@
 //! How far a job is: its tasks, attempts, and what machines have of it.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use crate::map_reduce::machine::Had;
 use crate::map_reduce::message::{
     Attempt, AttemptId, Decided, Ended, Failure, How, Kind, News, RATES, Row, Summary,
 };
-use crate::sim::{Chunked, NodeId, OpId, Reading, Time};
+use crate::sim::{Chunked, NodeId, OpId, Reading, Time, SortedMap, SortedSet};
 
 /// A job that is not over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -39,7 +38,7 @@ pub struct Course {
     /// Its reduce tasks.
     pub reduces: Vec<Task>,
     /// Tasks that nobody does: map tasks, and reduce tasks.
-    pub idle: [BTreeSet<u32>; 2],
+    pub idle: [SortedSet<u32>; 2],
     /// How many are done.
     done: [u32; 2],
     /// Machines that have the input of each map task.
@@ -47,11 +46,11 @@ pub struct Course {
     /// Map tasks whose input each machine has; some may not be idle any more.
     near: Vec<Vec<u32>>,
     /// Map tasks by the racks in which their input is, likewise.
-    in_racks: BTreeMap<u32, Vec<u32>>,
+    in_racks: SortedMap<u32, Vec<u32>>,
     /// Map tasks of which nobody has said yet where their input is, and how often that was asked.
-    pub(super) unplaced: (BTreeSet<u32>, u32),
+    pub(super) unplaced: (SortedSet<u32>, u32),
     /// Attempts under way.
-    pub live: BTreeMap<AttemptId, Live>,
+    pub live: SortedMap<AttemptId, Live>,
     /// Whether no task has just one attempt under way, as far as anybody has looked: of map tasks, and of reduce tasks.
     #[serde(default)]
     pub(super) covered: [bool; 2],
@@ -181,9 +180,9 @@ impl Course {
             done: [0; 2],
             places: vec![Vec::new(); maps as usize],
             near: vec![Vec::new(); machines],
-            in_racks: BTreeMap::new(),
-            unplaced: (BTreeSet::new(), 0),
-            live: BTreeMap::new(),
+            in_racks: SortedMap::new(),
+            unplaced: (SortedSet::new(), 0),
+            live: SortedMap::new(),
             covered: [false; 2],
             kept: vec![Arc::default(); machines],
             news: Chronicle::default(),
@@ -399,7 +398,7 @@ impl Course {
 
     /// Knows again which attempts of reduce tasks count: their outputs may have their names. Each has had a piece of every
     /// map task, so what these have counted was added, too.
-    pub(super) fn recall(&mut self, all: &BTreeMap<u32, Arc<Decided>>) {
+    pub(super) fn recall(&mut self, all: &SortedMap<u32, Arc<Decided>>) {
         for (reduce, decided) in all {
             let Decided { won, row } = &**decided;
             let known = &mut self.reduces[*reduce as usize];

@@ -1,9 +1,9 @@
 //! What the coordinator has the file system do: where the input is, a folder for the output, names for what is in it.
-use std::collections::BTreeSet;
 
 use super::*;
 use crate::gfs::{Call, Found, Located, Lookup, Place, Purpose, Tag, Verb};
 use crate::map_reduce::job::{Input, Output};
+use crate::sim::SortedSet;
 
 /// The lane of its own questions where chunks are: its client has others.
 pub const OWN: u32 = u32::MAX;
@@ -268,7 +268,7 @@ impl Coordinator {
         let Some(course) = self.state.jobs.get(&number) else { return };
         let Some(folder) = course.job.folder() else { return };
         let written = (0..course.job.reduces).filter(|it| !names.is_empty() && course.may_have_written(*it));
-        let paths: BTreeSet<Arc<str>> = written.filter_map(|it| course.job.path(it)).collect();
+        let paths: SortedSet<Arc<str>> = written.filter_map(|it| course.job.path(it)).collect();
         let found = names.iter().map(|it| Arc::from(format!("{folder}/{it}")));
         let found: Vec<Arc<str>> = found.filter(|it| paths.contains(it)).collect();
         match (found.is_empty(), again) {

@@ -7,7 +7,6 @@ mod assign;
 mod course;
 mod files;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -18,7 +17,7 @@ use super::known::Submitted;
 use super::message::{AttemptId, Ended, Failure, How, Kind, Msg, Open, Reply, Report, Tasks, Timer, Write};
 use super::{Node, with_client};
 use crate::gfs::{self, Reason};
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status};
+use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, SortedMap};
 
 pub use course::{Course, Live, Phase, Task, Won};
 use files::Asked;
@@ -43,7 +42,7 @@ pub struct Coordinator {
     pub state: Saved,
     /// What it has asked the file system for.
     #[serde(default)]
-    asked: BTreeMap<u64, Asked>,
+    asked: SortedMap<u64, Asked>,
     /// Who answers where files are: its place among the masters.
     #[serde(default)]
     master: usize,
@@ -56,9 +55,9 @@ pub struct Coordinator {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Saved {
     /// Those that are not over.
-    pub jobs: BTreeMap<u32, Course>,
+    pub jobs: SortedMap<u32, Course>,
     /// Those that are; none: they have failed.
-    pub over: BTreeMap<u32, Option<Submitted>>,
+    pub over: SortedMap<u32, Option<Submitted>>,
     /// What is known of the machines.
     pub machines: Vec<Seen>,
 }
@@ -75,7 +74,7 @@ pub struct Seen {
     /// How many heartbeats are missing.
     silent: u32,
     /// Attempts that it was given, with their jobs.
-    tasks: BTreeMap<AttemptId, u32>,
+    tasks: SortedMap<AttemptId, u32>,
 }
 
 impl Coordinator {
@@ -121,7 +120,7 @@ impl Coordinator {
 
     /// Somebody wants a job done.
     pub(super) fn submit(&mut self, cx: &mut Cx<'_, Node>, op: OpId, job: Arc<Job>) {
-        let open = Open { op, job: job.into(), won: BTreeMap::new(), failed: None };
+        let open = Open { op, job: job.into(), won: SortedMap::new(), failed: None };
         cx.write(Write::Open(op.0 as u32, Some(open.clone())));
         self.begin(cx, open, false);
     }
@@ -249,7 +248,7 @@ impl Coordinator {
                 course.count_moved(machine, *moved, now);
             }
         }
-        let mut running: BTreeMap<AttemptId, u32> = report.running.iter().copied().collect();
+        let mut running: SortedMap<AttemptId, u32> = report.running.iter().copied().collect();
         seen.tasks.retain(|id, job| {
             let Some(course) = jobs.get_mut(job) else { return false };
             let progress = running.get(id).copied();

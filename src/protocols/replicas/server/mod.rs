@@ -5,7 +5,6 @@ mod office;
 mod reads;
 mod requests;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -19,7 +18,7 @@ use crate::configuration::{self, Arbiter, Scheme, Told};
 use crate::detector;
 use crate::machines::answered::Memory;
 use crate::machines::configuration::{Configuration, Member};
-use crate::sim::{Cx, NodeId, OpId, Protocol, Status};
+use crate::sim::{Cx, NodeId, OpId, Protocol, Status, SortedMap};
 
 pub use office::{Link, Office};
 pub use reads::Waiting;
@@ -41,7 +40,7 @@ pub struct Server {
     pub office: Option<Office>,
     /// Requests that came before those that precede them.
     #[serde(default)]
-    early: BTreeMap<u64, Entry>,
+    early: SortedMap<u64, Entry>,
     /// What was said in an epoch of which it does not know yet who belongs to it.
     #[serde(default)]
     later: Vec<(NodeId, Msg)>,
@@ -70,7 +69,7 @@ impl Server {
             replica: Replica::default(),
             applied: 0,
             office: None,
-            early: BTreeMap::new(),
+            early: SortedMap::new(),
             later: Vec::new(),
             waiting: Vec::new(),
             waited: 0,

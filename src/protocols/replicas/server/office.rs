@@ -176,7 +176,7 @@ impl Server {
             }
         }
         self.office = Some(office);
-        (self.ahead, self.early) = (None, BTreeMap::new());
+        (self.ahead, self.early) = (None, SortedMap::new());
         self.advance(cx);
         self.hand_on(cx);
         if before.is_some() || place.at.is_none() {

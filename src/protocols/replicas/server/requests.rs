@@ -99,13 +99,9 @@ impl Server {
 
     /// What came early may follow now.
     pub(super) fn take_early(&mut self, cx: &mut Cx<'_, Node>) {
-        while let Some(first) = self.early.first_entry() {
-            let next = cx.disk().own().log.last() + 1;
-            if *first.key() > next {
-                break;
-            }
-            let (index, entry) = first.remove_entry();
-            if index == next {
+        let next = |cx: &Cx<'_, Node>| cx.disk().own().log.last() + 1;
+        while let Some((index, entry)) = self.early.pop_first_if(|it| *it <= next(cx)) {
+            if index == next(cx) {
                 self.append(cx, entry);
             }
         }

@@ -5,7 +5,6 @@
 mod reading;
 mod transacting;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +16,7 @@ use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer, When};
 use crate::machines::commitment::Txn;
 use crate::machines::store::tablet::Move;
-use crate::sim::{Cx, NodeId, OpId, Status};
+use crate::sim::{Cx, NodeId, OpId, Status, SortedMap, SortedSet};
 use reading::Looking;
 pub use transacting::Work;
 
@@ -43,13 +42,13 @@ pub struct Client {
     pub moves: Vec<Arc<Move>>,
     /// Transactions under way, by the number of the attempt.
     #[serde(default)]
-    works: BTreeMap<u64, Work>,
+    works: SortedMap<u64, Work>,
     /// Reads under way.
     #[serde(default)]
-    reads: BTreeMap<u64, Looking>,
+    reads: SortedMap<u64, Looking>,
     /// Those that the leader of a group has to answer, by group.
     #[serde(default)]
-    awaited: BTreeMap<u32, BTreeSet<u64>>,
+    awaited: SortedMap<u32, SortedSet<u64>>,
     /// What waits for a clock that is not synchronized yet.
     #[serde(default)]
     early: Vec<(OpId, Call)>,
@@ -83,9 +82,9 @@ impl Client {
             zone: 0,
             leaders: Vec::new(),
             moves: Vec::new(),
-            works: BTreeMap::new(),
-            reads: BTreeMap::new(),
-            awaited: BTreeMap::new(),
+            works: SortedMap::new(),
+            reads: SortedMap::new(),
+            awaited: SortedMap::new(),
             early: Vec::new(),
             attempts: 0,
             queries: 0,
@@ -97,7 +96,7 @@ impl Client {
         cx.write(Write::Incarnation(cx.boots().max(cx.disk().incarnation + 1)));
         self.clock.on_start(cx);
         self.leaders.resize(self.config.groups.len(), Leader::default());
-        let servers: BTreeSet<NodeId> = self.config.groups.iter().flatten().copied().collect();
+        let servers: SortedSet<NodeId> = self.config.groups.iter().flatten().copied().collect();
         servers.into_iter().for_each(|it| cx.send_at_once(it, Msg::Who));
     }
 
@@ -207,7 +206,7 @@ impl Client {
 
     /// Asks who leads some groups now.
     fn ask_who(&self, cx: &mut Cx<'_, Node>, groups: impl IntoIterator<Item = u32>) {
-        let replicas: BTreeSet<NodeId> =
+        let replicas: SortedSet<NodeId> =
             groups.into_iter().flat_map(|it| self.config.replicas(it)).copied().collect();
         replicas.into_iter().for_each(|it| cx.send_at_once(it, Msg::Who));
     }
@@ -227,7 +226,7 @@ impl Client {
             self.on_call(cx, op, call);
         }
         let silent = self.remind_transactions(cx).into_iter().chain(self.remind_reads(cx));
-        let silent: BTreeSet<u32> = silent.collect();
+        let silent: SortedSet<u32> = silent.collect();
         self.ask_who(cx, silent);
         if !self.is_idle() {
             self.retry_later(cx);

@@ -1,5 +1,4 @@
 //! Reads without locks: of one group at its last commit, of several at one time, of the past at the nearest replica.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -8,7 +7,7 @@ use super::{Client, SILENT, is_due};
 use crate::machines::store::tablet::Stamp;
 use crate::protocols::spanner::Node;
 use crate::protocols::spanner::message::{Keys, Msg, Query, Reply, Seen};
-use crate::sim::{Cx, NodeId, OpId, Value};
+use crate::sim::{Cx, NodeId, OpId, Value, SortedMap};
 
 /// A read under way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -129,7 +128,7 @@ impl Client {
         }
         let Some(Looking { op, keys, parts, .. }) = self.reads.remove(&number) else { return };
         let each = parts.iter().filter_map(|it| Some((&it.query.keys, it.seen.as_ref()?)));
-        let known: BTreeMap<&Arc<str>, &Value> =
+        let known: SortedMap<&Arc<str>, &Value> =
             each.flat_map(|(keys, seen)| keys.iter().zip(&seen.values)).collect();
         let values = keys.iter().map(|key| known.get(key).copied().cloned().unwrap_or_default()).collect();
         let stamp = parts.iter().filter_map(|it| it.seen.as_ref()).map(|it| it.stamp).max().unwrap_or(0);

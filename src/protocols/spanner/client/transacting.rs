@@ -12,7 +12,6 @@
 //! ```
 //! What is read is locked, and what is written stays here until the end. Every attempt has a name of its own, and all have
 //! the age of the first: so the oldest is never in anybody's way for long.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -23,7 +22,7 @@ use crate::machines::program::{Next, Op, Reason, Run, Style};
 use crate::machines::store::tablet::{Owner, Stamp, Writes};
 use crate::protocols::spanner::Node;
 use crate::protocols::spanner::message::{Held, Msg, Reply, Share, Ticket, Timer};
-use crate::sim::{Cx, OpId, Span, Time};
+use crate::sim::{Cx, OpId, Span, Time, SortedMap};
 
 /// A transaction under way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -41,7 +40,7 @@ pub struct Work {
     /// How many reads it has asked for.
     step: u32,
     /// What shows its locks, by group.
-    tickets: BTreeMap<u32, Ticket>,
+    tickets: SortedMap<u32, Ticket>,
     /// For how many rounds there was no answer.
     quiet: u32,
     phase: Phase,
@@ -175,7 +174,7 @@ impl Client {
             begun,
             whole: !begun,
             step: 0,
-            tickets: BTreeMap::new(),
+            tickets: SortedMap::new(),
             quiet: 0,
             phase: Phase::Idle,
         };
@@ -229,7 +228,7 @@ impl Client {
                 groups.push(group);
             }
         }
-        let mut parts: BTreeMap<u32, (Vec<Arc<str>>, Writes)> = BTreeMap::new();
+        let mut parts: SortedMap<u32, (Vec<Arc<str>>, Writes)> = SortedMap::new();
         for (key, _) in work.run.reads() {
             parts.entry(of(&key)).or_default().0.push(key);
         }

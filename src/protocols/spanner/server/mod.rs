@@ -8,7 +8,8 @@ mod moving;
 mod office;
 mod reading;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -23,7 +24,7 @@ use crate::machines::locks::Mode;
 use crate::machines::store::tablet::{Owner, Prepared, Stamp};
 use crate::machines::store::{Machine, Tablet};
 use crate::raft;
-use crate::sim::{Cx, Effect, NodeId, OpId, Span, Status, Time, Value};
+use crate::sim::{Cx, Effect, NodeId, OpId, Span, Status, Time, Value, SortedMap};
 pub use office::{Member, Office, Stage, Votes};
 
 /// A server. All but `config` and `clock` is volatile: a new one needs nothing else.
@@ -36,7 +37,7 @@ pub struct Server {
     pub clock: Clock,
     /// Its replicas, by group.
     #[serde(default)]
-    pub groups: BTreeMap<u32, Group>,
+    pub groups: SortedMap<u32, Group>,
     /// Clients that want to know who leads.
     #[serde(default)]
     curious: Vec<NodeId>,
@@ -101,7 +102,7 @@ impl Turn<'_, '_> {
 impl Server {
     /// A server before its first start.
     pub fn new(config: Arc<Config>, clock: Clock) -> Self {
-        Self { config, clock, groups: BTreeMap::new(), curious: Vec::new(), sweeping: false }
+        Self { config, clock, groups: SortedMap::new(), curious: Vec::new(), sweeping: false }
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {

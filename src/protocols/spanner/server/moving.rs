@@ -9,7 +9,6 @@
 //! The stamp of the first record is above all that the old group has said of these keys, and the new group gives higher ones:
 //! so real time goes on. Between the two records the keys are nobody's, and whoever wants them asks again. A leader that is
 //! lost is replaced by one that finds in its log how far it has come.
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::committing::to_leader;
@@ -19,7 +18,7 @@ use crate::machines::commitment::Txn;
 use crate::machines::program::Reason;
 use crate::machines::store::tablet::{Move, Owner, Record, Stamp, Taken};
 use crate::protocols::spanner::message::{Msg, Reply, Share};
-use crate::sim::{NodeId, OpId};
+use crate::sim::{NodeId, OpId, SortedSet};
 
 /// Whose a key is.
 #[derive(Clone, Debug)]
@@ -65,7 +64,7 @@ impl Group {
         let whose = self.whose(turn, [key]);
         let edges = |it: &Arc<Move>| [Some(it.first.clone()), it.end.clone()];
         let moved = self.tablet().moves().iter().flat_map(edges).flatten();
-        let edges: BTreeSet<Arc<str>> = turn.config.ranges.keys().cloned().chain(moved).collect();
+        let edges: SortedSet<Arc<str>> = turn.config.ranges.keys().cloned().chain(moved).collect();
         let reason = match &self.office {
             _ if turn.config.ranges.is_empty() => Some("keys are spread by their names: there are no ranges"),
             _ if to as usize >= turn.config.groups.len() => Some("there is no such group"),
@@ -94,7 +93,7 @@ impl Group {
     /// Aborts the transactions that have to do with a range, but for those that are prepared or decided.
     fn clear(&mut self, turn: &mut Turn<'_, '_>, what: &Move) {
         let Some(office) = &self.office else { return };
-        let holders: BTreeSet<Owner> = office
+        let holders: SortedSet<Owner> = office
             .table
             .holders()
             .filter(|(key, _)| what.has(key))

@@ -14,7 +14,6 @@
 //!                                          [decline]v                                            |     |
 //!  over <--its stamp has passed [end]-- Passing <--committed [decided, settled]------------------'<----'
 //! ```
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -28,7 +27,7 @@ use crate::machines::store::tablet::{End, Move, Owner, Prepared, Record, Stamp};
 use crate::protocols::spanner::config::Mutant;
 use crate::protocols::spanner::message::{Msg, Reply, Share, Timer};
 use crate::raft;
-use crate::sim::{NodeId, OpId, Reading, Span, Time};
+use crate::sim::{NodeId, OpId, Reading, Span, Time, SortedMap, SortedSet};
 
 /// What only a leader that serves knows; new with every term.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -40,13 +39,13 @@ pub struct Office {
     /// Who has which lock, and who waits.
     pub table: LockTable<Owner>,
     /// The transactions that it has to do with.
-    pub members: BTreeMap<Txn, Member>,
+    pub members: SortedMap<Txn, Member>,
     /// What participants say of transactions that this group coordinates.
-    pub votes: BTreeMap<Txn, Votes>,
+    pub votes: SortedMap<Txn, Votes>,
     /// What waits for its stamp to pass.
-    pub(super) passing: BTreeSet<(Stamp, Txn)>,
+    pub(super) passing: SortedSet<(Stamp, Txn)>,
     /// What becomes of what it has proposed.
-    pub(super) proposals: BTreeMap<u64, Proposal>,
+    pub(super) proposals: SortedMap<u64, Proposal>,
     /// How many numbers it has given.
     pub(super) count: u64,
     /// Whether a round is under way that confirms its office.
@@ -136,7 +135,7 @@ pub enum Stage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Votes {
     /// Who leads a group that is prepared, and with which stamp.
-    pub ready: BTreeMap<u32, (NodeId, Stamp)>,
+    pub ready: SortedMap<u32, (NodeId, Stamp)>,
     /// Why some group cannot commit.
     pub refused: Option<Reason>,
     /// For how many sweeps nobody has decided.
@@ -179,10 +178,10 @@ impl Office {
             term,
             last,
             table: LockTable::default(),
-            members: BTreeMap::new(),
-            votes: BTreeMap::new(),
-            passing: BTreeSet::new(),
-            proposals: BTreeMap::new(),
+            members: SortedMap::new(),
+            votes: SortedMap::new(),
+            passing: SortedSet::new(),
+            proposals: SortedMap::new(),
             count: 0,
             confirming: false,
             promising: None,
@@ -340,7 +339,7 @@ impl Group {
         let Some(office) = &mut self.office else { return };
         let patience = turn.config.patience;
         let is_prepared = |it: &Member| matches!(it.stage, Stage::Prepared { logged: true, over: false, .. });
-        let mut wanted = BTreeSet::new();
+        let mut wanted = SortedSet::new();
         if office.members.values().any(is_prepared) {
             wanted.extend(office.table.pairs().filter(|(waiter, it)| waiter < it).map(|(_, it)| it));
             // Nobody can queue for keys that are to go, so an older one may wait for whoever holds them up.

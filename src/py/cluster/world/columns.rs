@@ -1,5 +1,4 @@
 //! Traces and histories as columns.
-use std::collections::BTreeMap;
 
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -12,9 +11,7 @@ use crate::py::node::terms;
 use crate::py::plain::Plain;
 use crate::py::shown;
 use crate::py::value::object;
-use crate::sim::{
-    Believed, History, NO_LOAD, NOBODY, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, Trial,
-};
+use crate::sim::{Believed, History, NO_LOAD, NOBODY, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, Trial, SortedMap};
 
 /// A node as a column shows it: its index; -1 for none.
 fn index(node: NodeId) -> i32 {
@@ -65,7 +62,7 @@ pub fn clocks<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDict
 
 /// A number for each different value, in the order in which they come.
 struct Numbers<K> {
-    of: BTreeMap<K, u32>,
+    of: SortedMap<K, u32>,
 }
 
 impl<K: Ord + Clone> Numbers<K> {
@@ -117,7 +114,7 @@ pub fn history<'py>(
     start: usize,
 ) -> PyResult<Bound<'py, PyDict>> {
     let ops = || history.ops().iter_from(start);
-    let (mut processes, mut kinds) = (Numbers { of: BTreeMap::new() }, Numbers { of: BTreeMap::new() });
+    let (mut processes, mut kinds) = (Numbers { of: SortedMap::new() }, Numbers { of: SortedMap::new() });
     let places = history.places();
     let process: Vec<_> =
         history.processes(&places).iter().map(|it| i64::from(processes.number(it))).skip(start).collect();

@@ -1,0 +1,337 @@
+//! The map.
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::marker::PhantomData;
+use std::ops::{Bound, Index, RangeBounds};
+
+use serde::de::{MapAccess, Visitor};
+use serde::ser::SerializeMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::runs::{At, Runs};
+use super::{Entry, IntoIter, Iter, IterMut, Keys};
+
+/// A map in the order of its keys: see [the module](super).
+#[derive(Clone)]
+pub struct SortedMap<K, V>(pub(super) Runs<(K, V)>);
+
+impl<K, V> SortedMap<K, V> {
+    /// An empty one, which takes no memory.
+    pub const fn new() -> Self {
+        Self(Runs::new())
+    }
+    /// How many entries there are.
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+    /// Takes all out.
+    pub fn clear(&mut self) {
+        *self = Self::new();
+    }
+    /// All entries, by key.
+    pub fn iter(&self) -> Iter<'_, K, V> {
+        Iter(self.0.iter())
+    }
+    /// All entries, with values to be changed.
+    pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
+        IterMut(self.0.iter_mut())
+    }
+    /// All keys.
+    pub fn keys(&self) -> Keys<'_, K, V> {
+        Keys(self.0.iter())
+    }
+    /// All values, by key.
+    pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
+        self.iter().map(|it| it.1)
+    }
+    /// All values, to be changed.
+    pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> {
+        self.iter_mut().map(|it| it.1)
+    }
+    /// The keys that it had.
+    pub fn into_keys(self) -> impl DoubleEndedIterator<Item = K> {
+        self.into_iter().map(|it| it.0)
+    }
+    /// The values that it had.
+    pub fn into_values(self) -> impl DoubleEndedIterator<Item = V> {
+        self.into_iter().map(|it| it.1)
+    }
+    /// The entry with the least key.
+    pub fn first_key_value(&self) -> Option<(&K, &V)> {
+        self.iter().next()
+    }
+    /// The entry with the greatest key.
+    pub fn last_key_value(&self) -> Option<(&K, &V)> {
+        self.iter().next_back()
+    }
+    /// Takes out the entry with the least key.
+    pub fn pop_first(&mut self) -> Option<(K, V)> {
+        self.0.first().map(|at| self.0.remove(at))
+    }
+    /// Takes out the entry with the least key, if `is_due` is true of that.
+    pub fn pop_first_if(&mut self, is_due: impl FnOnce(&K) -> bool) -> Option<(K, V)> {
+        self.0.first().filter(|at| is_due(&self.0.get(*at).0)).map(|at| self.0.remove(at))
+    }
+    /// Takes out the entry with the greatest key.
+    pub fn pop_last(&mut self) -> Option<(K, V)> {
+        self.0.last().map(|at| self.0.remove(at))
+    }
+    /// Keeps the entries that `keep` is true of; it is asked in their order.
+    pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
+        self.0.retain(|it| keep(&it.0, &mut it.1));
+    }
+}
+
+impl<K: Ord, V> SortedMap<K, V> {
+    fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<(At, &(K, V)), At>
+    where
+        K: Borrow<Q>,
+    {
+        self.0.search(|it| it.0.borrow().cmp(key))
+    }
+    /// The value of a key.
+    pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+    {
+        self.get_key_value(key).map(|it| it.1)
+    }
+    /// A key as it is kept, and its value.
+    pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
+    where
+        K: Borrow<Q>,
+    {
+        self.search(key).ok().map(|(_, it)| (&it.0, &it.1))
+    }
+    /// The value of a key, to be changed.
+    pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    where
+        K: Borrow<Q>,
+    {
+        let (at, _) = self.search(key).ok()?;
+        Some(&mut self.0.get_mut(at).1)
+    }
+    /// Whether a key is there.
+    pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.search(key).is_ok()
+    }
+    /// Takes a key out; returns its value.
+    pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+    {
+        let (at, _) = self.search(key).ok()?;
+        Some(self.0.remove(at).1)
+    }
+    /// Takes out everything from a key on, and returns it.
+    pub fn split_off<Q: Ord + ?Sized>(&mut self, key: &Q) -> Self
+    where
+        K: Borrow<Q>,
+    {
+        let at = self.before(key);
+        Self(self.0.split_off(at))
+    }
+
+    /// The place of a key, to look at it and to change it.
+    pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
+        let (at, missing) = match self.search(&key) {
+            Ok((at, _)) => (at, None),
+            Err(at) => (at, Some(key)),
+        };
+        Entry { entries: &mut self.0, at, missing }
+    }
+
+    /// Gives a key a value; returns the one that it had.
+    #[inline(never)]
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
+        // Keys often come in their order: numbers that count up, maps that are read or collected.
+        let is_last = self.0.last().is_none_or(|at| self.0.get(at).0 < key);
+        match if is_last { Err(self.0.end()) } else { self.search(&key) } {
+            Ok((at, _)) => Some(std::mem::replace(&mut self.0.get_mut(at).1, value)),
+            Err(at) => {
+                self.0.insert(at, (key, value));
+                None
+            }
+        }
+    }
+
+    /// The entries whose keys are in a range; none if that ends before it begins.
+    pub fn range<Q: Ord + ?Sized, R: RangeBounds<Q>>(&self, range: R) -> Iter<'_, K, V>
+    where
+        K: Borrow<Q>,
+    {
+        let (from, to) = self.places(range.start_bound(), range.end_bound());
+        Iter(self.0.between(from, to))
+    }
+    /// As [`range`](Self::range), with values to be changed.
+    pub fn range_mut<Q: Ord + ?Sized, R: RangeBounds<Q>>(&mut self, range: R) -> IterMut<'_, K, V>
+    where
+        K: Borrow<Q>,
+    {
+        let (from, to) = self.places(range.start_bound(), range.end_bound());
+        IterMut(self.0.between_mut(from, to))
+    }
+
+    fn places<Q: Ord + ?Sized>(&self, from: Bound<&Q>, to: Bound<&Q>) -> (At, At)
+    where
+        K: Borrow<Q>,
+    {
+        let from = match from {
+            Bound::Included(key) => self.before(key),
+            Bound::Excluded(key) => self.behind(key),
+            Bound::Unbounded => At::default(),
+        };
+        let to = match to {
+            Bound::Included(key) => self.behind(key),
+            Bound::Excluded(key) => self.before(key),
+            Bound::Unbounded => self.0.end(),
+        };
+        (from, to.max(from))
+    }
+    fn before<Q: Ord + ?Sized>(&self, key: &Q) -> At
+    where
+        K: Borrow<Q>,
+    {
+        self.search(key).map_or_else(|at| at, |(at, _)| at)
+    }
+    fn behind<Q: Ord + ?Sized>(&self, key: &Q) -> At
+    where
+        K: Borrow<Q>,
+    {
+        self.search(key).map_or_else(|at| at, |(at, _)| at.next())
+    }
+}
+
+impl<K, V> Default for SortedMap<K, V> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> Index<&Q> for SortedMap<K, V> {
+    type Output = V;
+    fn index(&self, key: &Q) -> &V {
+        self.get(key).expect("the key is in the map")
+    }
+}
+
+impl<K: Ord, V> Extend<(K, V)> for SortedMap<K, V> {
+    fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
+        for (key, value) in entries {
+            self.insert(key, value);
+        }
+    }
+}
+impl<K: Ord, V> FromIterator<(K, V)> for SortedMap<K, V> {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
+        let mut map = Self::new();
+        map.extend(entries);
+        map
+    }
+}
+impl<K: Ord, V, const N: usize> From<[(K, V); N]> for SortedMap<K, V> {
+    fn from(entries: [(K, V); N]) -> Self {
+        entries.into_iter().collect()
+    }
+}
+
+impl<K, V> IntoIterator for SortedMap<K, V> {
+    type Item = (K, V);
+    type IntoIter = IntoIter<K, V>;
+    fn into_iter(self) -> IntoIter<K, V> {
+        IntoIter(self.0.into_items())
+    }
+}
+impl<'a, K, V> IntoIterator for &'a SortedMap<K, V> {
+    type Item = (&'a K, &'a V);
+    type IntoIter = Iter<'a, K, V>;
+    fn into_iter(self) -> Iter<'a, K, V> {
+        self.iter()
+    }
+}
+impl<'a, K, V> IntoIterator for &'a mut SortedMap<K, V> {
+    type Item = (&'a K, &'a mut V);
+    type IntoIter = IterMut<'a, K, V>;
+    fn into_iter(self) -> IterMut<'a, K, V> {
+        self.iter_mut()
+    }
+}
+
+// What is equal, in which order, and what it hashes to does not hang on where runs end.
+impl<K: PartialEq, V: PartialEq> PartialEq for SortedMap<K, V> {
+    #[inline(never)]
+    fn eq(&self, other: &Self) -> bool {
+        let mut others = other.iter();
+        self.len() == other.len() && self.iter().all(|it| Some(it) == others.next())
+    }
+}
+impl<K: Eq, V: Eq> Eq for SortedMap<K, V> {}
+impl<K: PartialOrd, V: PartialOrd> PartialOrd for SortedMap<K, V> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        self.iter().partial_cmp(other.iter())
+    }
+}
+impl<K: Ord, V: Ord> Ord for SortedMap<K, V> {
+    #[inline(never)]
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.iter().cmp(other.iter())
+    }
+}
+impl<K: Hash, V: Hash> Hash for SortedMap<K, V> {
+    #[inline(never)]
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_usize(self.len());
+        for run in self.0.runs() {
+            for entry in run {
+                entry.hash(state);
+            }
+        }
+    }
+}
+
+impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for SortedMap<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
+    }
+}
+
+impl<K: Serialize, V: Serialize> Serialize for SortedMap<K, V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(Some(self.len()))?;
+        for (key, value) in self {
+            map.serialize_entry(key, value)?;
+        }
+        map.end()
+    }
+}
+
+impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for SortedMap<K, V> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Entries(PhantomData))
+    }
+}
+
+struct Entries<K, V>(PhantomData<(K, V)>);
+
+impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Visitor<'de> for Entries<K, V> {
+    type Value = SortedMap<K, V>;
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a map")
+    }
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
+        let mut map = SortedMap::new();
+        while let Some((key, value)) = entries.next_entry()? {
+            map.insert(key, value);
+        }
+        Ok(map)
+    }
+}

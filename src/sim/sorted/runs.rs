@@ -1,0 +1,257 @@
+//! A list in runs of bounded length: an item is put in or taken out anywhere by moving the rest of its run.
+use std::cmp::Ordering;
+use std::{mem, slice, vec};
+
+use super::iter::Flat;
+
+/// One run, which may be empty; or several, of which none is.
+pub(super) enum Runs<T> {
+    One(Vec<T>),
+    Many(Box<Many<T>>),
+}
+
+pub(super) struct Many<T> {
+    runs: Vec<Vec<T>>,
+    len: usize,
+}
+
+/// Where an item is, or would be: that may be at the end of a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct At {
+    run: usize,
+    index: usize,
+}
+
+pub(super) type Items<'a, T> = Flat<slice::Iter<'a, T>, slice::Iter<'a, Vec<T>>>;
+pub(super) type ItemsMut<'a, T> = Flat<slice::IterMut<'a, T>, slice::IterMut<'a, Vec<T>>>;
+pub(super) type IntoItems<T> = Flat<vec::IntoIter<T>, vec::IntoIter<Vec<T>>>;
+
+impl<T> Runs<T> {
+    /// The most items of a run: few enough to be moved in the time of a miss of the cache.
+    pub const LONGEST: usize = if size_of::<T>() > 256 { 16 } else { 4096 / (size_of::<T>() + 8) };
+
+    pub const fn new() -> Self {
+        Self::One(Vec::new())
+    }
+
+    pub fn len(&self) -> usize {
+        match self {
+            Self::One(run) => run.len(),
+            Self::Many(many) => many.len,
+        }
+    }
+
+    /// One at least.
+    pub fn runs(&self) -> &[Vec<T>] {
+        match self {
+            Self::One(run) => slice::from_ref(run),
+            Self::Many(many) => &many.runs,
+        }
+    }
+
+    fn runs_mut(&mut self) -> &mut [Vec<T>] {
+        match self {
+            Self::One(run) => slice::from_mut(run),
+            Self::Many(many) => &mut many.runs,
+        }
+    }
+
+    pub fn get(&self, at: At) -> &T {
+        &self.runs()[at.run][at.index]
+    }
+
+    pub fn get_mut(&mut self, at: At) -> &mut T {
+        &mut self.runs_mut()[at.run][at.index]
+    }
+
+    /// Behind the last item.
+    pub fn end(&self) -> At {
+        let runs = self.runs();
+        At { run: runs.len() - 1, index: runs.last().map_or(0, Vec::len) }
+    }
+
+    pub fn first(&self) -> Option<At> {
+        (self.len() > 0).then(At::default)
+    }
+
+    pub fn last(&self) -> Option<At> {
+        let At { run, index } = self.end();
+        Some(At { run, index: index.checked_sub(1)? })
+    }
+
+    /// Where the item is that `compare` calls equal, or else where it would be. Items are in its order.
+    pub fn search(&self, compare: impl Fn(&T) -> Ordering) -> Result<(At, &T), At> {
+        let (run, items) = match self {
+            Self::One(items) => (0, items),
+            Self::Many(many) => {
+                let run = many.runs[1..].partition_point(|it| compare(&it[0]).is_le());
+                (run, &many.runs[run])
+            }
+        };
+        match items.binary_search_by(compare) {
+            Ok(index) => Ok((At { run, index }, &items[index])),
+            Err(index) => Err(At { run, index }),
+        }
+    }
+
+    /// Puts an item in; returns it.
+    #[inline(never)]
+    pub fn insert(&mut self, mut at: At, item: T) -> &mut T {
+        if self.runs()[at.run].len() >= Self::LONGEST {
+            at = self.make_room(at);
+        }
+        let run = match self {
+            Self::One(run) => run,
+            Self::Many(many) => {
+                many.len += 1;
+                &mut many.runs[at.run]
+            }
+        };
+        run.insert(at.index, item);
+        &mut run[at.index]
+    }
+
+    /// Cuts a full run in two; where a place in it is then.
+    #[cold]
+    fn make_room(&mut self, at: At) -> At {
+        // Items that come in their order fill runs.
+        let cut = if at == self.end() { at.index } else { Self::LONGEST / 2 };
+        let len = self.len();
+        let mut runs = self.take_runs();
+        let rest = runs[at.run].split_off(cut);
+        runs.insert(at.run + 1, rest);
+        *self = Self::Many(Box::new(Many { runs, len }));
+        at.index.checked_sub(cut).map_or(at, |index| At { run: at.run + 1, index })
+    }
+
+    #[inline(never)]
+    pub fn remove(&mut self, at: At) -> T {
+        let item = self.runs_mut()[at.run].remove(at.index);
+        if let Self::Many(many) = self {
+            many.len -= 1;
+            if many.runs[at.run].len() < Self::LONGEST / 4 {
+                self.close_up(at.run);
+            }
+        }
+        item
+    }
+
+    /// Joins a short run with a neighbour that has room, so that memory and time go with what is left.
+    #[cold]
+    fn close_up(&mut self, run: usize) {
+        let Self::Many(many) = self else { return };
+        let (runs, first) = (&mut many.runs, run.saturating_sub(1));
+        if runs[run].is_empty() {
+            runs.remove(run);
+        } else if runs[first].len() + runs[first + 1].len() <= Self::LONGEST / 2 {
+            let mut second = runs.remove(first + 1);
+            runs[first].append(&mut second);
+        }
+        if let [only] = &mut runs[..] {
+            *self = Self::One(mem::take(only));
+        }
+    }
+
+    fn take_runs(&mut self) -> Vec<Vec<T>> {
+        match mem::replace(self, Self::new()) {
+            Self::One(run) => vec![run],
+            Self::Many(many) => many.runs,
+        }
+    }
+
+    /// Of runs that may be short, or empty.
+    #[cold]
+    fn of_runs(runs: Vec<Vec<T>>) -> Self {
+        let mut many = Many { runs: Vec::<Vec<T>>::new(), len: 0 };
+        for mut run in runs {
+            many.len += run.len();
+            match many.runs.last_mut() {
+                _ if run.is_empty() => {}
+                Some(last) if last.len() + run.len() <= Self::LONGEST / 2 => last.append(&mut run),
+                _ => many.runs.push(run),
+            }
+        }
+        if many.runs.len() > 1 { Self::Many(Box::new(many)) } else { Self::One(many.runs.pop().unwrap_or_default()) }
+    }
+
+    pub fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
+        self.runs_mut().iter_mut().for_each(|run| run.retain_mut(&mut keep));
+        if let Self::Many(many) = self {
+            *self = Self::of_runs(mem::take(&mut many.runs));
+        }
+    }
+
+    /// Takes out everything from a place on.
+    pub fn split_off(&mut self, at: At) -> Self {
+        let rest = self.runs_mut()[at.run].split_off(at.index);
+        let Self::Many(many) = self else { return Self::One(rest) };
+        let mut later = vec![rest];
+        later.append(&mut many.runs.split_off(at.run + 1));
+        *self = Self::of_runs(mem::take(&mut many.runs));
+        Self::of_runs(later)
+    }
+
+    pub fn iter(&self) -> Items<'_, T> {
+        match self {
+            Self::One(run) => Flat::new(run.iter(), [].iter(), [].iter()),
+            Self::Many(many) => Flat::new([].iter(), many.runs.iter(), [].iter()),
+        }
+    }
+
+    pub fn iter_mut(&mut self) -> ItemsMut<'_, T> {
+        Flat::new([].iter_mut(), self.runs_mut().iter_mut(), [].iter_mut())
+    }
+
+    pub fn into_items(self) -> IntoItems<T> {
+        let (front, runs) = match self {
+            Self::One(run) => (run, Vec::new()),
+            Self::Many(many) => (Vec::new(), many.runs),
+        };
+        Flat::new(front.into_iter(), runs.into_iter(), vec::IntoIter::default())
+    }
+
+    /// The items from a place up to before another one, which is no earlier.
+    pub fn between(&self, from: At, to: At) -> Items<'_, T> {
+        match &self.runs()[from.run..=to.run] {
+            [first, middle @ .., last] => Flat::new(first[from.index..].iter(), middle.iter(), last[..to.index].iter()),
+            only => Flat::new(only[0][from.index..to.index].iter(), [].iter(), [].iter()),
+        }
+    }
+
+    /// As [`between`](Self::between).
+    pub fn between_mut(&mut self, from: At, to: At) -> ItemsMut<'_, T> {
+        match &mut self.runs_mut()[from.run..=to.run] {
+            [first, middle @ .., last] => {
+                Flat::new(first[from.index..].iter_mut(), middle.iter_mut(), last[..to.index].iter_mut())
+            }
+            only => Flat::new(only[0][from.index..to.index].iter_mut(), [].iter_mut(), [].iter_mut()),
+        }
+    }
+}
+
+impl At {
+    /// Behind the item that is here.
+    pub fn next(self) -> Self {
+        Self { index: self.index + 1, ..self }
+    }
+}
+
+impl<T: Clone> Clone for Runs<T> {
+    #[inline(never)]
+    fn clone(&self) -> Self {
+        match self {
+            Self::One(run) => Self::One(copy(run)),
+            Self::Many(many) => {
+                let mut runs = Vec::new();
+                many.runs.iter().for_each(|run| runs.push(copy(run)));
+                Self::Many(Box::new(Many { runs, len: many.len }))
+            }
+        }
+    }
+}
+
+/// Apart, so that the code that copies an item stands once.
+#[inline(never)]
+fn copy<T: Clone>(run: &[T]) -> Vec<T> {
+    run.to_vec()
+}
