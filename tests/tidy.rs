@@ -8,7 +8,8 @@ const LONGEST_FILE: usize = 1_000;
 const LONGEST_FUNCTION: usize = 70;
 
 /// The crates of the house, a floor a line, lowest first. A crate knows only those of lower floors; tests may know all.
-const FLOORS: [&[&str]; 8] = [
+const FLOORS: [&[&str]; 9] = [
+    &["derive"],
     &["data"],
     &["sim"],
     &["machines", "scheduler"],

@@ -12,6 +12,8 @@
 use std::io::Read;
 
 use xxhash_rust::xxh3::Xxh3;
+use zstd::bulk::Compressor;
+use zstd::zstd_safe::CParameter;
 
 /// The format of the files written here.
 pub const FORMAT: u32 = 2;
@@ -22,8 +24,9 @@ pub const LONGEST: u64 = 1 << 36;
 const BEGIN: &str = "distlab save ";
 const LONGEST_LINE: usize = 200;
 const CHECKSUM: usize = 8;
-/// A third larger than by the usual level, in two fifths of the time.
-const LEVEL: i32 = -3;
+/// Half as large again as by the usual settings, in a third of the time: values repeat what stands just before them.
+const FAST: [CParameter; 3] =
+    [CParameter::CompressionLevel(-8), CParameter::HashLog(10), CParameter::MinMatch(7)];
 /// From this length on, the halves of a body are compressed side by side.
 const LONG: usize = 1 << 18;
 
@@ -86,8 +89,6 @@ pub fn save(kind: &str, body: &[u8]) -> Vec<u8> {
 
 /// One piece after the other, which is what two of them are read as.
 fn compress(body: &[u8], to: &mut Vec<u8>) {
-    // Compressing into memory cannot fail.
-    let pack = |piece: &[u8]| zstd::bulk::compress(piece, LEVEL).unwrap_or_default();
     if body.len() < LONG {
         return to.extend(pack(body));
     }
@@ -98,6 +99,12 @@ fn compress(body: &[u8], to: &mut Vec<u8>) {
         // Where no thread can be had, this one does it.
         to.extend(other.ok().and_then(|it| it.join().ok()).unwrap_or_else(|| pack(back)));
     });
+}
+
+fn pack(piece: &[u8]) -> Vec<u8> {
+    let mut compressor = Compressor::default();
+    let set = FAST.into_iter().try_for_each(|it| compressor.set_parameter(it));
+    set.and_then(|()| compressor.compress(piece)).expect("compressing into memory cannot fail")
 }
 
 /// Whether this begins as everything saved does.

@@ -11,7 +11,10 @@
 //!
 //! Names stand once, in front. A value of a struct that has not changed since is read field after field, as if there
 //! were no names.
+extern crate self as distlab_data;
+
 pub mod aside;
+pub mod derived;
 mod error;
 pub mod file;
 mod names;
@@ -24,13 +27,15 @@ pub mod source;
 mod token;
 mod writer;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub use distlab_derive::{Deserialize, Serialize};
 pub use error::{Error, Problem, one_of};
 pub use names::{Known, Shape};
 pub use parts::Parts;
 pub use samples::samples;
+pub use serde::de::Deserialize;
+pub use serde::ser::Serialize;
 pub use token::{Token, Tokens};
 pub use writer::{Desk, Writer};
 
@@ -81,7 +86,9 @@ pub fn read_known<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, bool), Error>
 /// # Errors
 /// If there is no such value.
 pub fn take<'a, T: DeserializeOwned>(source: &mut dyn source::Source<'a>) -> Result<T, Error> {
-    T::deserialize(&mut reader::Reader::new(source))
+    let mut reader = reader::Reader::new(source);
+    let value = T::deserialize(&mut reader)?;
+    if reader.is_done() { Ok(value) } else { Err(Error::new("a list or a map was not read to its end")) }
 }
 
 #[cfg(test)]

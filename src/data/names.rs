@@ -35,39 +35,50 @@ pub struct Used {
     recent_shapes: Recent,
 }
 
-/// What was looked up before, by where a name lies in memory: most values are of few types. Takes no room before the first.
+/// What was looked up before: most values are of few types. Takes no room before the first.
 #[derive(Debug, Default)]
-struct Recent(Vec<Seen>);
+struct Recent(Option<Box<[Seen; 1 << SLOT_BITS]>>);
 
-/// A name and a length, and the number that they have.
-#[derive(Clone, Copy, Debug, Default)]
-struct Seen {
-    place: usize,
-    length: u32,
-    number: u16,
+/// Where a name lies in memory, and how long it is; or, of a struct, how many fields it has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Key(u64);
+
+impl Key {
+    /// No two places in one program differ in the bits that the length takes.
+    #[inline]
+    pub fn new(name: &'static str, length: usize) -> Self {
+        Self(name.as_ptr().addr() as u64 ^ (length as u64) << 48)
+    }
 }
 
-const SLOTS: usize = 1 << 11;
+/// The number of a name; or that of a shape, and its fields.
+#[derive(Clone, Copy, Debug, Default)]
+struct Seen {
+    key: Key,
+    number: u16,
+    /// Of a shape: the number of the variant whose fields these are.
+    variant: u16,
+    fields: Fields,
+    /// Whether every struct with this key has them.
+    is_fixed: bool,
+}
+
+const SLOT_BITS: u32 = 10;
 
 impl Recent {
     #[inline]
-    fn slot(&mut self, name: &'static str, length: u32) -> (usize, &mut Seen) {
-        if self.0.is_empty() {
-            self.0.resize(SLOTS, Seen::default());
-        }
-        let place = name.as_ptr().addr();
-        (place, &mut self.0[(place ^ (place >> 11) ^ (length as usize) << 4) % SLOTS])
+    fn slot(key: Key) -> usize {
+        (key.0.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> (64 - SLOT_BITS)) as usize
     }
 
     #[inline]
-    fn find(&mut self, name: &'static str, length: u32) -> Option<u16> {
-        let (place, seen) = self.slot(name, length);
-        (seen.place == place && seen.length == length).then_some(seen.number)
+    fn find(&self, key: Key) -> Option<&Seen> {
+        self.0.as_ref().map(|it| &it[Self::slot(key)]).filter(|it| it.key == key)
     }
 
-    fn keep(&mut self, name: &'static str, length: u32, number: u16) {
-        let (place, seen) = self.slot(name, length);
-        *seen = Seen { place, length, number };
+    fn keep(&mut self, seen: Seen) {
+        self.0.get_or_insert_with(|| Box::new([Seen::default(); 1 << SLOT_BITS]))[Self::slot(seen.key)] =
+            seen;
     }
 }
 
@@ -77,17 +88,17 @@ impl Used {
         &self.known
     }
 
-    /// The number of a variant's name.
-    #[inline]
-    pub fn name(&mut self, name: &'static str) -> Result<u16, Error> {
-        // Text that lies at the same place and is as long is the same.
-        match self.recent_names.find(name, name.len() as u32) {
-            Some(number) => Ok(number),
-            None => self.look_up_name(name),
-        }
+    /// The number of a variant's name, if that was asked for of late: text that lies at the same place and is as long is the same.
+    #[inline(always)]
+    pub fn recent_name(&self, name: &'static str) -> Option<u16> {
+        self.recent_names.find(Key::new(name, name.len())).map(|it| it.number)
     }
 
-    fn look_up_name(&mut self, name: &'static str) -> Result<u16, Error> {
+    /// The number of a variant's name.
+    pub fn name(&mut self, name: &'static str) -> Result<u16, Error> {
+        if let Some(number) = self.recent_name(name) {
+            return Ok(number);
+        }
         let (number, new) = self.names.insert_full(name);
         if number >= MOST_NAMES {
             return Err(Error::new(format!("more than {MOST_NAMES} kinds of variants")));
@@ -95,24 +106,26 @@ impl Used {
         if new {
             self.known.names.push(name);
         }
-        self.recent_names.keep(name, name.len() as u32, number as u16);
+        self.recent_names.keep(Seen {
+            key: Key::new(name, name.len()),
+            number: number as u16,
+            ..Seen::default()
+        });
         Ok(number as u16)
     }
 
-    /// The shape that a struct of this name and number of fields had last.
-    #[inline]
-    pub fn guess(&mut self, name: &'static str, count: usize) -> Option<u16> {
-        self.recent_shapes.find(name, count as u32)
+    /// The variant and the shape that every such struct has, if there was one of late.
+    #[inline(always)]
+    pub fn fixed(&self, key: Key) -> Option<(u16, u16)> {
+        self.recent_shapes.find(key).filter(|it| it.is_fixed).map(|it| (it.variant, it.number))
     }
 
-    /// The fields of a shape.
-    #[inline]
-    pub fn fields(&self, shape: u16) -> Fields {
-        self.shapes.get_index(usize::from(shape)).copied().unwrap_or_default()
-    }
-
-    /// The number of the shape with these fields, which a struct of this name has.
-    pub fn shape(&mut self, name: &'static str, count: usize, fields: &[&'static str]) -> Result<u16, Error> {
+    /// The number of the shape with these fields, which such a struct has. `fixed`: every such struct has, and is the variant
+    /// of this number if it is one.
+    pub fn shape(&mut self, key: Key, fields: &[&'static str], fixed: Option<u16>) -> Result<u16, Error> {
+        if let Some(last) = self.recent_shapes.find(key).filter(|it| it.is_fixed || it.fields == fields) {
+            return Ok(last.number);
+        }
         let (number, new) = match self.shapes.get_index_of(fields) {
             Some(number) => (number, false),
             None => self.shapes.insert_full(lasting(fields)),
@@ -123,7 +136,14 @@ impl Used {
         if new {
             self.known.shapes.push(Shape { fields: fields.to_vec(), same: Cell::new(0) });
         }
-        self.recent_shapes.keep(name, count as u32, number as u16);
+        let (variant, is_fixed) = (fixed.unwrap_or_default(), fixed.is_some());
+        self.recent_shapes.keep(Seen {
+            key,
+            number: number as u16,
+            variant,
+            fields: self.shapes[number],
+            is_fixed,
+        });
         Ok(number as u16)
     }
 

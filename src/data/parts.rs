@@ -44,6 +44,7 @@ impl Parts {
     }
 
     /// Whether all is wanted.
+    #[inline]
     pub fn is_whole(&self) -> bool {
         matches!(self, Self::Whole)
     }

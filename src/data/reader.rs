@@ -92,8 +92,18 @@ impl<'a, 's> Reader<'a, 's> {
         }
     }
 
-    /// Whether there is one more item or entry, which comes next.
+    /// Whether there is one more item or entry, which comes next. If not, that is one step outwards.
+    #[inline(never)]
     fn goes_on(&mut self) -> Result<bool, Error> {
+        let goes_on = self.has_more()?;
+        if !goes_on {
+            self.open.pop();
+        }
+        Ok(goes_on)
+    }
+
+    /// Whether there is one more item or entry, which comes next.
+    fn has_more(&mut self) -> Result<bool, Error> {
         match self.open.last_mut() {
             Some(Open::Items { left: left @ 1.., .. }) => *left -= 1,
             Some(Open::Entries { left: left @ 1.., .. }) => {
@@ -214,22 +224,24 @@ impl<'a, 's> Reader<'a, 's> {
         }
     }
 
+    /// For whoever may stop before the end.
     fn items<'de, V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        let value = visitor.visit_seq(Inside(self))?;
-        self.close()?;
-        Ok(value)
-    }
-
-    fn entries<'de, V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        let value = visitor.visit_map(Inside(self))?;
+        let value = visitor.visit_seq(Counted(self))?;
         self.close()?;
         Ok(value)
     }
 
     fn variant<'de, V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        let value = visitor.visit_enum(Variant(self))?;
-        self.end_enum();
-        Ok(value)
+        let value = visitor.visit_enum(Variant(self));
+        if value.is_ok() {
+            self.end_enum();
+        }
+        value
+    }
+
+    /// Whether all that was begun was read to its end.
+    pub fn is_done(&self) -> bool {
+        self.open.is_empty()
     }
 
     /// Hands over whatever has no parts.
@@ -251,7 +263,8 @@ impl<'a, 's> Reader<'a, 's> {
 
 macro_rules! simple {
     ($($method:ident $wanted:expr),* $(,)?) => {
-        $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        $(#[inline(never)]
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
             let given = self.source.next($wanted)?;
             self.visit(given, visitor)
         })*
@@ -290,7 +303,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
             }
             Given::Map(length) => {
                 self.begin_entries(length)?;
-                self.entries(visitor)
+                visitor.visit_map(Inside(self))
             }
             Given::Variant(name, holds) => {
                 self.begin_variant(name, holds)?;
@@ -336,7 +349,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
     }
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.begin_list(Wanted::List)?;
-        self.items(visitor)
+        visitor.visit_seq(Inside(self))
     }
     fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
         self.begin_list(Wanted::Tuple(length))?;
@@ -352,7 +365,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
     }
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.begin_map()?;
-        self.entries(visitor)
+        visitor.visit_map(Inside(self))
     }
     fn deserialize_struct<V: Visitor<'de>>(
         self,
@@ -361,7 +374,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
         visitor: V,
     ) -> Result<V::Value, Error> {
         self.begin_struct(fields)?;
-        self.entries(visitor)
+        visitor.visit_map(Inside(self))
     }
     fn deserialize_enum<V: Visitor<'de>>(
         self,
@@ -378,7 +391,20 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
     }
 }
 
-/// What is open, item by item or entry by entry.
+/// The items of a tuple, whose reader knows how many it wants.
+struct Counted<'a, 's, 'r>(&'r mut Reader<'a, 's>);
+
+impl<'de> de::SeqAccess<'de> for Counted<'_, '_, '_> {
+    type Error = Error;
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
+        if self.0.has_more()? { seed.deserialize(&mut *self.0).map(Some) } else { Ok(None) }
+    }
+    fn size_hint(&self) -> Option<usize> {
+        self.0.left()
+    }
+}
+
+/// What is open, item by item or entry by entry, until there is no more.
 struct Inside<'a, 's, 'r>(&'r mut Reader<'a, 's>);
 
 impl<'de> de::SeqAccess<'de> for Inside<'_, '_, '_> {

@@ -21,7 +21,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use serde::de::{DeserializeOwned, Deserializer, Visitor};
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, Visitor};
 use serde::{Serialize, Serializer};
 
 /// The name by which writer and reader know such a value.
@@ -64,6 +64,26 @@ where
     D: Deserializer<'de>,
 {
     deserializer.deserialize_newtype_struct(SHARED, Shared(PhantomData))
+}
+
+/// What [derived](crate::derived) code writes.
+#[derive(Debug)]
+pub struct Write<'a, T>(pub &'a Arc<T>);
+
+impl<T: Serialize> Serialize for Write<'_, T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serialize(self.0, serializer)
+    }
+}
+
+/// What derived code reads.
+#[derive(Debug)]
+pub struct Read<T>(pub Arc<T>);
+
+impl<'de, T: DeserializeOwned + Send + Sync + 'static> Deserialize<'de> for Read<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserialize(deserializer).map(Self)
+    }
 }
 
 struct Shared<T>(PhantomData<T>);

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 
 use super::Error;
-use super::token::{AGAIN, NULL, SHARED, SOME, Token, Tokens};
+use super::token::{AGAIN, NEXT, NULL, SHARED, SOME, Token, Tokens};
 
 /// What a type asks for next.
 #[derive(Clone, Copy, Debug)]
@@ -148,7 +148,7 @@ pub struct Body<'a, 'n> {
     /// The name of a field that is read next.
     field: Option<&'a str>,
     /// What comes after the shared values that are read once more.
-    left: Vec<&'a [u8]>,
+    left: Vec<(&'a [u8], usize)>,
     /// Other numbers for values of marked types.
     rename: Option<&'n Renaming<'n>>,
     /// Whether nothing was passed over.
@@ -226,7 +226,7 @@ impl<'a> Source<'a> for Body<'a, '_> {
     }
 
     fn shared(&mut self) -> Result<Shared, Error> {
-        if !matches!(self.tokens.peek(), Some(SHARED | AGAIN)) {
+        if !matches!(self.tokens.peek(), Some(SHARED | AGAIN | NEXT)) {
             return Ok(Shared::No);
         }
         match self.tokens.token()? {

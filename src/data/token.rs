@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `0x00..=0x7f` | | a whole number below 128 |
 //! | `0x80..=0xbf` | a byte | a struct of so many a shape; its fields follow |
-//! | `0xc0..=0xdf` | a byte | a variant of so many a name; what it holds follows |
+//! | `0xc0..=0xcf` | a byte | a variant of so many a name; what it holds follows |
 //! | `0xe0..=0xef` | a byte | a variant that holds nothing |
 //! | the constants below | | all else |
 //!
@@ -20,6 +20,9 @@ pub const MOST_NAMES: usize = 1 << 12;
 pub const SHAPE: u8 = 0x80;
 pub const VARIANT: u8 = 0xc0;
 pub const BARE_VARIANT: u8 = 0xe0;
+
+/// The shared value after the one that came last comes again, as in copies of a list.
+pub const NEXT: u8 = 0xd0;
 
 /// Nothing.
 pub const NULL: u8 = 0xf0;
@@ -103,6 +106,8 @@ pub struct Tokens<'a, 'n> {
     rest: &'a [u8],
     /// What follows each shared value's token, in the order of their numbers.
     shared: Vec<&'a [u8]>,
+    /// The number of the one that came last.
+    last_shared: usize,
     /// The names that the body uses.
     pub names: &'n Known<'a>,
 }
@@ -110,7 +115,7 @@ pub struct Tokens<'a, 'n> {
 impl<'a, 'n> Tokens<'a, 'n> {
     /// The tokens of a body with these names.
     pub fn new(body: &'a [u8], names: &'n Known<'a>) -> Self {
-        Self { rest: body, shared: Vec::new(), names }
+        Self { rest: body, shared: Vec::new(), last_shared: 0, names }
     }
 
     /// Whether the body ends here.
@@ -191,7 +196,7 @@ impl<'a, 'n> Tokens<'a, 'n> {
                 let number = usize::from(high - SHAPE) << 8 | usize::from(self.byte()?);
                 Token::Struct(number, names.shapes.get(number).ok_or_else(Error::damaged)?)
             }
-            high @ VARIANT..BARE_VARIANT => {
+            high @ VARIANT..NEXT => {
                 Token::Variant(variant(usize::from(high - VARIANT) << 8 | usize::from(self.byte()?))?)
             }
             high @ BARE_VARIANT..NULL => Token::BareVariant(variant(
@@ -221,8 +226,19 @@ impl<'a, 'n> Tokens<'a, 'n> {
             SOME => Token::Some,
             MARK => Token::Marked(self.byte()?),
             ABSENT => Token::Absent,
-            SHARED => Token::Shared(self.shared()),
-            AGAIN => Token::Again(usize::try_from(self.number()?).map_err(|_| Error::damaged())?),
+            SHARED => {
+                self.last_shared = self.shared();
+                Token::Shared(self.last_shared)
+            }
+            AGAIN => {
+                self.last_shared = usize::try_from(self.number()?).map_err(|_| Error::damaged())?;
+                Token::Again(self.last_shared)
+            }
+            NEXT => {
+                self.last_shared = self.last_shared.saturating_add(1);
+                Token::Again(self.last_shared)
+            }
+            _ => return Err(Error::damaged()),
         })
     }
 
@@ -240,14 +256,14 @@ impl<'a, 'n> Tokens<'a, 'n> {
     ///
     /// # Errors
     /// If there was none of this number.
-    pub fn revisit(&mut self, number: usize) -> Result<&'a [u8], Error> {
+    pub fn revisit(&mut self, number: usize) -> Result<(&'a [u8], usize), Error> {
         let start = self.shared.get(number).ok_or_else(Error::damaged)?;
-        Ok(std::mem::replace(&mut self.rest, start))
+        Ok((std::mem::replace(&mut self.rest, start), std::mem::replace(&mut self.last_shared, number)))
     }
 
     /// Goes on where [`revisit`](Self::revisit) was called.
-    pub fn resume(&mut self, rest: &'a [u8]) {
-        self.rest = rest;
+    pub fn resume(&mut self, left: (&'a [u8], usize)) {
+        (self.rest, self.last_shared) = left;
     }
 
     /// Passes over the next value.
@@ -268,24 +284,7 @@ impl<'a, 'n> Tokens<'a, 'n> {
 }
 
 /// The lowest seven bits of `number` first.
-pub fn put_number(to: &mut Vec<u8>, number: u128) {
-    match u64::try_from(number) {
-        Ok(number) => put_small(to, number),
-        Err(_) => put_large(to, number),
-    }
-}
-
-/// As [`put_number`].
-#[inline]
-pub fn put_small(to: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        to.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    to.push(number as u8);
-}
-
-fn put_large(to: &mut Vec<u8>, mut number: u128) {
+pub fn put_number(to: &mut Vec<u8>, mut number: u128) {
     while number >= 0x80 {
         to.push(number as u8 | 0x80);
         number >>= 7;

@@ -9,7 +9,7 @@
 //! ```
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 /// An interval counts as no longer than this many nanoseconds, 13 days: so no sum of squares is too large.
 const LONGEST: u64 = 1 << 50;

@@ -12,7 +12,8 @@
 use std::cmp::Ordering;
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize, Serializer};
+use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
 
 use crate::sim::SortedMap;
 

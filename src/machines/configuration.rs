@@ -12,7 +12,7 @@
 //! assert_eq!(register.test_and_set(NodeId(1), 1), (true, 2)); // asked again: the answer was lost
 //! assert_eq!(register.test_and_set(NodeId(2), 1), (false, 2));
 //! ```
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{NodeId, Value};
 

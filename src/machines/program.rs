@@ -5,9 +5,9 @@
 //! far as its copy reaches, and says what it needs next.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::{Access as Kind, Request, Value, SortedMap};
+use crate::sim::{Access as Kind, Request, SortedMap, Value};
 
 /// One operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -32,7 +32,8 @@ use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize, Serializer};
+use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
 use smallvec::SmallVec;
 
 use crate::sim::{Fingerprint, NodeId, Reading, Value};

@@ -4,7 +4,7 @@
 //! runs it writes that down, and tells it again to a new one.
 use std::sync::{Arc, OnceLock};
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{NodeId, Time, Value};
 

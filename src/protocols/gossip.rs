@@ -17,9 +17,9 @@
 //! each time. So rumours end by themselves, and a few nodes never hear them.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::{Cx, Data, NodeId, Protocol, Span, Time, SortedMap, SortedSet};
+use crate::sim::{Cx, Data, NodeId, Protocol, SortedMap, SortedSet, Span, Time};
 
 /// What is known, by topic.
 pub type Facts<K, V> = Arc<SortedMap<K, V>>;

@@ -4,9 +4,9 @@
 //! crate names it. Its folder exports `Node`; everything else is found through [`Protocol`].
 extern crate self as protocols;
 
+use distlab_data::{Deserialize, Serialize};
 use distlab_machines as machines;
 use distlab_sim as sim;
-use serde::{Deserialize, Serialize};
 
 use crate::sim::{
     Believed, Broken, Cx, Effect, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Protocol, Reading,

@@ -1,5 +1,5 @@
 //! A node's hardware clock: a counter that runs at its own rate, and an offset that makes it a reading.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::{Reading, Span, Time};
 use super::rng::Rng;

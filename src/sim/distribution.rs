@@ -4,7 +4,7 @@
 //! to the bit on every platform.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::invalid::Invalid;
 use super::protocol::{Span, Time};

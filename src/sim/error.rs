@@ -1,5 +1,5 @@
 //! What can go wrong with a world.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::invalid::Invalid;
 use super::protocol::{Label, NodeId, Time};

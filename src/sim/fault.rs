@@ -1,5 +1,5 @@
 //! The vocabulary of faults: one for every cluster, as data, so that plans can be saved, drawn and shrunk.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::lie::How;

@@ -1,5 +1,7 @@
 //! What was asked of a world and what it answered: the record that consistency checkers judge.
-use serde::{Deserialize, Serialize};
+mod saved;
+
+use distlab_data::{Deserialize, Serialize};
 
 use super::chunked::Chunked;
 use super::operation::{Operation, Outcome};
@@ -51,13 +53,12 @@ impl<P: Protocol> Op<P> {
 pub const NO_LOAD: u32 = u32::MAX;
 
 /// Every operation of a run, in the order in which they were asked.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(bound = "")]
+#[derive(Clone, Debug, Deserialize)]
+#[serde(bound = "", try_from = "saved::History<P>")]
 pub struct History<P: Protocol> {
     ops: Chunked<Op<P>>,
     answered: u64,
     /// How many questions and answers there were.
-    #[serde(default)]
     events: u64,
 }
 

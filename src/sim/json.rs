@@ -5,8 +5,9 @@ use std::borrow::Cow;
 use std::fmt;
 
 use distlab_data::source::{Given, Source, Wanted};
+use distlab_data::{Deserialize, Serialize};
 use distlab_data::{Desk, Error, Parts, Token, Tokens, take};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
+use serde::{Deserializer, Serializer, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
 /// Data of any form.

@@ -1,7 +1,7 @@
 //! Lies: what a node says in place of its messages. Messages are data, so any part of one can be another.
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::fingerprint::Fingerprint;

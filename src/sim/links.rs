@@ -2,7 +2,7 @@
 //! queue and its own cuts. A link costs nothing until it has drawn or kept something.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::fault::Weather;
 use super::network::Network;

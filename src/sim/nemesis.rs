@@ -3,7 +3,7 @@
 //! A plan hangs on the nemesis, the seed and the nodes, and on nothing that happens in the run: so it can be
 //! saved, looked at, shortened and played again. Every fault is repaired before the end, so that one can see
 //! afterwards whether the system heals.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::fault::{Fault, Weather};
@@ -48,7 +48,7 @@ pub struct Nemesis {
 ///
 /// A strike that would be one too many passes: no node is hit twice in the same way at a time, never more
 /// nodes are down than allowed, and what cuts several links does not overlap with other cuts.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hazard {
     /// What it does.

@@ -1,5 +1,5 @@
 //! How messages travel, as far as all links have it in common.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::error::Error;

@@ -1,7 +1,7 @@
 //! A node's place in a world: its state, its disk, and the machine it runs on.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::clock::{Clock, Wander};
 use super::disk::Disk;

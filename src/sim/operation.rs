@@ -1,7 +1,7 @@
 //! Operations as users and checkers see them, whatever protocol carries them out.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::Label;
 use super::value::Value;

@@ -1,5 +1,5 @@
 //! Something about ordered pairs of nodes, where most pairs have nothing: the price is what is there, not what could be.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::NodeId;
 

@@ -1,5 +1,5 @@
 //! How messages take their time: a message passes one place after another, and each place serves who comes first.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::{NodeId, Time};
 

@@ -3,9 +3,9 @@
 //! The generator is named (PCG-XSL-RR-128/64 MCG, `pcg64_fast`) and everything drawn from it uses exact
 //! operations only, so that a seed means the same run on every platform. Who draws has a stream of his own,
 //! so that one more node or fault leaves everybody else's draws as they were.
+use distlab_data::{Deserialize, Serialize};
 use rand_pcg::Pcg64Mcg;
 use rand_pcg::rand_core::Rng as _;
-use serde::{Deserialize, Serialize};
 
 use super::invalid::Invalid;
 use super::protocol::Span;

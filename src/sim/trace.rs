@@ -1,7 +1,7 @@
 //! What happened, as columns: a row of 40 bytes an event, in a ring of bounded size.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::{Label, NodeId, Time};
 use crate::sim::SortedMap;

@@ -1,7 +1,7 @@
 //! The same situation again and again under other chances: forks of one world, each with its own seed, on all
 //! cores.
+use distlab_data::{Deserialize, Serialize};
 use rayon::prelude::*;
-use serde::{Deserialize, Serialize};
 
 use super::error::Error;
 use super::fault::Fault;

@@ -2,9 +2,9 @@
 use std::fmt;
 use std::sync::Arc;
 
+use distlab_data::{Deserialize, Serialize};
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
 use serde::ser::Serializer;
-use serde::{Deserialize, Serialize};
 
 /// A value of the user's: what JSON can say, less floating point (protocol state holds none) and maps.
 ///
@@ -80,7 +80,7 @@ impl fmt::Display for Value {
 }
 
 /// The form for formats that do not describe themselves.
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 enum Tagged {
     Null,
     Bool(bool),
@@ -100,14 +100,14 @@ impl Serialize for Value {
                 Self::List(items) => serializer.collect_seq(items.iter()),
             };
         }
-        match self.clone() {
-            Self::Null => Tagged::Null,
-            Self::Bool(it) => Tagged::Bool(it),
-            Self::Int(it) => Tagged::Int(it),
-            Self::Text(it) => Tagged::Text(it),
-            Self::List(it) => Tagged::List(it),
+        // As `Tagged`, without a copy.
+        match self {
+            Self::Null => serializer.serialize_unit_variant("Tagged", 0, "Null"),
+            Self::Bool(it) => serializer.serialize_newtype_variant("Tagged", 1, "Bool", it),
+            Self::Int(it) => serializer.serialize_newtype_variant("Tagged", 2, "Int", it),
+            Self::Text(it) => serializer.serialize_newtype_variant("Tagged", 3, "Text", it),
+            Self::List(it) => serializer.serialize_newtype_variant("Tagged", 4, "List", it),
         }
-        .serialize(serializer)
     }
 }
 

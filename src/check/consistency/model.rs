@@ -1,7 +1,7 @@
 //! The models, by name, and which implies which.
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 /// What a history may be expected to be. The order is that of the notes, strongest first in each group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

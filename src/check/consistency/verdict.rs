@@ -1,5 +1,5 @@
 //! What a judge says.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::model::Model;
 

@@ -1,7 +1,7 @@
 //! What can be explored.
 use std::fmt::Debug;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 /// A system: where it may begin, what may happen in a state, and what comes of it.
 ///

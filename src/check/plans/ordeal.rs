@@ -3,10 +3,10 @@
 //! The run is the one that the same world makes with the same faults and without an ordeal: looking changes nothing.
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::Plan;
-use crate::sim::{Error, Fault, Node, NodeId, Protocol, Time, Value, World, label, SortedMap};
+use crate::sim::{Error, Fault, Node, NodeId, Protocol, SortedMap, Time, Value, World, label};
 use crate::strikes::{Strike, strikes};
 
 /// What is asked of a run besides its invariants.

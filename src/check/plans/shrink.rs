@@ -9,7 +9,7 @@
 //! choice of the faults as they are would show.
 
 use crate::Plan;
-use crate::sim::{Fault, Purpose, Rng, Time, SortedMap};
+use crate::sim::{Fault, Purpose, Rng, SortedMap, Time};
 use crate::strikes::{Strike, plan, strikes};
 use crate::weaker::weaker;
 

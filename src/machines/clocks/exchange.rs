@@ -1,5 +1,5 @@
 //! Four timestamps of a question and its answer: what they say about another clock.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 /// When a question and its answer left and arrived, in ns: the outer two on the asker's clock, the inner two on the
 /// other one.

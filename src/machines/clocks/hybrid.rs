@@ -1,5 +1,5 @@
 //! Hybrid logical clocks: stamps that respect causality like Lamport's and stay close to physical time.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Error;
 

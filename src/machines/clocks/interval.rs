@@ -1,5 +1,5 @@
 //! TrueTime: a time known to lie within an interval.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Error, Relation};
 

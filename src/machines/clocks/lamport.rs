@@ -1,5 +1,5 @@
 //! Lamport's clock: one counter a process, so that what causes an event has a smaller stamp than it.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Error, Relation};
 

@@ -12,7 +12,7 @@ mod software;
 mod vector;
 mod watch;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 pub use agreement::{marzullo, truechimers};
 pub use exchange::Exchange;

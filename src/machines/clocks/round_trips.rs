@@ -1,7 +1,7 @@
 //! How long to wait for an answer before asking again: what the round trips so far say.
 //!
 //! Jacobson, *Congestion Avoidance and Control* (1988); RFC 6298.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Time;
 

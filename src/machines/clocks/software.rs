@@ -1,5 +1,5 @@
 //! A clock that is a hardware clock's reading and a correction: how a reading is set right.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 const BILLION: i128 = 1_000_000_000;
 

@@ -8,10 +8,10 @@
 //! Both say how a clock is kept, not that the hardware is sound: hardware that drifts more than a protocol allows for,
 //! or that jumps, breaks the first, and that is what it is for.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Discipline, Software};
-use crate::sim::{Broken, NodeId, Protocol, Step, View, SortedMap};
+use crate::sim::{Broken, NodeId, Protocol, SortedMap, Step, View};
 
 /// *ErrorBound* at the node of a step.
 pub fn within_bound<P: Protocol>(view: &View<'_, P>, step: &Step<'_, P>, report: &mut Vec<Broken>) {

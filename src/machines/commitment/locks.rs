@@ -1,7 +1,7 @@
 //! Who may touch which key. A lock is exclusive, and nobody waits for one: who cannot have it votes NO.
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Key, Txn};
 

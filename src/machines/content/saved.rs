@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use distlab_data::aside;
+use distlab_data::{Deserialize, Serialize};
 use serde::de::{Error, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserializer, Serializer};
 
 use super::piece::Piece;
 use super::tree::Source;

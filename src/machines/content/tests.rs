@@ -1,6 +1,6 @@
 //! Contents against plain bytes.
+use distlab_data::{Deserialize, Serialize};
 use proptest::prelude::*;
-use serde::{Deserialize, Serialize};
 
 use super::*;
 

@@ -1,5 +1,5 @@
 //! Who waits for whom on all servers together, and who has to die so that the others go on.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::graph::Digraph;
 

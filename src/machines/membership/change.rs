@@ -1,5 +1,5 @@
 //! From one configuration to the next.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::Membership;

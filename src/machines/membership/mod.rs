@@ -13,7 +13,7 @@ pub mod quorum;
 
 use std::fmt::{self, Display};
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 pub use change::{Change, Refused};
 use quorum::Voters;

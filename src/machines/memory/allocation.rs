@@ -3,7 +3,7 @@
 //! (internal fragmentation). Notes, Definitions 7.2, 7.6 and 7.9.
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Invalid;
 

@@ -3,7 +3,7 @@
 //! Notes, Definition 7.17 and Example 7.2. The definition forgets the access itself behind the walk, and its own
 //! example does not; [`Form::Example`] is what the example does and what a machine does, [`Form::Definition`] is
 //! what is printed.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Invalid;
 

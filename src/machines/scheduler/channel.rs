@@ -4,7 +4,7 @@
 //! knew goes with it: the k-th receive comes before the (k + capacity)-th send is done, as Go's memory model has it.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::program::Kind;
 use super::races::{Clock, Shadow};

@@ -4,7 +4,7 @@
 //! the others do meanwhile. Locks that are taken in both orders may close one in another run: the orders are taken down.
 //! And a goroutine that waits at something that no goroutine which can still go on refers to will wait for ever.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::goroutine::{Goroutine, Status, Waits};

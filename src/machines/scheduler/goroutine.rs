@@ -1,7 +1,7 @@
 //! Goroutines: their stacks, what they deferred, and what they wait for.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::foreign::Foreign;

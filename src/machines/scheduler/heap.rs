@@ -3,7 +3,7 @@
 //! What nobody refers to any more is collected now and then, and its number used again.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::channel::Channel;

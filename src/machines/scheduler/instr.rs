@@ -3,7 +3,7 @@
 //! Operands are registers of the running function, by number. What does not fit into an instruction lies behind them,
 //! like the arguments of a call. Whatever another goroutine could notice is an instruction of its own and has all its
 //! operands in registers, so that nothing happens between two steps, and nothing is under way when one ends.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 /// The number of a register.
 pub type Reg = u16;

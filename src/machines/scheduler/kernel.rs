@@ -4,7 +4,7 @@
 //! leaves it after 10 ms if others wait.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::timeline::{Slice, Timeline};
 use crate::sim::Time;

@@ -7,7 +7,7 @@
 //! semaphore; when it is woken it makes the same call again, and [`Attempt`] remembers how far it was.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::races::{Clock, Shadow};

@@ -1,5 +1,5 @@
 //! What there is to see of a run.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::deadlock::{Deadlock, Leak, Member};
 use super::goroutine::{Goroutine, Status, Waits};

@@ -1,7 +1,7 @@
 //! What goroutines share. How one of them goes on stands in `interpret.rs`; who goes on is somebody else's business.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::deadlock::{Deadlock, LockOrder};

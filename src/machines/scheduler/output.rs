@@ -1,5 +1,5 @@
 //! What a program prints, by whom and when.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Time;
 

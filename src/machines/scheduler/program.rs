@@ -1,7 +1,7 @@
 //! A program as data: functions of instructions, and what these refer to.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::instr::{Instr, NOWHERE, Reg};
 use super::word::Word;
@@ -467,17 +467,17 @@ impl Instr {
 
 /// How a program is saved with a run: what follows from the rest is worked out anew.
 pub(super) mod linked {
-    use super::{Arc, Deserialize, Program, Serialize};
-    use serde::{Deserializer, Serializer};
+    use super::{Arc, Deserialize, Program};
+    use serde::Deserializer;
 
-    pub(in super::super) fn serialize<S: Serializer>(it: &Arc<Program>, to: S) -> Result<S::Ok, S::Error> {
-        it.as_ref().serialize(to)
-    }
+    pub(in super::super) use std::convert::identity as Write;
 
-    pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
-    ) -> Result<Arc<Program>, D::Error> {
-        Ok(Arc::new(Program::deserialize(from)?.link()))
+    pub(in super::super) struct Read<T>(pub T);
+
+    impl<'de> Deserialize<'de> for Read<Arc<Program>> {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            Ok(Self(Arc::new(Program::deserialize(from)?.link())))
+        }
     }
 }
 

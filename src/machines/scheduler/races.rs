@@ -7,7 +7,7 @@
 //! A clock has a place for each goroutine. A goroutine may take over the place of one that has ended if it comes after
 //! its end in any case, so that programs which wait for their goroutines need few.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use distlab_sim::SortedMap;

@@ -1,5 +1,5 @@
 //! What a step does, for people, and a run that has made steps found elsewhere.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::foreign::Host;
 use super::instr::{Instr, Reg};

@@ -2,7 +2,7 @@
 //!
 //! A step is one access to something that others may refer to, one operation, or one print, and all that the goroutine
 //! does by itself until it is about to make the next one. Nobody else could tell whether that happens now or later.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::deadlock::{Deadlock, Leak};
 use super::foreign::Host;

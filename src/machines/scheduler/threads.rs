@@ -5,7 +5,7 @@
 //! (Graham 1969), and with an order it takes whoever is next there.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Invalid, Time};
 use distlab_sim::SortedMap;

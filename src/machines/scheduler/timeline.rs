@@ -1,5 +1,5 @@
 //! Who ran when, where, and why it stopped.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Time;
 

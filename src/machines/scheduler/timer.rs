@@ -1,6 +1,6 @@
 //! Timers: sleeping goroutines, channels that get the time, functions that are called later.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::goroutine::Waits;
 use super::heap::Object;

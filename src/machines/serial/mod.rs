@@ -18,7 +18,7 @@ mod timestamps;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::graph::Digraph;
 use crate::sim::SortedMap;

@@ -1,5 +1,5 @@
 //! The smallest state machine worth replicating: a number that a command executed twice gives away.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
 

@@ -1,10 +1,10 @@
 //! Lists by name that only grow: of all that can be checked, they tell the most (Kingsbury and Alvaro, *Elle*, 2020).
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
-use crate::sim::{Chunked, Value, SortedMap};
+use crate::sim::{Chunked, SortedMap, Value};
 
 /// Lists that hold something.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

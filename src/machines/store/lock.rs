@@ -1,10 +1,10 @@
 //! Locks with fencing tokens, as a lock service gives them out (Burrows, *Chubby*, 2006, section 2.4).
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
-use crate::sim::{Value, SortedMap};
+use crate::sim::{SortedMap, Value};
 
 /// Locks by name, and who holds them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! Operations and their answers, and how both appear in a workload and in a history.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{files, tablet};
 use crate::sim::{Access, Operation, Outcome, Request, Value, Verb};

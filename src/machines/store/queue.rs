@@ -2,10 +2,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
-use crate::sim::{Value, SortedMap};
+use crate::sim::{SortedMap, Value};
 
 /// Queues that hold something.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -12,11 +12,11 @@
 use std::fmt;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
 use crate::machines::commitment::Txn;
-use crate::sim::{Reading, Value, SortedMap, SortedSet};
+use crate::sim::{Reading, SortedMap, SortedSet, Value};
 
 /// The time of a version, in nanoseconds.
 pub type Stamp = Reading;

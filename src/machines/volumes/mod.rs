@@ -13,7 +13,7 @@ mod throughput;
 
 use std::collections::{BTreeSet, VecDeque};
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Purpose, Rng, Time};
 

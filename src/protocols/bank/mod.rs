@@ -12,7 +12,7 @@
 //! Transfer  --enough there--> Money, to the account named          [on_call]
 //! Money     --> the balance grows                                  [on_message]
 //! ```
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Span, Status, Time, Value};
 

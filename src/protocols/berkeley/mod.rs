@@ -19,10 +19,12 @@
 //! - The master does not change; while it is down, clocks drift apart.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Discipline, Exchange, Progress, Software};
-use crate::sim::{self, Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View, SortedMap};
+use crate::sim::{
+    self, Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, View,
+};
 
 const MILLISECOND: Time = 1_000_000;
 

@@ -12,10 +12,10 @@
 //! ```
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Protocol, Span, Status, Time, Whole, Work, SortedMap};
+use crate::sim::{Cx, NodeId, OpId, Protocol, SortedMap, Span, Status, Time, Whole, Work};
 
 /// What a message weighs beside its content, in bytes.
 const HEADER: u64 = 64;

@@ -16,14 +16,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Control, Deadlock, Mutant};
 use super::disk::Write;
 use super::message::{Body, Call, End, Item, Msg, Reply, Timer, TxnId};
 use crate::machines::program::{Need, Next, Op, Reason, Run, Style};
-use crate::sim::{Cx, NodeId, OpId, Span, Status, SortedMap};
+use crate::sim::{Cx, NodeId, OpId, SortedMap, Span, Status};
 
 /// A client. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

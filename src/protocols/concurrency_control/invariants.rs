@@ -7,7 +7,7 @@
 //! | NoDeadlock | Rosenkrantz, Stearns and Lewis (1978), theorem of wound-wait and wait-die |
 //! | VersionsBehind | notes, Definition 6.4: the servers commit on OK, and not before |
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Control, Deadlock};
@@ -15,7 +15,7 @@ use super::disk::{Disk, Write};
 use super::message::TxnId;
 use super::server::Server;
 use crate::machines::locks::{Mode, WaitGraph};
-use crate::sim::{self, Broken, Step, StepKind, View, SortedMap};
+use crate::sim::{self, Broken, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! What the nodes say, and what a client can be asked.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::program::{Need, Op, Reason, Version};
 use crate::machines::serial::{Footprint, Policy, Verdict};

@@ -47,7 +47,7 @@ mod invariants;
 mod message;
 mod server;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Cx, OpId, Operation, Outcome, Protocol, Request, Status, Value, by_role};
 

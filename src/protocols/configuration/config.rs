@@ -1,5 +1,5 @@
 //! How a configuration service is set up.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::detector::Detector;
 use crate::machines::configuration::Member;

@@ -6,7 +6,7 @@
 //!                                                   proposes [keep]   committed [on_reply]
 //! ```
 //! Everybody hears everything that members and clients say, and knows of crashes itself; so a new speaker has little to ask.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Service;
 use super::disk::{Disk, Write};

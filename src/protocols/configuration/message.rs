@@ -1,7 +1,7 @@
 //! What the service, its members and its clients say to each other.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::detector;
 use crate::machines::configuration::Configuration;

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Arbiter, Config, Mutant, Scheme};
 use super::disk::{Disk, Write};
@@ -14,7 +14,7 @@ use super::message::{Call, Msg, Reply, Timer, Told};
 use crate::detector::{self, Standing};
 use crate::machines::configuration::{Configuration, Member, Register};
 use crate::raft;
-use crate::sim::{Cx, NodeId, OpId, Part, Protocol, Status, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, OpId, Part, Protocol, SortedMap, SortedSet, Status};
 
 /// The service. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

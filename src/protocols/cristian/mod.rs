@@ -21,7 +21,7 @@
 //! - A rejected answer is asked for again without a limit on how often.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Discipline, Exchange, Progress, Software, within_bound};
 use crate::sim::{

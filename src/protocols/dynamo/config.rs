@@ -1,7 +1,7 @@
 //! How servers and clients are set up, and the ways to set them up wrong on purpose.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::ring::Ring;
 use crate::machines::versions::Rule;

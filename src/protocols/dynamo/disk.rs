@@ -1,14 +1,14 @@
 //! What survives a crash.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::smallvec;
 
 use super::members::Facts;
 use super::ring::Place;
 use super::shelves::Shelves;
 use crate::machines::versions::{Actor, Change, Dot, Siblings, Version};
-use crate::sim::{NodeId, Storage, SortedMap};
+use crate::sim::{NodeId, SortedMap, Storage};
 
 /// A node's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -13,14 +13,14 @@
 //! A step is looked at by what it has written: that is little, however many keys there are.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::disk::{Disk, Hint, Record, Write};
 use super::message::What;
 use super::server::Work;
 use super::{Node, Place, Ring, Server};
 use crate::machines::versions::{Actor, Dot, Seen, Siblings, Version};
-use crate::sim::{self, Broken, NodeId, Step, StepKind, Value, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, Value, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

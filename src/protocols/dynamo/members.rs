@@ -15,7 +15,7 @@
 //! clients. If it is lost for good, the administrator says so: from then on no change waits for it, and nobody listens to it.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::ring::{Member, Plan, Ring, Step};
 use crate::gossip::Facts as Gossiped;

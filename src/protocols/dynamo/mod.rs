@@ -58,7 +58,7 @@ pub mod ring;
 mod server;
 mod shelves;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use crate::gossip;

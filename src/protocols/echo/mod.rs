@@ -6,7 +6,7 @@
 //! Ping(n) --n > 0--> Ping(n - 1), to where it came from     [on_message]
 //! Ping(0) --asked--> Done                                   [on_message]
 //! ```
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Cx, NodeId, OpId, Protocol};
 

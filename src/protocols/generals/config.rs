@@ -1,5 +1,5 @@
 //! What a general is told when it is set up: the others, who of them is a traitor, and how those lie.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{NodeId, Time};
 

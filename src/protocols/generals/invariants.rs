@@ -4,7 +4,7 @@
 //! |---|---|
 //! | SameOrder | IC1: all loyal lieutenants obey the same order |
 //! | LoyalObeyed | IC2: if the commanding general is loyal, then every loyal lieutenant obeys the order it sends |
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use crate::sim::{self, Broken, NodeId, Step, View};

@@ -34,9 +34,9 @@ mod invariants;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::{Cx, NodeId, Protocol, Span, Status, Work, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Work};
 
 pub use config::{Config, Lie, Mutant, Order};
 pub use invariants::{INVARIANTS, Monitor};

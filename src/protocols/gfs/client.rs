@@ -9,7 +9,7 @@
 //! answers for long, it tells the master so, and begins anew [fail].
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Push};
@@ -19,7 +19,7 @@ use super::message::{
 };
 use super::names::{Handle, Reason, Verb};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, SortedMap};
+use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
 
 /// How often it asks for what nobody has before it gives up.
 const PATIENCE: u32 = 20;

@@ -1,5 +1,5 @@
 //! How a file system is set up, and the ways to set it up wrong on purpose.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::master::MOST_RECORDS;
 use crate::machines::store::MachineKind;

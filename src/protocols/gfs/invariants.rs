@@ -15,7 +15,7 @@
 //! down: they come back. Where a disk has damaged bytes and knows it, they are no matter. With `ack="eager"` clients are told of
 //! changes that some replicas may never have, so `AcknowledgedEverywhere` does not hold; that is what the option shows.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::client::Landed;
@@ -23,7 +23,7 @@ use super::message::Tag;
 use super::names::{Handle, Names};
 use super::{Client, Disk, Master, Node, Replica, Server, Write};
 use crate::machines::content::Content;
-use crate::sim::{self, Broken, NodeId, Step, StepKind, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// How many changes of a chunk are remembered.
 const REMEMBERED: usize = 64;

@@ -2,7 +2,7 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::disk::{Journal, Marks};

@@ -46,7 +46,7 @@ mod message;
 mod server;
 mod shelf;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::store::files as names;
 use crate::sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role};

@@ -5,10 +5,10 @@
 //! | StrongAccuracy | strong accuracy: no process is suspected before it crashes |
 //! | PausesDoNotCount | the distribution is that of intervals between heartbeats, not of outages |
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
-use crate::sim::{self, Broken, NodeId, Step, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["StrongAccuracy", "PausesDoNotCount"];

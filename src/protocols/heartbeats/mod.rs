@@ -26,11 +26,11 @@ mod invariants;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::detector::{self, Detector, Standing};
 use crate::machines::configuration::Member;
-use crate::sim::{Cx, NodeId, Part, Protocol, Span, Status, Time, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, Part, Protocol, SortedMap, SortedSet, Span, Status, Time};
 
 pub use invariants::{INVARIANTS, Monitor};
 

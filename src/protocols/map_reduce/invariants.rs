@@ -10,7 +10,7 @@
 //! Those of the file system are checked as well, on what its parts of these nodes do.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::job::Made;
 use super::known::Submitted;
@@ -18,7 +18,7 @@ use super::message::{AttemptId, Write};
 use super::{Coordinator, Course, Machine, Node, Stage};
 use crate::gfs;
 use crate::machines::content::Content;
-use crate::sim::{self, Broken, NodeId, NodeView, Step, View, SortedMap, SortedSet};
+use crate::sim::{self, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! A job as the world knows it: where its input is, and how much its tasks make of it. What that is, is known outside.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::message::{Attempt, AttemptId, Kind};
 use crate::machines::content::Content;

@@ -7,7 +7,7 @@
 //! A step ends with a timer, or with an answer of the file system [go_on]. What it has made is lost with its process.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Config, Mutant};
 use super::job::{Job, Made};
@@ -16,7 +16,7 @@ use super::message::{Attempt, AttemptId, Ended, Failure, Kind, Msg, Report, Task
 use super::shuffle::Shuffle;
 use super::{Node, with_client};
 use crate::gfs::{self, Reason, Verb};
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, Time, Work, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Work};
 
 /// Bytes that a reduce task has fetched go to its disk when there are so many.
 const SPILL: u64 = 16 << 20;
@@ -103,6 +103,7 @@ pub enum Stage {
     /// It writes its output.
     Write {
         /// What it has had.
+        #[serde(default)]
         had: Had,
         /// Since when, and how long that takes at least.
         since: (Reading, Time),

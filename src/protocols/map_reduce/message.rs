@@ -1,13 +1,13 @@
 //! What nodes say, what they can be asked, and what survives a crash.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::coordinator::{Saved, Won};
 use super::job::{Job, Made};
 use super::known::{Chronicle, Kept, Submitted};
 use crate::gfs::{self, Reason};
-use crate::sim::{Chunked, NodeId, OpId, Reading, Storage, SortedMap};
+use crate::sim::{Chunked, NodeId, OpId, Reading, SortedMap, Storage};
 
 /// The name of an attempt to do a task: no other one ever has it.
 pub type AttemptId = u64;

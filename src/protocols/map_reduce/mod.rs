@@ -45,7 +45,7 @@ mod machine;
 mod message;
 mod shuffle;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::gfs;
 use crate::sim::{Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};

@@ -5,11 +5,11 @@
 //! | MutualExclusion | condition I: who is inside must leave before another one enters | `Mutex` |
 //! | GrantOrder | condition II: requests are granted in the order in which they are made | |
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::message::Stamp;
 use super::{Node, Phase};
-use crate::sim::{self, Broken, NodeId, Step, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["MutualExclusion", "GrantOrder"];

@@ -1,5 +1,5 @@
 //! What nodes say, and what they can be asked.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::Lamport;
 use crate::sim::{Label, NodeId, Time};

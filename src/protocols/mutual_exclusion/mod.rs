@@ -35,10 +35,12 @@ mod message;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Lamport, Rule};
-use crate::sim::{Cx, NodeId, OpId, Outcome, Protocol, Request, Span, Status, Time, Whole, SortedMap, SortedSet};
+use crate::sim::{
+    Cx, NodeId, OpId, Outcome, Protocol, Request, SortedMap, SortedSet, Span, Status, Time, Whole,
+};
 
 pub use config::{Algorithm, Config, Mutant};
 pub use invariants::{INVARIANTS, Monitor};

@@ -7,7 +7,7 @@
 //! | Stratum | who has the time is one further from a reference than whom it has it from; 16 has nobody (notes, 3.2) |
 //!
 //! ErrorBound takes hardware for granted that drifts by `drift_ppb` at most, and references that are right.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::upstream::UNSYNCHRONIZED;

@@ -1,5 +1,5 @@
 //! What nodes say.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{NodeId, Reading, Time};
 

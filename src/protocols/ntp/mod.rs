@@ -53,10 +53,10 @@ mod upstream;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Interval, Software, truechimers};
-use crate::sim::{Believed, Cx, NodeId, Protocol, Reading, Status, Time, SortedMap};
+use crate::sim::{Believed, Cx, NodeId, Protocol, Reading, SortedMap, Status, Time};
 
 pub use config::{Config, Mutant};
 pub use invariants::{INVARIANTS, Monitor};

@@ -1,5 +1,5 @@
 //! Whether a large offset is a spike or an error: the state machine of the clock discipline (RFC 5905, section 12).
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::Software;
 use crate::sim::{Reading, Time};

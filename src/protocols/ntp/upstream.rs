@@ -4,7 +4,7 @@
 //! them stale; only drift does, at the rate at which their dispersion grows.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Config, Mutant};
 use crate::machines::clocks::{Exchange, Interval};

@@ -1,5 +1,5 @@
 //! What replicas and clients are told when they are set up, and the ways to set them up wrong on purpose.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::store::MachineKind;
 use crate::sim::{NodeId, Span, Time};

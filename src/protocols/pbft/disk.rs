@@ -1,10 +1,10 @@
 //! What survives a crash: what a replica has agreed to, so that it does not agree to something else afterwards.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::message::{Certificate, Proposal, Stable};
-use crate::sim::{Storage, SortedMap};
+use crate::sim::{SortedMap, Storage};
 
 /// A node's disk; a client only counts its lives.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -41,6 +41,7 @@ pub struct Slot {
     /// In which view something was proposed last.
     pub view: u32,
     /// What.
+    #[serde(default)]
     pub proposal: Proposal,
     /// On what enough others have agreed last, as far as it knows.
     pub prepared: Option<Certificate>,

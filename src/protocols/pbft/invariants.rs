@@ -5,13 +5,13 @@
 //! | SameRequests | section 4.2: if committed-local(m, v, n, i) is true, no other request commits with number n |
 //! | OnlyAsked | section 3: a faulty replica cannot forge a client's request |
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::disk::Write;
 use super::message::digest;
 use super::proof::Proof;
-use crate::sim::{self, Broken, Step, StepKind, View, SortedMap};
+use crate::sim::{self, Broken, SortedMap, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["SameRequests", "OnlyAsked"];

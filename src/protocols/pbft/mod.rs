@@ -35,7 +35,7 @@ mod proof;
 mod replica;
 mod views;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::store::{MachineKind, Op};
 use crate::sim::{Cx, OpId, Operation, Outcome, Protocol, Request as Wanted, Status, by_role};

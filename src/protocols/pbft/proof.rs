@@ -5,7 +5,7 @@
 //! computes one in order to deceive.)
 use std::hash::Hash;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::Config;
 use super::message::ViewChange;

@@ -4,7 +4,7 @@
 //! a replica learns of what it has missed.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Faces, Mutant};
@@ -13,7 +13,7 @@ use super::message::{Certificate, Msg, NewView, Proposal, Request, Timer, ViewCh
 use super::proof::{Proof, Said, prove};
 use crate::machines::answered::Memory;
 use crate::replicas;
-use crate::sim::{Cx, NodeId, Span, Status, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, SortedMap, SortedSet, Span, Status};
 
 /// How many proposals for later views are kept until those begin.
 const MOST_EARLY: usize = 1_024;

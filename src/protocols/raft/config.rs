@@ -1,5 +1,5 @@
 //! What a node is told when it is set up, and the ways to set it up wrong on purpose.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::store::MachineKind;
 use crate::sim::{NodeId, Span, Time};

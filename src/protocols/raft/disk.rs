@@ -1,7 +1,7 @@
 //! What survives a crash.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::log::{Entries, Log};
 use super::snapshot::Snapshot;

@@ -23,14 +23,14 @@
 //! has heard of it. A vote that a candidate has counted was heard.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::config::ConfEffective;
 use super::quorum::{Tally, Voters};
 use super::states::States;
 use super::{Command, Disk, Entry, Node, Role, Server, Write};
-use crate::sim::{self, Broken, Chunked, Fingerprint, NodeId, Step, StepKind, View, SortedMap};
+use crate::sim::{self, Broken, Chunked, Fingerprint, NodeId, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

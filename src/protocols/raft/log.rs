@@ -5,7 +5,8 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize, Serializer};
+use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
 
 use crate::machines::answered::Session;
 use crate::machines::membership::Membership;

@@ -70,7 +70,7 @@ mod server;
 mod snapshot;
 mod states;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::membership::quorum;
 use crate::machines::store::{MachineKind, Op};

@@ -17,7 +17,7 @@
 //! A snapshot goes in chunks, each when the one before it has arrived.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::log::Log;
 use crate::sim::{Bytes, NodeId};

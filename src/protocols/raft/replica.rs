@@ -1,5 +1,5 @@
 //! What the log drives: a state machine, and the memory that lets a command repeat without effect.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::log::Command;
 use crate::machines::answered::{Answered, Memory, Once, Session};

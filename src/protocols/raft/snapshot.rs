@@ -1,5 +1,5 @@
 //! Snapshots: what the log has made of the state machine up to some entry, in place of the entries.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::replica::Replica;
 use super::server::Adopted;

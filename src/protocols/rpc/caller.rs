@@ -10,7 +10,7 @@
 //! Servers whose methods ask other services are such askers, too.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::codec;
 use super::config::{Config, Mutant, Retry, Semantics, Transport};
@@ -19,7 +19,7 @@ use super::shape::Shape;
 use super::{Node, lines::Lines};
 use crate::machines::ascending::Ascending;
 use crate::machines::json::Json;
-use crate::sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, Span, Time, SortedMap};
+use crate::sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, SortedMap, Span, Time};
 
 /// The calls of a node. All of it is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

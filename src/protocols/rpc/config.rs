@@ -1,11 +1,11 @@
 //! What nodes are told when they are set up, and the ways to set them up wrong on purpose.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::service::split;
 use crate::protocols::tcp;
-use crate::sim::{NodeId, Span, Time, SortedMap};
+use crate::sim::{NodeId, SortedMap, Span, Time};
 
 /// What is promised about a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -9,11 +9,11 @@
 //! A run that a crash takes back, with everything that hung on it, does not count. Of calls that were open when somebody
 //! began to look, nobody knows whether they had been carried out.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::disk::{Key, Write};
-use crate::sim::{self, Broken, NodeId, NodeView, Outcome, Step, StepKind, View, SortedMap, SortedSet};
+use crate::sim::{self, Broken, NodeId, NodeView, Outcome, SortedMap, SortedSet, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["RunsOnce", "DoneHasRun", "FailedHasNotRun"];

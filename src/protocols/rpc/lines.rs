@@ -1,6 +1,6 @@
 //! What carries letters: datagrams, or connections, one from each asker to each server.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::caller::Answer;
 use super::config::{Semantics, Transport};

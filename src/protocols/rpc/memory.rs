@@ -3,7 +3,7 @@
 //! Calls of one client run side by side, so the last reply alone would not do: a late copy of an earlier call must find
 //! its own.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::message::{Head, Letter};

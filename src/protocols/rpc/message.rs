@@ -1,7 +1,7 @@
 //! What nodes say, and what they can be asked.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::shape::Shape;
 use crate::machines::json::Json;

@@ -14,7 +14,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::codec;
@@ -26,7 +26,7 @@ use super::service::{Question, Ran, Service, Told};
 use crate::machines::json::Json;
 use crate::machines::store::Custom;
 use crate::protocols::tcp::Socket;
-use crate::sim::{Cx, NodeId, Reading, Time, SortedMap};
+use crate::sim::{Cx, NodeId, Reading, SortedMap, Time};
 
 /// What a server has in hand. All of it is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! What servers offer: the notes' arithmetic, a counter, and whatever somebody outside of the crate has written.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::shape::mistaken;
 use crate::machines::json::Json;

@@ -1,7 +1,7 @@
 //! What callers take results for: as in Go, a client that has misunderstood one does not go on.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::json::Json;
 

@@ -7,7 +7,7 @@
 //! ```
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::Kind;
 use super::deeds::Deed;

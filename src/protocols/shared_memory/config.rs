@@ -1,7 +1,7 @@
 //! How a shared memory is set up, and the ways to set it up wrong on purpose.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{NodeId, Time};
 

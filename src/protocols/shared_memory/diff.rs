@@ -1,5 +1,5 @@
 //! What has changed on a page: runs of words.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Bytes;
 

@@ -7,7 +7,7 @@
 //! 3. Before a page is given up that one has written to, a diff of that is made ([`Machine::heed`]).
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Kind, Mutant};
 use super::machine::Machine;

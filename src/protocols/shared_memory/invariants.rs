@@ -1,13 +1,13 @@
 //! The invariants of a shared memory: see the list in `mod.rs`.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::Kind;
 use super::diff::WORD;
 use super::log::Event;
 use super::machine::Machine;
 use super::memory::Access;
-use crate::sim::{self, Broken, NodeId, Step, StepKind, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember between steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

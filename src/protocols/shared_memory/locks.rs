@@ -5,7 +5,7 @@
 //! ```
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Kind, Mutant};
 use super::deeds::Deed;

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::HEADER;
 use super::barrier::Gathered;
@@ -22,7 +22,7 @@ use super::owned::Managed;
 use super::programs::{Here, Next, Program};
 use super::requests::{Pending, Served};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Span, Status, Time, Value, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
 
 /// How long after a crash the others notice.
 const NOTICED: Time = 100_000_000;

@@ -1,7 +1,7 @@
 //! What machines say, and what they can be asked.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::diff::Diff;
 use super::programs::Program;

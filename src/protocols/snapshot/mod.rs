@@ -34,7 +34,7 @@ mod monitor;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{
     Believed, Cx, Effect, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request, Span, Status,

@@ -1,5 +1,5 @@
 //! The invariants of the application, seen through the snapshots around it.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Snapshot;
 use crate::sim::{Broken, Monitor, NodeView, Protocol, Step, View};

@@ -1,5 +1,5 @@
 //! What a node knows of the time.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::disk::Write;

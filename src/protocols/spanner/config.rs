@@ -2,11 +2,11 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::store::MachineKind;
 use crate::raft;
-use crate::sim::{NodeId, Span, Time, SortedMap};
+use crate::sim::{NodeId, SortedMap, Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 const SECOND: Time = 1_000 * MILLISECOND;

@@ -1,9 +1,9 @@
 //! What survives a crash.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::raft;
-use crate::sim::{Storage, SortedMap};
+use crate::sim::{SortedMap, Storage};
 
 /// What a server keeps of its groups; a client keeps only how often it has come up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -12,7 +12,7 @@
 //! for each replica, whose reads it must not belie.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Disk, Node, Write};
 use crate::machines::commitment::Txn;
@@ -21,7 +21,7 @@ use crate::machines::store::Op;
 use crate::machines::store::tablet::{End, Record, Stamp, Writes};
 use crate::protocols::spanner::server::Group;
 use crate::raft;
-use crate::sim::{self, Broken, NodeId, NodeView, Step, View, SortedMap, SortedSet};
+use crate::sim::{self, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! What the nodes say, and what they can be asked.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::rules::{Question, Said};
 use crate::machines::commitment::Txn;

@@ -44,7 +44,7 @@ mod message;
 mod rules;
 mod server;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::program::Op;
 use crate::sim::{

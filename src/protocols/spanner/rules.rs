@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::commitment::Txn;
 use crate::machines::locks::{LockTable, Mode, Prevention};

@@ -5,11 +5,11 @@
 //! | NobodyAhead | "the incarnation number of a member can be incremented only by that member itself" |
 //! | KnowledgeGrows | the order of preference of messages: later incarnations, then suspect over alive, and confirm over all |
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::message::{Incarnation, Standing};
 use super::{Known, Node};
-use crate::sim::{self, Broken, NodeId, Step, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];

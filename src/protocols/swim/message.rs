@@ -1,5 +1,5 @@
 //! What members say, and what they know of each other.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::NodeId;
 

@@ -40,9 +40,9 @@ mod news;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::{Cx, NodeId, Protocol, Span, Status, Whole, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
 
 pub use config::{Config, Mutant, Targets};
 pub use invariants::{INVARIANTS, Monitor};

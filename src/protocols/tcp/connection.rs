@@ -17,7 +17,7 @@
 //!                           v   v [on_ack]       v
 //!                         TIME-WAIT           CLOSED
 //! ```
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Counts};

@@ -1,7 +1,7 @@
 //! A host: its connections by who is at the other end. Programs and other protocols use it from here.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::Config;

@@ -1,7 +1,7 @@
 //! The receiving half of a connection: puts in order what comes in any, and tells how much more may come.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Config, Mutant};
 use super::segment::{Numbers, Payload};

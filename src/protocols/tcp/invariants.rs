@@ -6,7 +6,7 @@
 //! | AcknowledgedArrived | 3.4: what is acknowledged has arrived, and all before it |
 //! | EndIsLast | 3.6: the end of the stream comes after all its bytes |
 //! | WithinWindow | 3.8.6: nothing is sent that the other end has no room for |
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::connection::{Connection, State};
 use super::host::Host;

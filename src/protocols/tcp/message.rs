@@ -1,5 +1,5 @@
 //! What a host is told by its timers, and what its program asks of it.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::connection::Failure;
 use crate::sim::{NodeId, Time};

@@ -45,7 +45,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Status, Value, label};
 

@@ -1,7 +1,7 @@
 //! The sending half of a connection: what is under way, when it is sent again, and how much may be.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Config, Congestion, Mutant, SECOND};
 use super::segment::{Numbers, Payload};

@@ -1,7 +1,7 @@
 //! What a host's program does: one step after the other, each when the one before it is done.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::connection::Failure;

@@ -1,7 +1,7 @@
 //! The coordinator: collects votes, tells everybody that all are YES, and then decides.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Mutant};
@@ -10,7 +10,7 @@ use crate::machines::commitment::{
     Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
 };
 use crate::protocols::two_phase_commit as two_phase;
-use crate::sim::{Cx, NodeId, Status, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, SortedMap, SortedSet, Status};
 
 /// A coordinator. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,5 +1,5 @@
 //! What nodes say.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::commitment::{Answers, Participants, Txn};
 use crate::protocols::two_phase_commit as two_phase;

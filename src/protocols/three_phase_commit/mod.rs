@@ -51,7 +51,7 @@ mod message;
 mod participant;
 mod resolve;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::two_phase_commit as two_phase;
 use crate::machines::commitment::Ledger;

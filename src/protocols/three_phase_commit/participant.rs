@@ -1,7 +1,7 @@
 //! A participant: tries the work, votes, and does what was decided. What it does in doubt is `resolve.rs`.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Mutant};
@@ -11,7 +11,7 @@ use crate::machines::commitment::{
     Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Txn, Values, Write, stage,
 };
 use crate::protocols::two_phase_commit as two_phase;
-use crate::sim::{Cx, NodeId, Status, SortedMap};
+use crate::sim::{Cx, NodeId, SortedMap, Status};
 
 /// A participant. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

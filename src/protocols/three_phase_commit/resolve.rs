@@ -15,7 +15,7 @@
 //! more crashes comes to the same end. Who has been down may know less than was decided, so it neither resolves nor
 //! counts, unless all participants are up and all have been down.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::Mutant;

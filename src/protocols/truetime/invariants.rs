@@ -9,11 +9,11 @@
 //! fault breaks it, at the latest when its node does something. ExternalConsistency is checked by what is waited for:
 //! a commit has begun when its node waits for it, and has ended when the node is up and does not wait any more.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use crate::machines::clocks::within_bound;
-use crate::sim::{self, Broken, NodeId, OpId, Reading, Step, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, OpId, Reading, SortedMap, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "ExternalConsistency"];

@@ -41,7 +41,7 @@ mod message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Interval, marzullo};
 use crate::sim::{Believed, Cx, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time};

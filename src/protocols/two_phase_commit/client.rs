@@ -7,13 +7,13 @@
 //! ```
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::ClientConfig;
 use super::message::{Call, Msg, Reply, Timer};
 use crate::machines::commitment::{self, Answers, Decision, Part, Participants, Txn, Write};
-use crate::sim::{Cx, OpId, Request, Status, SortedMap};
+use crate::sim::{Cx, OpId, Request, SortedMap, Status};
 
 /// A client. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! The coordinator: collects votes, decides, and announces.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Mutant};
@@ -9,7 +9,7 @@ use super::message::{Msg, Timer};
 use crate::machines::commitment::{
     Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
 };
-use crate::sim::{Cx, NodeId, Status, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, SortedMap, SortedSet, Status};
 
 /// A coordinator. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -11,11 +11,11 @@
 //!
 //! A decision that is not durable yet counts: whoever loses it in a crash has told nobody.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use crate::machines::commitment::{Decision, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write};
-use crate::sim::{self, Broken, Protocol, Step, StepKind, View, SortedSet};
+use crate::sim::{self, Broken, Protocol, SortedSet, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["Agreement", "DecisionStable", "CommitValid", "AppliedOnce", "LocksHeld"];

@@ -1,7 +1,7 @@
 //! What nodes say, and what clients can be asked.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::commitment::{Answers, Decision, Op, Part, Participants, Txn};
 use crate::sim::Label;

@@ -59,7 +59,7 @@ mod invariants;
 mod message;
 mod participant;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::commitment::{self, Ledger};
 use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status};

@@ -1,7 +1,7 @@
 //! A participant: tries the work, votes, and does what was decided.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Mutant};
@@ -10,7 +10,7 @@ use super::message::{Msg, Timer};
 use crate::machines::commitment::{
     Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Staged, Txn, Values, Write, stage,
 };
-use crate::sim::{Cx, NodeId, Status, SortedMap};
+use crate::sim::{Cx, NodeId, SortedMap, Status};
 
 /// A participant. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -3,8 +3,8 @@
 //!
 //! The two may talk. What one of ours says reaches a user's node as the bridge shows it,
 //! `{"raft": {"request_vote": {...}}}`, and a user's node says the same to one of ours.
+use distlab_data::{Deserialize, Serialize};
 use pyo3::prelude::*;
-use serde::{Deserialize, Serialize};
 
 use super::bridge::{from_python, to_python};
 use super::context::{Scene, scene};

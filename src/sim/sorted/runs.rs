@@ -171,7 +171,11 @@ impl<T> Runs<T> {
                 _ => many.runs.push(run),
             }
         }
-        if many.runs.len() > 1 { Self::Many(Box::new(many)) } else { Self::One(many.runs.pop().unwrap_or_default()) }
+        if many.runs.len() > 1 {
+            Self::Many(Box::new(many))
+        } else {
+            Self::One(many.runs.pop().unwrap_or_default())
+        }
     }
 
     pub fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
@@ -213,7 +217,9 @@ impl<T> Runs<T> {
     /// The items from a place up to before another one, which is no earlier.
     pub fn between(&self, from: At, to: At) -> Items<'_, T> {
         match &self.runs()[from.run..=to.run] {
-            [first, middle @ .., last] => Flat::new(first[from.index..].iter(), middle.iter(), last[..to.index].iter()),
+            [first, middle @ .., last] => {
+                Flat::new(first[from.index..].iter(), middle.iter(), last[..to.index].iter())
+            }
             only => Flat::new(only[0][from.index..to.index].iter(), [].iter(), [].iter()),
         }
     }

@@ -56,7 +56,8 @@ fn step((ours, plain): &mut Both, rng: &mut Rng, keys: u64, grows: u64) {
     let (mut walk, mut other) = (ours.range(range), plain.range(range));
     for turn in 0..rng.below(40) {
         let from_behind = u64::from(key) >> (turn % 4) & 1 == 1;
-        let both = if from_behind { (walk.next_back(), other.next_back()) } else { (walk.next(), other.next()) };
+        let both =
+            if from_behind { (walk.next_back(), other.next_back()) } else { (walk.next(), other.next()) };
         assert_eq!(both.0, both.1);
     }
 }
@@ -95,7 +96,10 @@ fn a_set_is_what_any_set_is() {
             2..5 => assert_eq!(ours.remove(&item), plain.remove(&item)),
             _ => assert_eq!(ours.insert(item), plain.insert(item)),
         }
-        assert_eq!((ours.first(), ours.last(), ours.contains(&7)), (plain.first(), plain.last(), plain.contains(&7)));
+        assert_eq!(
+            (ours.first(), ours.last(), ours.contains(&7)),
+            (plain.first(), plain.last(), plain.contains(&7))
+        );
         assert!(ours.range(item..item + 9).eq(plain.range(item..item + 9)));
         let [one, other] = &sets;
         assert!(turn > 200 || one.0.difference(&other.0).eq(one.1.difference(&other.1)));

@@ -1,7 +1,7 @@
 //! Which keys a workload asks for.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::invalid::Invalid;
 use crate::sim::rng::Rng;

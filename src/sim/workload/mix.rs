@@ -1,5 +1,5 @@
 //! What kinds of access a workload consists of.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::keys::Keys;
 use crate::sim::invalid::Invalid;

@@ -1,7 +1,7 @@
 //! Invariants, looked at after every step of a node.
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::error::{Error, Violation};
 use crate::sim::node::Node;

@@ -121,7 +121,7 @@ impl<P: Protocol> Core<P> {
 
 #[cfg(test)]
 mod tests {
-    use serde::{Deserialize, Serialize};
+    use distlab_data::{Deserialize, Serialize};
 
     use super::*;
     use crate::sim::{Config, Cx, Json, TraceLevel};

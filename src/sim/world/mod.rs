@@ -20,7 +20,7 @@ mod whoever;
 
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::disk::DiskModel;
 use super::distribution::Distribution;

@@ -1,6 +1,6 @@
 //! Notices of crashes: whoever watches a node is told when it has crashed, as late as it wanted and never wrongly.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::protocol::{NodeId, Protocol, Time};
 
@@ -80,7 +80,7 @@ impl<P: Protocol> World<P> {
 
 #[cfg(test)]
 mod tests {
-    use serde::{Deserialize, Serialize};
+    use distlab_data::{Deserialize, Serialize};
 
     use super::*;
     use crate::sim::{Config, Cx, Fault, RowKind, TraceLevel};

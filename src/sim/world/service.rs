@@ -1,5 +1,5 @@
 //! How long inputs take to be handled: one after another, each as long as its node and its kind say.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::distribution::Distribution;
 use crate::sim::error::Error;

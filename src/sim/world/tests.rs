@@ -1,6 +1,6 @@
 //! What the engine gives to whole systems, tried with nodes that carry loads.
+use distlab_data::{Deserialize, Serialize};
 use proptest::prelude::*;
-use serde::{Deserialize, Serialize};
 
 use super::*;
 use crate::sim::{

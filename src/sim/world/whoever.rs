@@ -1,5 +1,5 @@
 //! Faults of whoever has a role: found when they happen, and repaired where they happened.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::error::Error;
 use crate::sim::fault::Fault;

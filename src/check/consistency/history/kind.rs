@@ -2,9 +2,9 @@
 use std::fmt;
 use std::sync::Arc;
 
+use distlab_data::{Deserialize, Serialize};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
-use serde::{Deserialize, Serialize};
 
 /// What kind an operation is: a number into a [`Kinds`] table, in which the kinds below always come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

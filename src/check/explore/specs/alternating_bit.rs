@@ -8,7 +8,7 @@
 //! and exploration shows how. Without loss, weak fairness is enough.
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::{mix, word};

@@ -5,7 +5,7 @@
 //! 10.
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::{has, mix, with_bit, word};

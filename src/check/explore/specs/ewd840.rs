@@ -4,7 +4,7 @@
 //! constant, N = 3: 302 distinct states, depth 9 (TLC, whose depth is not exact if it has several workers, says 10).
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::{has, mix, with_bit, word};

@@ -1,5 +1,5 @@
 //! Specifications by name, with their constants: the way in for whoever does not know their types.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{
     AlternatingBit, Any, ChangRoberts, Ewd840, Paxos, Peterson, Philosophers, Pings, PrimaryBackup, Spec,

@@ -5,7 +5,7 @@
 //! on whenever it can, so that starvation freedom can be asked for.
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::{mix, word};

@@ -5,7 +5,7 @@
 //! whenever it can. At the published constant, NP = 5: 67 distinct states, depth 29.
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::{has, mix, with_bit, word};

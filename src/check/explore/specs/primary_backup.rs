@@ -6,7 +6,7 @@
 //! most one crash and one cut. The model is of this project; its counts are nobody else's.
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::{mix, word};

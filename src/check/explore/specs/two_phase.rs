@@ -10,7 +10,7 @@
 //! representatives are sorted by a part of the state only, so that how many it meets hangs on the order of search.
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::mix;

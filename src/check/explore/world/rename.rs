@@ -57,7 +57,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
     use std::sync::Arc;
 
-    use serde::{Deserialize, Serialize};
+    use distlab_data::{Deserialize, Serialize};
 
     use super::*;
     use crate::sim::Value;

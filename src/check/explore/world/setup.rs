@@ -1,5 +1,5 @@
 //! What may happen in a world that is explored: budgets of faults, how time and messages behave, who asks what.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Error, Invariants, NodeId, Protocol};
 

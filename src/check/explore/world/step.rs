@@ -1,5 +1,5 @@
 //! What happened on the way to a state, as data that a person can read and that can be saved and replayed.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::actions::{Action, What, sent_by};
 use super::judge::Judge;

@@ -1,7 +1,7 @@
 //! Keys and values as bytes without ambiguity.
 use std::cmp::Ordering;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::hashing::ring;
 

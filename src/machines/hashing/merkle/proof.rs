@@ -1,5 +1,5 @@
 //! That a pair is in a tree, for someone who knows the root only (Merkle's authentication path).
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::error::Error;
 use super::key::{Key, Value};

@@ -16,7 +16,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use digest::Digest;
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::key::{Key, Value};
 use crate::sim::Invalid;

@@ -1,5 +1,5 @@
 //! Which key belongs to which leaf.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::error::Error;
 use super::key::Key;

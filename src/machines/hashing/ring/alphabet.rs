@@ -1,6 +1,6 @@
 //! Ranges of keys in their order (notes 2.9, "alphabetical"): no hash, so neighbours stay together, and so does
 //! everything that begins alike.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::keys::{Key, Keys};
 use super::placement::{Placement, Tally, unweighted};

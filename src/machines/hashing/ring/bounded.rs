@@ -4,7 +4,7 @@
 //! Invariant: of K keys, no server of weight w has more than ceil((1 + epsilon) K w / W), W the sum of weights.
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hashring::{HashRing, Settings};
 use super::keys::{Key, Keys};

@@ -6,7 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use digest::Digest;
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 use xxhash_rust::xxh64::xxh64;
 

@@ -3,7 +3,7 @@
 //! 2^m positions, numbered clockwise. Every server has virtual nodes at some of them; a key belongs to the first
 //! virtual node at its position or after it. Of two virtual nodes on one position, the one whose server's name
 //! comes first has it; so a ring depends on who is in it and not on the order in which they came.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hash::{Hash, Word};
 use super::keys::{BLOCK, Hashing, Key, Keys};

@@ -1,5 +1,5 @@
 //! Placements that number the servers: the remainder of a division, and jump consistent hash.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hash::Hash;
 use super::keys::Keys;

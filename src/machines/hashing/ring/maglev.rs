@@ -1,5 +1,5 @@
 //! Maglev hashing (Eisenbud et al. 2016): a table that the servers fill in turn, each in an order of its own.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hash::Hash;
 use super::keys::Keys;

@@ -1,5 +1,5 @@
 //! Multi-probe consistent hashing (Appleton and O'Reilly 2015): one point a server, several probes a key.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hash::{Hash, Word as _};
 use super::keys::Keys;

@@ -1,5 +1,5 @@
 //! What every placement of keys on servers can do.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hash::Hash;
 use super::keys::{BLOCK, Hashing, Keys};

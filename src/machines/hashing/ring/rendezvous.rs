@@ -1,5 +1,5 @@
 //! Rendezvous hashing (Thaler and Ravishankar 1998): every server draws a number for the key, the highest wins.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hash::Hash;
 use super::keys::Keys;

@@ -1,5 +1,5 @@
 //! All placements as one value, to be kept, copied, compared and saved.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::alphabet::Alphabet;
 use super::bounded::BoundedRing;

@@ -1,7 +1,7 @@
 //! Who may hold keys: names, weights, racks; and what can be wrong with a list of them.
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::sim::Invalid;

@@ -1,5 +1,5 @@
 //! A table drawn at random (notes 2.9, "randomized"): balanced, but the table has to be kept and asked.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::hash::Hash;
 use super::keys::Keys;

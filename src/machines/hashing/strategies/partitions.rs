@@ -1,5 +1,5 @@
 //! Dynamo's third strategy as something that lives: equal partitions, equally many a node, and nodes come and go.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::{Cluster, Strategy, by_lot, shuffle};

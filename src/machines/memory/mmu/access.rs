@@ -11,7 +11,7 @@
 //!                 '-- present, allowed ------------------------------------------'
 //! ```
 //! A walk that a fault interrupts goes on where it stopped: each level is read once.
-use serde::Serialize;
+use distlab_data::Serialize;
 
 use super::entry::{Entry, NONE, Shown, flag};
 use super::error::{Denial, Error};

@@ -1,5 +1,5 @@
 //! One entry of a page table.
-use serde::Serialize;
+use distlab_data::Serialize;
 
 /// No frame, no slot, no page.
 pub const NONE: u32 = u32::MAX;

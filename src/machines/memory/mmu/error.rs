@@ -1,5 +1,5 @@
 //! What the machine refuses.
-use serde::Serialize;
+use distlab_data::Serialize;
 use thiserror::Error;
 
 use super::space::SpaceId;

@@ -1,5 +1,5 @@
 //! How an address is cut up: an index into a table for each level, the root's first, and an offset in the page.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Invalid;
 

@@ -1,5 +1,5 @@
 //! The machine: what it is made of, what it counts, and what things take.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::access::{Done, Outcome};
 use super::common::Misses;

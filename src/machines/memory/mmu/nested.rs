@@ -1,5 +1,5 @@
 //! Nested paging: the guest's addresses and those of its tables are addresses of a host, which walks for each.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::entry::NONE;
 use super::entry::{Entry, flag};

@@ -1,6 +1,6 @@
 //! Pages: what entries stand for, whether in a frame or not. A page that several entries share is one page.
+use distlab_data::{Deserialize, Serialize};
 use prefetch_index::prefetch_index;
-use serde::{Deserialize, Serialize};
 
 use super::entry::NONE;
 use super::table::Place;

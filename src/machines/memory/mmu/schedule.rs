@@ -1,7 +1,7 @@
 //! Several processes on one processor: one that faults sleeps while its page is transferred, and others go on.
 use std::collections::VecDeque;
 
-use serde::Serialize;
+use distlab_data::Serialize;
 
 use super::access::{Done, Kind};
 use super::machine::Machine;

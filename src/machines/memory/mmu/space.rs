@@ -1,7 +1,7 @@
 //! Address spaces: a root table, and the regions that say what may be touched.
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::entry::flag;
 use super::pages::Backing;

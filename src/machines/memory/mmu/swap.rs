@@ -1,5 +1,5 @@
 //! The swap device: slots, and how long a transfer takes.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Distribution, Invalid, Rng};
 

@@ -6,7 +6,7 @@
 //! within one address space there is one entry for a page.
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::entry::{Entry, NONE};
 use super::geometry::Geometry;

@@ -1,5 +1,5 @@
 //! One access with everything it did, to be looked at.
-use serde::Serialize;
+use distlab_data::Serialize;
 
 use super::access::{Done, Kind, Outcome, Request, Step, Victim, Watch};
 use super::entry::Shown;

@@ -1,5 +1,5 @@
 //! The walk cache: for each upper level the tables its entries lead to, so that a walk need not begin at the root.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::geometry::{Geometry, MAX_LEVELS};
 use super::table::{Near, Place, TableId, Tables};

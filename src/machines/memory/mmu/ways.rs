@@ -1,5 +1,5 @@
 //! The ways of a set-associative cache: which one makes room. What is held in them is kept by who uses this.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Invalid, Purpose, Rng};
 

@@ -1,5 +1,5 @@
 //! The names of the policies, and what can be set on them.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::Invalid;
 

@@ -9,7 +9,7 @@ mod writes;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::client::PATIENCE;
 use super::config::{Config, Mutant};
@@ -22,7 +22,7 @@ use super::{GOSSIP, Node, Nodes};
 use crate::gossip::{self, Style};
 use crate::machines::answered::Answered;
 use crate::machines::versions::{Dot, Rule, Siblings};
-use crate::sim::{Cx, NodeId, OpId, Protocol, Span, Status, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
 
 pub use moving::Fetching;
 pub use requests::{Asker, Home, Request, Work};

@@ -15,7 +15,7 @@ mod upkeep;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use super::Node;
@@ -24,7 +24,7 @@ use super::disk::{Disk, Journal, Write};
 use super::message::{Call, Msg, Place, Reply, Timer};
 use super::names::{Handle, Names, Reason, Record};
 use crate::machines::locks::LockTable;
-use crate::sim::{Chunked, Cx, NodeId, OpId, Protocol, Span, Status, SortedMap, SortedSet};
+use crate::sim::{Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
 
 use elected::Elected;
 pub use leases::Lease;

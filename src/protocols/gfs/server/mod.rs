@@ -13,7 +13,7 @@ mod upkeep;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::Config;
@@ -21,7 +21,7 @@ use super::disk::{Replica, Write};
 use super::message::{Call, Data, DataId, Grant, Msg, Origin, Pushing, Read, Reply, Tag, Timer};
 use super::names::{Handle, Reason};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, Work, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
 
 pub use changes::Lead;
 use upkeep::Making;

@@ -1,7 +1,7 @@
 //! How far a job is: its tasks, attempts, and what machines have of it.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::map_reduce::config::{Config, Mutant};
 use crate::map_reduce::job::Made;
@@ -10,7 +10,7 @@ use crate::map_reduce::machine::Had;
 use crate::map_reduce::message::{
     Attempt, AttemptId, Decided, Ended, Failure, How, Kind, News, RATES, Row, Summary,
 };
-use crate::sim::{Chunked, NodeId, OpId, Reading, Time, SortedMap, SortedSet};
+use crate::sim::{Chunked, NodeId, OpId, Reading, SortedMap, SortedSet, Time};
 
 /// A job that is not over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -115,6 +115,7 @@ pub struct Won {
     /// On which machine.
     pub machine: u32,
     /// What a reduce task has had.
+    #[serde(default)]
     from: Had,
 }
 

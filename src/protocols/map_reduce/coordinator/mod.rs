@@ -9,7 +9,7 @@ mod files;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Config, Mutant};
 use super::job::Job;
@@ -17,7 +17,7 @@ use super::known::Submitted;
 use super::message::{AttemptId, Ended, Failure, How, Kind, Msg, Open, Reply, Report, Tasks, Timer, Write};
 use super::{Node, with_client};
 use crate::gfs::{self, Reason};
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status, SortedMap};
+use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
 
 pub use course::{Course, Live, Phase, Task, Won};
 use files::Asked;

@@ -2,8 +2,9 @@
 //! terms in runs and then the commands.
 use std::sync::Arc;
 
+use distlab_data::{Deserialize, Serialize, shared};
+use serde::Serializer;
 use serde::ser::SerializeStruct;
-use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Command, Entry};
 use crate::sim::Chunked;
@@ -73,12 +74,14 @@ impl Serialize for super::Log {
 /// Each term, and of how many entries one after the other it is.
 fn runs(entries: &Chunked<Entry>) -> Vec<(u64, u64)> {
     let mut runs: Vec<(u64, u64)> = Vec::new();
-    for entry in entries.iter() {
-        match runs.last_mut() {
-            Some((term, count)) if *term == entry.term => *count += 1,
-            _ => runs.push((entry.term, 1)),
+    let last = entries.iter().fold((0, 0), |(term, count), entry| {
+        if count > 0 && entry.term != term {
+            runs.push((term, count));
+            return (entry.term, 1);
         }
-    }
+        (entry.term, count + 1)
+    });
+    runs.extend(Some(last).filter(|it| it.1 > 0));
     runs
 }
 
@@ -88,18 +91,8 @@ impl Serialize for Commands<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         use serde::ser::SerializeSeq;
         let mut list = serializer.serialize_seq(Some(self.0.len()))?;
-        for entry in self.0.iter() {
-            list.serialize_element(&OneOf(&entry.command))?;
-        }
+        self.0.iter().try_for_each(|entry| list.serialize_element(&shared::Write(&entry.command)))?;
         list.end()
-    }
-}
-
-struct OneOf<'a>(&'a Arc<Command>);
-
-impl Serialize for OneOf<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        distlab_data::shared::serialize(self.0, serializer)
     }
 }
 

@@ -5,8 +5,9 @@
 use std::fmt;
 use std::sync::Arc;
 
+use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
 use serde::ser::Error as _;
-use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Here, Next};
 use crate::machines::content::Content;

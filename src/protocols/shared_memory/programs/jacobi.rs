@@ -5,7 +5,7 @@
 //! can be said how many are read.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Here, Next, fault, part_of};
 use crate::protocols::shared_memory::memory::Memory;

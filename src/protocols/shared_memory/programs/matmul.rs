@@ -1,7 +1,7 @@
 //! Multiplies two square matrices of whole numbers: each machine some rows of the product.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Here, Next, numbers, put};
 use crate::protocols::shared_memory::memory::Memory;

@@ -10,7 +10,7 @@ mod quicksort;
 mod sum;
 mod tsp;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::memory::Memory;
 use crate::sim::Time;

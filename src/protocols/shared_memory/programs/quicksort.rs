@@ -1,5 +1,5 @@
 //! Sorts numbers: whoever has nothing to do takes a part from a stack that all share, and puts back what it splits off.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Here, Next, numbers, part_of, put};
 use crate::protocols::shared_memory::memory::Memory;

@@ -1,5 +1,5 @@
 //! Adds up numbers: each machine its part, and then all of them what the others have found.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Here, Next, numbers, part_of, put};
 use crate::protocols::shared_memory::memory::Memory;

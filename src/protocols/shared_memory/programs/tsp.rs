@@ -4,7 +4,7 @@
 //! faster where everybody is told at once.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Here, Next, numbers, put};
 use crate::protocols::shared_memory::memory::Memory;

@@ -7,7 +7,7 @@ mod transacting;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::clock::Clock;
@@ -16,7 +16,7 @@ use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer, When};
 use crate::machines::commitment::Txn;
 use crate::machines::store::tablet::Move;
-use crate::sim::{Cx, NodeId, OpId, Status, SortedMap, SortedSet};
+use crate::sim::{Cx, NodeId, OpId, SortedMap, SortedSet, Status};
 use reading::Looking;
 pub use transacting::Work;
 

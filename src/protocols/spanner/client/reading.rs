@@ -1,13 +1,13 @@
 //! Reads without locks: of one group at its last commit, of several at one time, of the past at the nearest replica.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Client, SILENT, is_due};
 use crate::machines::store::tablet::Stamp;
 use crate::protocols::spanner::Node;
 use crate::protocols::spanner::message::{Keys, Msg, Query, Reply, Seen};
-use crate::sim::{Cx, NodeId, OpId, Value, SortedMap};
+use crate::sim::{Cx, NodeId, OpId, SortedMap, Value};
 
 /// A read under way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -14,7 +14,7 @@
 //! the age of the first: so the oldest is never in anybody's way for long.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Client, SILENT, group_of, is_due};
 use crate::machines::commitment::Txn;
@@ -22,7 +22,7 @@ use crate::machines::program::{Next, Op, Reason, Run, Style};
 use crate::machines::store::tablet::{Owner, Stamp, Writes};
 use crate::protocols::spanner::Node;
 use crate::protocols::spanner::message::{Held, Msg, Reply, Share, Ticket, Timer};
-use crate::sim::{Cx, OpId, Span, Time, SortedMap};
+use crate::sim::{Cx, OpId, SortedMap, Span, Time};
 
 /// A transaction under way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::clock::Clock;
@@ -24,7 +24,7 @@ use crate::machines::locks::Mode;
 use crate::machines::store::tablet::{Owner, Prepared, Stamp};
 use crate::machines::store::{Machine, Tablet};
 use crate::raft;
-use crate::sim::{Cx, Effect, NodeId, OpId, Span, Status, Time, Value, SortedMap};
+use crate::sim::{Cx, Effect, NodeId, OpId, SortedMap, Span, Status, Time, Value};
 pub use office::{Member, Office, Stage, Votes};
 
 /// A server. All but `config` and `clock` is volatile: a new one needs nothing else.

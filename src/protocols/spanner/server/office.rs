@@ -16,7 +16,7 @@
 //! ```
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::{Group, Turn, on_call};
 use crate::machines::commitment::Txn;
@@ -27,7 +27,7 @@ use crate::machines::store::tablet::{End, Move, Owner, Prepared, Record, Stamp};
 use crate::protocols::spanner::config::Mutant;
 use crate::protocols::spanner::message::{Msg, Reply, Share, Timer};
 use crate::raft;
-use crate::sim::{NodeId, OpId, Reading, Span, Time, SortedMap, SortedSet};
+use crate::sim::{NodeId, OpId, Reading, SortedMap, SortedSet, Span, Time};
 
 /// What only a leader that serves knows; new with every term.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,5 +1,5 @@
 //! How to explore, as Python says it.
-use serde::Deserialize;
+use distlab_data::Deserialize;
 
 use crate::check::explore::{Limits, Options, Strategy};
 

@@ -1,10 +1,10 @@
 //! Worlds, explored from Python.
 use std::collections::BTreeSet;
 
+use distlab_data::Deserialize;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
-use serde::Deserialize;
 
 use super::run::{Lock, run};
 use super::settings::Settings;

@@ -1,9 +1,9 @@
 //! Saved worlds: data, never code.
 use std::hash::Hasher;
 
+use distlab_data::{Deserialize, Serialize};
 use distlab_data::{file, positional};
 use pyo3::prelude::*;
-use serde::{Deserialize, Serialize};
 
 use crate::py::actor::Actor;
 use crate::py::errors::class::SaveFileError;

@@ -2,13 +2,13 @@
 #![expect(clippy::disallowed_types, reason = "a time limit is about the wall clock")]
 use std::time::{Duration, Instant};
 
+use distlab_data::{Deserialize, Serialize};
 use distlab_explore::{Limits, Options, Progress, Stopped, Strategy};
 use distlab_interleavings::{Lots, Outcome, Shown, explore, sample, simplify};
 use distlab_py_border::guard::guarded;
 use distlab_scheduler::{Error, Host, Nobody, State, Step};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyTuple};
-use serde::{Deserialize, Serialize};
 
 use super::super::bridge::to_python;
 use super::ProgramError;

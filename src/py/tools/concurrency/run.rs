@@ -1,6 +1,7 @@
 //! A run of goroutines as Python has it.
 use std::sync::Arc;
 
+use distlab_data::{Deserialize, Serialize};
 use distlab_golang as golang;
 use distlab_py_border::guard::guarded;
 use distlab_scheduler::{Astray, End, Error, Nobody, Program, Run, Settings, Slice, Turn, outside};
@@ -9,7 +10,6 @@ use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict};
-use serde::{Deserialize, Serialize};
 
 use super::super::bridge::{from_python, to_python};
 use super::super::errors::class::{

@@ -1,11 +1,11 @@
 //! One trace through many machines, on all cores.
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use distlab_data::Serialize;
 use numpy::PyReadonlyArray1;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use rayon::prelude::*;
-use serde::Serialize;
 
 use super::mmu::Replayed;
 use crate::machines::memory::mmu::{Batch, Config, Error, Machine, Results, Usage, Why};

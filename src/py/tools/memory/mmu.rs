@@ -1,9 +1,9 @@
 //! Page tables, MMUs, and their replay over arrays.
+use distlab_data::Serialize;
 use numpy::{PyArray1, PyArrayMethods, PyReadonlyArray1};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use serde::Serialize;
 
 use crate::machines::memory::mmu::{
     Backing, Batch, Config, Counters, Denial, Error, Geometry, Job, Kind, Machine, Mapping, Range, Results,
@@ -313,7 +313,7 @@ impl Mmu {
 }
 
 /// How pages are to be mapped.
-#[derive(serde::Deserialize)]
+#[derive(distlab_data::Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Wanted {
     rights: Rights,

@@ -8,7 +8,7 @@ mod state;
 
 use std::convert::Infallible;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Spec;
 use super::packed::{fold, has, with_bit};

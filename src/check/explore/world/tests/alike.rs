@@ -1,7 +1,7 @@
 //! Symmetry against orbits that are counted by brute force, and against a closed form.
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::pings::Pinger;
 use super::*;

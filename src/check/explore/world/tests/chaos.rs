@@ -1,6 +1,6 @@
 //! A protocol that does a bit of everything, as its state and its input happen to say: sends, writes, answers, arms
 //! and cancels timers, makes choices, watches others.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{self, Broken, Cx, Fingerprint, NodeId, OpId, Protocol, Span, Step, View, Whole, Work};
 

@@ -1,5 +1,5 @@
 //! Numbers of states that can be worked out by hand.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::pings::Pinger;
 use super::*;

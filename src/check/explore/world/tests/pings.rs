@@ -1,5 +1,5 @@
 //! A client that pings a server a few times, one ping after the other, and a server that remembers nothing.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::{Cx, NodeId, Protocol};
 

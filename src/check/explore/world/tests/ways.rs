@@ -1,5 +1,5 @@
 //! Ways through the states: shrunk, judged, and the same whatever the number of threads.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::chaos::Chaos;
 use super::*;

@@ -1,0 +1,236 @@
+//! The same types, derived here and by serde, write the same data, read it, and refuse the same.
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+use proptest::prelude::*;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+macro_rules! types {
+    ($module:ident, $Serialize:path, $Deserialize:path) => {
+        mod $module {
+            use std::sync::Arc;
+
+            #[derive(Debug, $Serialize, $Deserialize)]
+            pub struct All {
+                pub kinds: Vec<Kind>,
+                #[serde(default = "seven", alias = "old")]
+                pub number: u8,
+                pub maybe: Option<Even>,
+                #[serde(rename = "other", with = "crate::shared")]
+                pub shared: Arc<Settings>,
+                #[serde(skip)]
+                pub _skipped: u8,
+                pub r#type: Wrapped<Pair>,
+            }
+
+            #[derive(Debug, $Serialize, $Deserialize)]
+            #[serde(rename_all = "snake_case", deny_unknown_fields)]
+            pub enum Kind {
+                Nothing,
+                #[serde(alias = "once")]
+                OneThing(Colour),
+                TwoThings(u8, #[serde(with = "crate::shared")] Arc<Bare>),
+                #[serde(rename = "fields")]
+                Named {
+                    first: Through,
+                    #[serde(default)]
+                    second: bool,
+                },
+                AlsoNothing,
+                Other {
+                    last: Longer,
+                },
+            }
+
+            #[derive(Debug, $Serialize, $Deserialize)]
+            #[serde(rename_all = "kebab-case")]
+            pub enum Colour {
+                DarkRed,
+                Blue,
+            }
+
+            #[derive(Debug, $Serialize, $Deserialize)]
+            #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+            pub struct Settings {
+                pub how_many: u8,
+                #[serde(default = "seven")]
+                pub own: u8,
+                pub maybe: Option<u8>,
+            }
+            impl Default for Settings {
+                fn default() -> Self {
+                    Self { how_many: 3, own: 4, maybe: Some(5) }
+                }
+            }
+
+            #[derive(Debug, $Serialize, $Deserialize)]
+            #[serde(try_from = "u8")]
+            pub struct Even(u8);
+            impl TryFrom<u8> for Even {
+                type Error = &'static str;
+                fn try_from(it: u8) -> Result<Self, &'static str> {
+                    if it % 2 == 0 { Ok(Self(it)) } else { Err("odd") }
+                }
+            }
+
+            #[derive(Clone, Debug, $Serialize, $Deserialize)]
+            #[serde(from = "u8", into = "u8")]
+            pub struct Longer(u8);
+            impl From<Longer> for u8 {
+                fn from(it: Longer) -> Self {
+                    it.0 & !1
+                }
+            }
+            impl From<u8> for Longer {
+                fn from(it: u8) -> Self {
+                    Self(it | 1)
+                }
+            }
+
+            #[derive(Debug, $Serialize, $Deserialize)]
+            #[serde(transparent)]
+            pub struct Through {
+                inner: u8,
+            }
+            #[derive(Debug, $Serialize, $Deserialize)]
+            pub struct Wrapped<T>(T);
+            #[derive(Debug, $Serialize, $Deserialize)]
+            pub struct Pair(u8, bool);
+            #[derive(Debug, $Serialize, $Deserialize)]
+            pub struct Bare;
+
+            fn seven() -> u8 {
+                7
+            }
+        }
+    };
+}
+types!(ours, crate::Serialize, crate::Deserialize);
+types!(theirs, serde::Serialize, serde::Deserialize);
+
+fn whole() -> Value {
+    let fields = json!({"fields": {"first": 1, "second": true}});
+    json!({
+        "kinds": ["nothing", {"one_thing": "dark-red"}, {"two_things": [1, null]}, fields, "also_nothing", {"other": {"last": 2}}],
+        "number": 9, "maybe": 2, "other": {"how-many": 1, "own": 2, "maybe": null}, "type": [1, true],
+    })
+}
+
+/// Changes the part of a value that `way` leads to.
+fn spoil(value: &mut Value, way: &[u8], how: u8) {
+    const WORDS: [&str; 9] = ["old", "once", "blue", "nothing", "_skipped", "own", "number", "first", "what"];
+    let word = WORDS[usize::from(how / 8) % WORDS.len()];
+    let next = way.split_first().map(|(step, rest)| (usize::from(*step), rest));
+    match (value, next, how % 8) {
+        (Value::Array(items), Some((step, rest)), _) if !items.is_empty() => {
+            let at = step % items.len();
+            spoil(&mut items[at], rest, how);
+        }
+        (Value::Object(fields), Some((step, rest)), _) if !fields.is_empty() => {
+            let name = fields.keys().nth(step % fields.len()).unwrap().clone();
+            match how % 8 {
+                0..4 if rest.is_empty() => {
+                    let gone = fields.remove(&name).unwrap();
+                    fields.extend((how % 2 == 0).then(|| (word.to_owned(), gone)));
+                }
+                _ => spoil(&mut fields[&name], rest, how),
+            }
+        }
+        (Value::Object(fields), _, 0..6) => drop(fields.insert(word.to_owned(), 4.into())),
+        (Value::Array(items), _, 0..4) => drop(items.pop()),
+        (value, _, 6) => *value = word.into(),
+        (value, ..) => *value = (how / 8).into(),
+    }
+}
+
+fn shown<T: Debug, E>(read: Result<T, E>) -> Option<String> {
+    read.ok().map(|it| format!("{it:?}"))
+}
+
+/// What each of three formats reads of what it has written.
+fn again<T: Debug + Serialize + DeserializeOwned>(value: &T) -> [Option<String>; 3] {
+    [
+        shown(crate::read::<T>(&crate::write(value).unwrap())),
+        shown(postcard::from_bytes::<T>(&postcard::to_stdvec(value).unwrap())),
+        shown(serde_json::from_str::<T>(&serde_json::to_string(value).unwrap())),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(5000))]
+
+    #[test]
+    fn both_read_and_refuse_the_same(changes in prop::collection::vec((prop::collection::vec(any::<u8>(), 0..5), any::<u8>()), 0..3)) {
+        let mut value = whole();
+        changes.iter().for_each(|(way, how)| spoil(&mut value, way, *how));
+        let text = value.to_string();
+        let (ours, theirs) = (serde_json::from_str::<ours::All>(&text), serde_json::from_str::<theirs::All>(&text));
+        prop_assert!(ours.is_ok() || !changes.is_empty());
+        prop_assert_eq!(shown(ours.as_ref()), shown(theirs.as_ref()), "{}", text);
+        if let (Ok(ours), Ok(theirs)) = (ours, theirs) {
+            // Twice, since the first struct of a name is written in another way than the next.
+            let (twice, theirs) = ([&ours, &ours], [&theirs, &theirs]);
+            prop_assert_eq!(crate::write(&twice), crate::write(&theirs));
+            prop_assert_eq!(postcard::to_stdvec(&twice), postcard::to_stdvec(&theirs));
+            prop_assert_eq!(serde_json::to_string(&twice).unwrap(), serde_json::to_string(&theirs).unwrap());
+            let same = Some(format!("{ours:?}"));
+            prop_assert!(again(&ours).iter().all(|it| *it == same));
+        }
+    }
+
+    #[test]
+    fn bytes_without_names_are_read_alike(at in any::<prop::sample::Index>(), byte in 0_u8..8) {
+        let mut bytes = postcard::to_stdvec(&serde_json::from_value::<theirs::All>(whole()).unwrap()).unwrap();
+        *at.get_mut(&mut bytes) = byte;
+        prop_assert_eq!(shown(postcard::from_bytes::<ours::All>(&bytes)), shown(postcard::from_bytes::<theirs::All>(&bytes)));
+    }
+}
+
+#[test]
+fn what_is_wrong_with_fields_is_said_in_the_same_words() {
+    let wrong = [
+        r#"{"fields": {"second": true}}"#,
+        r#"{"fields": {"first": 1, "first": 2}}"#,
+        r#"{"fields": {"first": 1, "third": 2}}"#,
+        r#"{"one_thing": "green"}"#,
+        r#"{"one_thing": 5}"#,
+    ];
+    for text in wrong {
+        let ours = serde_json::from_str::<ours::Kind>(text).unwrap_err();
+        assert_eq!(ours.to_string(), serde_json::from_str::<theirs::Kind>(text).unwrap_err().to_string());
+    }
+}
+
+#[test]
+fn structs_of_one_name_keep_their_own_fields() {
+    #[derive(crate::Serialize)]
+    enum One {
+        Same { a: u8 },
+    }
+    #[derive(crate::Serialize)]
+    enum Other {
+        Same { b: u8 },
+    }
+    #[derive(serde::Serialize)]
+    struct Same {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        c: Option<u8>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        d: Option<u8>,
+    }
+    #[derive(Debug, PartialEq, crate::Deserialize)]
+    enum Read {
+        Same(BTreeMap<char, u8>),
+    }
+    let all = (
+        One::Same { a: 1 },
+        Other::Same { b: 2 },
+        Same { c: Some(3), d: None },
+        Same { c: None, d: Some(4) },
+    );
+    let of = |name, value| BTreeMap::from([(name, value)]);
+    let expected = || (Read::Same(of('a', 1)), Read::Same(of('b', 2)), of('c', 3), of('d', 4));
+    assert_eq!(crate::read(&crate::write(&[&all, &all]).unwrap()), Ok([expected(), expected()]));
+}
