@@ -1,6 +1,6 @@
 //! The events to come: 16-byte keys in order, the events themselves in a slab beside them, so that sorting
 //! never moves an event and a comparison is one of two integers.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::Time;
 
@@ -41,6 +41,8 @@ fn place_of(key: Key) -> usize {
 const RUN: usize = 24;
 /// So few keys are all in the front: that costs less than buckets do.
 const FEW: usize = 512;
+/// Among so many keys a place is found faster one by one than by halving.
+const SOON: usize = 32;
 /// How large the front may grow before its keys are spread over the buckets again.
 const FRONT: usize = 1024;
 
@@ -242,7 +244,10 @@ impl<T> Queue<T> {
     /// Makes the lowest keys of the buckets the front, or all if they are few.
     fn refill(&mut self) {
         if self.len <= FEW {
-            (self.limit, self.filled) = (Key::MAX, 0);
+            self.limit = Key::MAX;
+            if std::mem::take(&mut self.filled) == 0 {
+                return; // as after every event of a single message that goes to and fro
+            }
             return self.front.extend(self.buckets.iter_mut().flat_map(|it| it.drain(..)));
         }
         while self.front.keys().len() < RUN && self.filled != 0 {
@@ -305,12 +310,23 @@ impl Front {
             }
             return self.keys.push(key);
         }
-        // A message is often due before all else.
-        if self.gone > 0 && key < keys[0] {
-            self.gone -= 1;
-            self.keys[self.gone] = key;
-            return;
+        if self.gone == 0 || keys.get(SOON).is_some_and(|it| *it < key) {
+            return self.add_far(key);
         }
+        // Messages are due before the timers that wait for them: the few keys before it move into the room of one that is gone.
+        self.gone -= 1;
+        let keys = &mut self.keys[self.gone..];
+        let mut at = 0;
+        while let Some(&next) = keys.get(at + 1).filter(|it| **it < key) {
+            keys[at] = next;
+            at += 1;
+        }
+        keys[at] = key;
+    }
+
+    #[inline(never)]
+    fn add_far(&mut self, key: Key) {
+        let keys = self.keys();
         let at = self.gone + keys.partition_point(|it| *it < key);
         if self.gone > 0 && at - self.gone < self.keys.len() - at {
             self.keys.copy_within(self.gone..at, self.gone - 1);
