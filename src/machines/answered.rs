@@ -18,7 +18,7 @@
 //! assert_eq!(add(2), Once::Answer(10));
 //! assert_eq!(add(1), Once::Superseded); // late
 //! ```
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::sim::NodeId;
 
@@ -174,7 +174,15 @@ impl<A> Answered<A> {
     }
 
     fn find(&self, session: &Session) -> Result<usize, usize> {
-        self.sessions.binary_search_by_key(&(session.client, session.lane), |it| (it.client, it.lane))
+        let rank = |client: NodeId, lane: u32| u64::from(client.0) << 32 | u64::from(lane);
+        let wanted = rank(session.client, session.lane);
+        // Mostly there are clients one after the other with one lane each, or one client with many.
+        let first = self.sessions.first().map_or(0, |it| it.client.0);
+        let guess = session.client.0.wrapping_sub(first).wrapping_add(session.lane) as usize;
+        if self.sessions.get(guess).is_some_and(|it| rank(it.client, it.lane) == wanted) {
+            return Ok(guess);
+        }
+        self.sessions.binary_search_by_key(&wanted, |it| rank(it.client, it.lane))
     }
 }
 

@@ -1,29 +1,45 @@
 //! A list that is cheap to copy however long it is.
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize, Serializer};
+use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
 
 /// How many items share one allocation: a copy costs a reference count for each so many, and the first write
 /// to a copy's end costs so many copies of an item.
 const CHUNK: usize = 256;
 
 /// A list in chunks, all full but the last. Copies share their chunks until one of them writes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(from = "Vec<T>", bound(deserialize = "T: Clone + Deserialize<'de>"))]
 pub struct Chunked<T> {
     chunks: Vec<Arc<Vec<T>>>,
+    len: usize,
+}
+
+impl<T: Hash> Hash for Chunked<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.chunks.hash(state);
+    }
 }
 
 impl<T> Default for Chunked<T> {
     fn default() -> Self {
-        Self { chunks: Vec::new() }
+        Self::new()
+    }
+}
+
+impl<T> Chunked<T> {
+    /// An empty one.
+    pub const fn new() -> Self {
+        Self { chunks: Vec::new(), len: 0 }
     }
 }
 
 impl<T: Clone> Chunked<T> {
     /// How many items there are.
     pub fn len(&self) -> usize {
-        self.chunks.split_last().map_or(0, |(tail, full)| full.len() * CHUNK + tail.len())
+        self.len
     }
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
@@ -43,6 +59,7 @@ impl<T: Clone> Chunked<T> {
     }
     /// Puts `item` at the end.
     pub fn push(&mut self, item: T) {
+        self.len += 1;
         match self.chunks.last_mut() {
             Some(tail) if tail.len() < CHUNK => Arc::make_mut(tail).push(item),
             _ => {
@@ -55,6 +72,7 @@ impl<T: Clone> Chunked<T> {
     }
     /// Forgets everything from `len` on.
     pub fn truncate(&mut self, len: usize) {
+        self.len = self.len.min(len);
         self.chunks.truncate(len.div_ceil(CHUNK));
         let Some((tail, full)) = self.chunks.split_last_mut() else { return };
         let keep = len - full.len() * CHUNK;
@@ -64,7 +82,7 @@ impl<T: Clone> Chunked<T> {
     }
     /// All items.
     pub fn iter(&self) -> impl Iterator<Item = &T> {
-        self.iter_from(0)
+        self.chunks.iter().flat_map(|chunk| chunk.iter())
     }
     /// The items from `index` on.
     pub fn iter_from(&self, index: usize) -> impl Iterator<Item = &T> {
@@ -74,7 +92,7 @@ impl<T: Clone> Chunked<T> {
 
 impl<T: Clone> From<Vec<T>> for Chunked<T> {
     fn from(items: Vec<T>) -> Self {
-        Self { chunks: items.chunks(CHUNK).map(|chunk| Arc::new(chunk.to_vec())).collect() }
+        Self { chunks: items.chunks(CHUNK).map(|chunk| Arc::new(chunk.to_vec())).collect(), len: items.len() }
     }
 }
 
@@ -83,9 +101,7 @@ impl<T: Clone + Serialize> Serialize for Chunked<T> {
         // A length known beforehand, which formats that do not describe themselves insist on.
         use serde::ser::SerializeSeq;
         let mut list = serializer.serialize_seq(Some(self.len()))?;
-        for item in self.iter_from(0) {
-            list.serialize_element(item)?;
-        }
+        self.iter().try_for_each(|item| list.serialize_element(item))?;
         list.end()
     }
 }

@@ -1,7 +1,7 @@
 //! Stable storage as the engine sees it: which writes are durable yet, and what waits for them.
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::error::Error;
@@ -109,7 +109,7 @@ impl<P: Protocol> Disk<P> {
 
     /// Whether writes are durable as soon as they are made.
     pub(super) fn instant(&self, model: &DiskModel) -> bool {
-        model.sync == Distribution::Constant(0)
+        matches!(model.sync, Distribution::Constant(0))
             && self.extra == 0
             && !self.full
             && self.lies == Probability::default()

@@ -1,7 +1,7 @@
 //! A running hash of everything a run's nodes have been told: runs that differ anywhere differ here.
 use std::hash::{Hash, Hasher};
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 const FOLD: u64 = 0x9E37_79B9_7F4A_7C15;
 const STEP: u64 = 0xD1B5_4A32_D192_ED03;
@@ -33,6 +33,18 @@ impl Fingerprint {
     }
 }
 
+/// One to seven bytes as a number, little end first: in pieces that may overlap, since to copy them would be a call.
+#[inline]
+fn short_word(bytes: &[u8]) -> u64 {
+    let last = bytes.len() - 1;
+    match (bytes.first_chunk(), bytes.last_chunk()) {
+        (Some(low), Some(high)) => {
+            u64::from(u32::from_le_bytes(*low)) | u64::from(u32::from_le_bytes(*high)) << (8 * (last - 3))
+        }
+        _ => [0, last / 2, last].into_iter().fold(0, |word, at| word | u64::from(bytes[at]) << (8 * at)),
+    }
+}
+
 /// Everything is hashed as words of 64 bits.
 macro_rules! hash_words {
     ($($method:ident($ty:ty)),*) => {
@@ -43,9 +55,7 @@ macro_rules! hash_words {
                 self.write_u64(u64::from_le_bytes(*word));
             }
             if !rest.is_empty() {
-                let mut word = [0; 8];
-                word[..rest.len()].copy_from_slice(rest);
-                self.write_u64(u64::from_le_bytes(word) ^ ((rest.len() as u64) << 56));
+                self.write_u64(short_word(rest) ^ ((rest.len() as u64) << 56));
             }
         }
         $(#[inline] fn $method(&mut self, it: $ty) {
@@ -78,9 +88,9 @@ impl Hasher for Fingerprint {
 }
 
 /// Two hashes of one value, in one walk over it.
-pub(super) struct Both<'a>(pub &'a mut Fingerprint, pub &'a mut Fingerprint);
+pub(super) struct Both(pub Fingerprint, pub Fingerprint);
 
-impl Hasher for Both<'_> {
+impl Hasher for Both {
     #[inline]
     fn finish(&self) -> u64 {
         self.0.finish()
@@ -117,9 +127,9 @@ mod tests {
     #[test]
     fn two_at_once_are_what_each_is_alone() {
         let value = (-3_i32, "abcdefghijk", [7_u16, 9], 1_u128 << 90, Some(true));
-        let (mut one, mut other) = (Fingerprint::new(1), Fingerprint::new(2));
-        value.hash(&mut Both(&mut one, &mut other));
-        for (seed, found) in [(1, one), (2, other)] {
+        let mut both = Both(Fingerprint::new(1), Fingerprint::new(2));
+        value.hash(&mut both);
+        for (seed, found) in [(1, both.0), (2, both.1)] {
             let mut alone = Fingerprint::new(seed);
             value.hash(&mut alone);
             assert_eq!(found, alone);
@@ -132,5 +142,13 @@ mod tests {
             (0..100u64).flat_map(|a| (0..100u64).map(move |b| Fingerprint::of(&(a, b)))).collect();
         assert_eq!(hashes.len(), 10_000);
         assert_ne!(Fingerprint::of(&b"ab\0"[..]), Fingerprint::of(&b"ab"[..]));
+    }
+
+    #[test]
+    fn a_few_bytes_are_read_little_end_first() {
+        for length in 1..8 {
+            let expected = 0x0007_0605_0403_0201 & ((1 << (8 * length)) - 1);
+            assert_eq!(short_word(&[1, 2, 3, 4, 5, 6, 7][..length]), expected);
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! Counters of a run.
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize, Serializer};
+use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
 
 use super::protocol::Label;
 
@@ -58,9 +59,16 @@ impl Kinds {
     #[inline]
     pub fn count(&mut self, kind: &'static str) {
         // Nearly always it is the same text at the same place.
-        let is_it = |known: &Label| std::ptr::eq::<str>(&**known, kind) || *known == kind;
-        match self.0.iter_mut().find(|(known, _)| is_it(known)) {
+        match self.0.iter_mut().find(|(known, _)| std::ptr::eq::<str>(&**known, kind)) {
             Some((_, count)) => *count += 1,
+            None => self.count_by_text(kind),
+        }
+    }
+
+    #[inline(never)]
+    fn count_by_text(&mut self, kind: &'static str) {
+        match self.0.iter_mut().find(|(known, _)| *known == kind) {
+            Some(entry) => *entry = (kind.into(), entry.1 + 1),
             None => self.0.push((kind.into(), 1)),
         }
     }

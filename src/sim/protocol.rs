@@ -8,7 +8,8 @@ use std::cell::Cell;
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use distlab_data::{Deserialize, Serialize};
+use serde::de::DeserializeOwned;
 
 use super::aside::When;
 use super::json::Json;
@@ -395,6 +396,8 @@ pub struct Cx<'a, P: Protocol> {
     clock_read: Cell<bool>,
     /// Whether anybody reads remarks.
     remarks: bool,
+    /// Where writes are counted, if that is all that becomes of them.
+    writes: Option<&'a Cell<u64>>,
     disk: &'a mut P::Disk,
     backend: &'a mut dyn Backend<P>,
 }
@@ -403,7 +406,12 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// A view for one handler call. Only whoever runs protocols needs it.
     pub fn new(id: NodeId, now: Reading, disk: &'a mut P::Disk, backend: &'a mut dyn Backend<P>) -> Self {
         let remarks = backend.takes_remarks();
-        Self { id, now, clock_read: Cell::new(false), remarks, disk, backend }
+        Self { id, now, clock_read: Cell::new(false), remarks, writes: None, disk, backend }
+    }
+
+    /// Where nobody wants what takes a write back, the backend need not be asked for each.
+    pub(crate) fn counting(self, writes: Option<&'a Cell<u64>>) -> Self {
+        Self { writes, ..self }
     }
 
     /// What this node's own clock shows.
@@ -488,8 +496,10 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// Changes what survives a crash. Readable at once, durable when the disk has synced.
     pub fn write(&mut self, write: <P::Disk as Storage>::Write) {
         let inverse = self.disk.apply(write);
-        if self.backend.wrote() {
-            self.backend.emit(Effect::Wrote(inverse));
+        match self.writes {
+            Some(count) => count.set(count.get() + 1),
+            None if self.backend.wrote() => self.backend.emit(Effect::Wrote(inverse)),
+            None => {}
         }
     }
     /// Whether everything this node wrote so far is durable.
@@ -539,7 +549,15 @@ impl<'a, P: Protocol> Cx<'a, P> {
     ) {
         let mut lifted = Lifted { outer: &mut *self.backend, wrap };
         let (id, now, remarks, disk) = (self.id, self.now, self.remarks, disk(self.disk));
-        let mut inner = Cx { id, now, clock_read: Cell::new(false), remarks, disk, backend: &mut lifted };
+        let mut inner = Cx {
+            id,
+            now,
+            clock_read: Cell::new(false),
+            remarks,
+            writes: self.writes,
+            disk,
+            backend: &mut lifted,
+        };
         body(&mut inner);
         self.clock_read.set(self.clock_read.get() || inner.clock_was_read());
     }

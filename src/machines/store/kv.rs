@@ -1,30 +1,31 @@
 //! Keys and values.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
+use super::key::{Key, find};
 use super::{Answer, Op, Refusal};
-use crate::sim::{Value, SortedMap};
+use crate::sim::{SortedMap, Value};
 
 /// Keys and values, in the order of the keys. Copies share everything until one of them writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Kv(Arc<SortedMap<Arc<str>, Value>>);
+pub struct Kv(Arc<SortedMap<Key, Value>>);
 
 impl Kv {
     /// What `key` holds; null if nothing.
     pub fn get(&self, key: &str) -> Value {
-        self.0.get(key).cloned().unwrap_or_default()
+        find(&self.0, key).map_or(Value::Null, |at| self.0.value_at(at).clone())
     }
 
     /// Makes `key` hold `value`; returns what it held.
     fn set(&mut self, key: &Arc<str>, value: Value) -> Value {
         let map = Arc::make_mut(&mut self.0);
         if value == Value::Null {
-            return map.remove(key).unwrap_or_default();
+            return map.remove(&Key::from(key.clone())).unwrap_or_default();
         }
-        match map.get_mut(key) {
-            Some(held) => std::mem::replace(held, value),
-            None => map.insert(key.clone(), value).unwrap_or_default(),
+        match find(map, key) {
+            Some(at) => std::mem::replace(map.value_at_mut(at), value),
+            None => map.insert(key.clone().into(), value).unwrap_or_default(),
         }
     }
 
@@ -64,9 +65,11 @@ impl Kv {
         match op {
             Op::Get { key } => Answer::Value(self.get(key)),
             Op::Scan { key, count } => {
-                let from = self.0.range::<Arc<str>, _>(key..);
+                let from = self.0.range(Key::from(key.clone())..);
                 Answer::Pairs(
-                    from.take(*count as usize).map(|(key, value)| (key.clone(), value.clone())).collect(),
+                    from.take(*count as usize)
+                        .map(|(key, value)| (key.text.clone(), value.clone()))
+                        .collect(),
                 )
             }
             _ => Answer::Refused(Refusal::Unsupported),

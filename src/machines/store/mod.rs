@@ -13,6 +13,7 @@
 mod counter;
 pub mod custom;
 pub mod files;
+mod key;
 mod kv;
 mod list;
 mod lock;
@@ -22,7 +23,7 @@ pub mod tablet;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 pub use counter::Counter;
 pub use custom::Custom;

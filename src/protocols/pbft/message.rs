@@ -1,12 +1,12 @@
 //! What replicas and clients say, and what they can be asked.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::proof::{Proof, Proofs};
 use crate::machines::answered::Session;
 use crate::machines::store::{Answer, Op};
-use crate::replicas::{Command, Effect, Replica};
+use crate::replicas::{Command, Effect, Named, Replica};
 use crate::sim::{Label, NodeId};
 
 /// A client's request, with the proof that it is one. The proof also stands for it.
@@ -21,7 +21,7 @@ pub struct Request {
 impl Request {
     /// A client signs.
     pub fn signed(session: Session, op: Op) -> Self {
-        let command = Command { session, effect: Effect::Op(op) };
+        let command = Named { session, effect: Effect::Op(op) }.into();
         Self { proof: Proof::that(session.client, &command), command }
     }
 
@@ -45,6 +45,7 @@ pub struct Certificate {
     /// In which view.
     pub view: u32,
     /// On what.
+    #[serde(default)]
     pub proposal: Proposal,
     /// Who says so.
     pub proofs: Proofs,
@@ -110,6 +111,7 @@ pub enum Msg {
         /// The number.
         number: u64,
         /// The request.
+        #[serde(default)]
         proposal: Proposal,
     },
     /// A backup has heard of that, and of nothing else with this number.

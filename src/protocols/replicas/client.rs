@@ -11,13 +11,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Readers};
 use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer};
-use super::state::{Command, Effect};
+use super::state::{Command, Effect, Named};
 use crate::configuration::{self, Scheme, Told};
 use crate::machines::answered::Session;
 use crate::machines::store::{Answer, Op};
@@ -165,7 +165,7 @@ impl Client {
         slot.seq += 1;
         let session = Session { client: cx.id, lane, seq: slot.seq };
         let reads = store.is_read() && self.config.scheme != Scheme::Active;
-        let command = Arc::new(Command { session, effect: Effect::Op(store) });
+        let command = Arc::new(Named { session, effect: Effect::Op(store) }.into());
         slot.asking = Some(Asking { op, command, reads, answers: Vec::new() });
         self.ask(cx, lane, server, false);
     }

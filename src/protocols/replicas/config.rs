@@ -1,5 +1,5 @@
 //! How servers and clients are set up, and the ways to set them up wrong on purpose.
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::configuration::{Arbiter, Scheme};
 use crate::detector::Detector;

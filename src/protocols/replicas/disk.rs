@@ -1,7 +1,7 @@
 //! What survives a crash.
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::state::{Command, Entry, Snapshot};
 use crate::configuration;
@@ -73,7 +73,13 @@ pub const NEVER: u32 = u32::MAX;
 /// Nor this one: it was blank, and has been given no state since.
 pub const BLANK: u32 = NEVER - 1;
 
-static NOTHING: LazyLock<Kept> = LazyLock::new(Kept::default);
+static NOTHING: Kept = Kept {
+    incarnation: 0,
+    since: 0,
+    promise: 0,
+    log: Log { before: 0, snapshot: None, entries: Chunked::new() },
+    nothing: (),
+};
 
 impl Default for Disk {
     fn default() -> Self {
@@ -83,6 +89,7 @@ impl Default for Disk {
 
 impl Disk {
     /// What a server keeps.
+    #[inline]
     pub fn own(&self) -> &Kept {
         match self {
             Self::Own(kept) => kept,
@@ -205,7 +212,7 @@ impl Storage for Disk {
 
 #[cfg(test)]
 mod tests {
-    use super::super::state::Effect;
+    use super::super::state::{Effect, Named};
     use super::*;
     use crate::machines::answered::Session;
     use crate::machines::store::Op;
@@ -213,7 +220,7 @@ mod tests {
 
     fn entry(seq: u64) -> Entry {
         let session = Session { client: NodeId(9), lane: 0, seq };
-        Entry(Arc::new(Command { session, effect: Effect::Op(Op::Add { by: 1 }) }))
+        Entry(Arc::new(Named { session, effect: Effect::Op(Op::Add { by: 1 }) }.into()))
     }
 
     #[test]

@@ -12,14 +12,14 @@
 //! has grown: as long as every entry agrees when it is written, all do. Nodes that are down count with what is on their disks,
 //! until they come up again and are others.
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::disk::NEVER;
 use super::{Client, Disk, Kept, Log, Node, Server, Write};
 use crate::configuration::Scheme;
 use crate::machines::answered::Session;
 use crate::machines::configuration::Member;
-use crate::sim::{self, Broken, NodeId, Step, StepKind, View, SortedMap};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

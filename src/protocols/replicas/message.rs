@@ -1,7 +1,7 @@
 //! What servers and clients say, and what they can be asked.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use super::state::{Command, Snapshot};
 use crate::configuration;

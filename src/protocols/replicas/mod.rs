@@ -38,7 +38,7 @@ mod server;
 mod shape;
 mod state;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::configuration::{self, Service};
 use crate::detector;
@@ -51,7 +51,7 @@ pub use disk::{Disk, Kept, Log, Write};
 pub use invariants::Monitor;
 pub use message::{Call, Msg, Reply, Timer};
 pub use server::{Link, Office, Server, Waiting};
-pub use state::{Command, Effect, Entry, Replica, Snapshot};
+pub use state::{Command, Effect, Entry, Named, Replica, Snapshot};
 
 /// A node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

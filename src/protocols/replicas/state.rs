@@ -1,14 +1,18 @@
 //! What is replicated: a state machine, and the memory that lets a request repeat without effect.
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::answered::{Answered, Memory, Once, Session};
 use crate::machines::store::{Answer, Machine, MachineKind, Op, Refusal};
+use crate::sim::Hashed;
 
 /// A client's request, as servers hand it on.
+pub type Command = Hashed<Named>;
+
+/// What a request does, and its name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Command {
+pub struct Named {
     /// The client's name for it.
     pub session: Session,
     /// What it does.

@@ -17,6 +17,10 @@ use super::{Entry, IntoIter, Iter, IterMut, Keys};
 #[derive(Clone)]
 pub struct SortedMap<K, V>(pub(super) Runs<(K, V)>);
 
+/// Where an entry is, until one comes or goes.
+#[derive(Clone, Copy, Debug)]
+pub struct Position(At);
+
 impl<K, V> SortedMap<K, V> {
     /// An empty one, which takes no memory.
     pub const fn new() -> Self {
@@ -81,6 +85,21 @@ impl<K, V> SortedMap<K, V> {
     /// Takes out the entry with the greatest key.
     pub fn pop_last(&mut self) -> Option<(K, V)> {
         self.0.last().map(|at| self.0.remove(at))
+    }
+    /// Where the key is that `compare` calls equal; it says of a key how that compares with the one that is looked for.
+    pub fn position_by(&self, compare: impl Fn(&K) -> Ordering) -> Option<Position> {
+        self.0.search(|it| compare(&it.0)).ok().map(|(at, _)| Position(at))
+    }
+    /// The value at a position.
+    ///
+    /// # Panics
+    /// It may, if entries have come or gone since that was found.
+    pub fn value_at(&self, position: Position) -> &V {
+        &self.0.get(position.0).1
+    }
+    /// As [`value_at`](Self::value_at), to be changed.
+    pub fn value_at_mut(&mut self, position: Position) -> &mut V {
+        &mut self.0.get_mut(position.0).1
     }
     /// Keeps the entries that `keep` is true of; it is asked in their order.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {

@@ -4,7 +4,7 @@ mod mix;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use distlab_data::{Deserialize, Serialize};
 
 pub use keys::Keys;
 pub use mix::{Mix, Ycsb};
@@ -248,7 +248,7 @@ impl Generator {
     /// The keys besides the first one. Most requests have none, and nothing is drawn for them.
     fn further_keys(&mut self, first: &Arc<str>) -> Arc<[Arc<str>]> {
         if self.workload.width.max == 1 {
-            return Arc::new([]);
+            return Arc::default(); // takes no memory
         }
         let width = self.requests.within(self.workload.width) as usize;
         let mut keys = vec![first.clone()];

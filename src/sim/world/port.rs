@@ -78,16 +78,6 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         }
     }
 
-    fn wrote(&mut self) -> bool {
-        let Core { trace, collecting, disk_model, metrics, .. } = &mut *self.core;
-        if trace.full() || *collecting || !self.machine.disk.forgets(disk_model) {
-            return true;
-        }
-        self.effects += 1;
-        metrics.writes += 1;
-        false
-    }
-
     fn durable(&self) -> bool {
         self.machine.disk.durable()
     }
@@ -121,6 +111,12 @@ fn scripted(answer: u32, choice: Choice) -> u32 {
 }
 
 impl<P: Protocol> Port<'_, P> {
+    /// Whether nobody wants what takes a write back.
+    pub(super) fn forgets_writes(&self) -> bool {
+        let Core { trace, collecting, disk_model, .. } = &*self.core;
+        !trace.full() && !collecting && self.machine.disk.forgets(disk_model)
+    }
+
     fn send(&mut self, to: NodeId, msg: P::Msg) {
         self.core.transmit(self.id, to, msg, Passing::at(self.core.now), self.machine, self.count);
     }

@@ -1,4 +1,5 @@
 //! The loop: takes the next event, hands it to its node, looks at the invariants.
+use std::cell::Cell;
 use std::hash::Hash;
 
 use crate::sim::error::Error;
@@ -236,11 +237,15 @@ impl<P: Protocol> World<P> {
         }
         self.core.metrics.events += 1;
         self.last_node = Some(id);
-        (self.core.now, id, &input).hash(&mut Both(&mut self.fingerprint, &mut node.fingerprint));
+        let mut both = Both(self.fingerprint, node.fingerprint);
+        (self.core.now, id, &input).hash(&mut both);
+        Both(self.fingerprint, node.fingerprint) = both;
         let now = node.machine.clock.reading(self.core.now);
         let mut port = Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 };
         let kind = kind_of(&input);
-        let cx = &mut Cx::new(id, now, &mut node.content, &mut port);
+        let writes = Cell::new(0);
+        let counted = port.forgets_writes().then_some(&writes);
+        let cx = &mut Cx::new(id, now, &mut node.content, &mut port).counting(counted);
         match input {
             Input::Message(from, msg) => state.on_message(cx, from, msg),
             Input::Timer(timer) => state.on_timer(cx, timer),
@@ -248,7 +253,8 @@ impl<P: Protocol> World<P> {
             Input::Start => state.on_start(cx),
             Input::Down(node, incarnation) => state.on_down(cx, node, incarnation),
         }
-        let effects = port.effects;
+        let effects = port.effects + writes.get();
+        port.core.metrics.writes += writes.get();
         port.settle();
         self.mind_limits(id, effects, kind)?;
         if self.core.watchers.has_new() {

@@ -260,15 +260,20 @@ impl Server {
     }
 
     /// Sends everybody below what they were not sent yet.
+    #[inline]
     pub(super) fn hand_on(&mut self, cx: &mut Cx<'_, Node>) {
         let count = self.office.as_ref().map_or(0, |it| it.below.len());
-        (0..count).for_each(|at| self.hand_on_to(cx, at));
-        if count > 0 {
+        for at in 0..count {
+            let lacks = |office: &Office| office.below[at].sent < cx.disk().own().log.last();
+            if self.config.scheme == Scheme::Active || self.office.as_ref().is_some_and(lacks) {
+                self.hand_on_to(cx, at);
+            }
+        }
+        if count > 0 && !self.resends {
             self.mind_others(cx);
         }
     }
 
-    #[inline]
     fn hand_on_to(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
         let window = self.window();
         let Some(office) = &mut self.office else { return };
@@ -303,6 +308,7 @@ impl Server {
     }
 
     /// Sends its copy of the state to one who joins, or has fallen so far behind that the log does not help.
+    #[cold]
     pub(super) fn hand_over_state(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
         if !self.is_levelled() {
             return; // it will be asked again

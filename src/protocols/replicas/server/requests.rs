@@ -9,7 +9,7 @@ use super::*;
 use crate::machines::answered::Session;
 use crate::machines::store::Answer;
 use crate::replicas::config::Replicate;
-use crate::replicas::state::{Command, Effect, Snapshot};
+use crate::replicas::state::{Command, Effect, Named, Snapshot};
 
 /// How many [windows](Server::window) of entries a log has when it becomes a state but for the last one.
 const MOST_WINDOWS: u64 = 4;
@@ -43,6 +43,7 @@ impl Server {
     }
 
     /// Whether a request is in the log and not carried out.
+    #[cold]
     fn is_under_way(&self, own: &Kept, session: &Session) -> bool {
         own.log.after_number(self.applied).any(|it| it.0.session == *session)
     }
@@ -50,8 +51,14 @@ impl Server {
     /// What is handed on: the request, or the state that it leads to. None: it has led to one before.
     fn prepare(&mut self, cx: &Cx<'_, Node>, command: Arc<Command>) -> Option<Arc<Command>> {
         if self.config.replicate == Replicate::Request {
-            return Some(command);
+            Some(command)
+        } else {
+            self.state_after(cx, &command)
         }
+    }
+
+    #[inline(never)]
+    fn state_after(&mut self, cx: &Cx<'_, Node>, command: &Command) -> Option<Arc<Command>> {
         let (memory, own) = (self.memory(), cx.disk().own());
         let ahead = self.ahead.get_or_insert_with(|| {
             let mut ahead = self.replica.clone();
@@ -59,9 +66,9 @@ impl Server {
             ahead
         });
         let before = ahead.count;
-        let answer = ahead.apply(&command, memory);
+        let answer = ahead.apply(command, memory);
         let effect = Effect::State { machine: ahead.machine.clone(), answer };
-        (ahead.count > before).then(|| Arc::new(Command { session: command.session, effect }))
+        (ahead.count > before).then(|| Arc::new(Named { session: command.session, effect }.into()))
     }
 
     /// Puts a request at the end of the log, and hands it on.
@@ -86,7 +93,9 @@ impl Server {
         }
         if index == last + 1 {
             self.append(cx, entry);
-            self.take_early(cx);
+            if !self.early.is_empty() {
+                self.take_early(cx);
+            }
             let joins = self.office.as_ref().is_some_and(|it| it.at.is_none());
             if !self.advance(cx) && !joins {
                 return; // it speaks when those below it have
@@ -98,6 +107,7 @@ impl Server {
     }
 
     /// What came early may follow now.
+    #[inline(never)]
     pub(super) fn take_early(&mut self, cx: &mut Cx<'_, Node>) {
         let next = |cx: &Cx<'_, Node>| cx.disk().own().log.last() + 1;
         while let Some((index, entry)) = self.early.pop_first_if(|it| *it <= next(cx)) {
@@ -116,6 +126,7 @@ impl Server {
 
     /// A client lacks its answer, so perhaps it has missed something. It says so once in a while only: whenever it does, it is
     /// sent all that it lacks, and if it is slow, that is more and more.
+    #[cold]
     fn ask_for_the_rest(&mut self, cx: &mut Cx<'_, Node>) {
         if !std::mem::replace(&mut self.resends, true) {
             self.acknowledge(cx);
@@ -151,7 +162,9 @@ impl Server {
             self.say_who_has_joined(cx);
         }
         self.hand_on(cx);
-        self.serve_waiting(cx);
+        if !self.waiting.is_empty() {
+            self.serve_waiting(cx);
+        }
     }
 
     /// Sees how much is settled by now, and carries that out. Whether it was more than before.
@@ -187,11 +200,14 @@ impl Server {
                 tell(cx, session, epoch, answer);
             }
         }
-        self.compact(cx);
+        if self.applied >= cx.disk().own().log.before() + MOST_WINDOWS * self.window() {
+            self.compact(cx);
+        }
         true
     }
 
     /// A request that was carried out comes again. Its answer is certain only if nobody can take over who has not seen it.
+    #[cold]
     fn answer_again(&mut self, cx: &mut Cx<'_, Node>, session: Session, answer: Answer) {
         let Some(office) = &self.office else { return };
         let epoch = office.epoch();
@@ -204,11 +220,9 @@ impl Server {
     }
 
     /// A long log becomes a state, but for its end: whoever is below may lack that much.
+    #[cold]
     fn compact(&self, cx: &mut Cx<'_, Node>) {
         let (window, log) = (self.window(), &cx.disk().own().log);
-        if self.applied < log.before() + MOST_WINDOWS * window {
-            return;
-        }
         let snapshot = Snapshot { index: self.applied, replica: self.replica.clone() };
         let shorter = log.since(self.applied - window, Arc::new(snapshot));
         cx.write(Write::Log(shorter));

@@ -11,7 +11,10 @@ use crate::py::node::terms;
 use crate::py::plain::Plain;
 use crate::py::shown;
 use crate::py::value::object;
-use crate::sim::{Believed, History, NO_LOAD, NOBODY, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, Trial, SortedMap};
+use crate::sim::{
+    Believed, History, NO_LOAD, NOBODY, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
+    Trial,
+};
 
 /// A node as a column shows it: its index; -1 for none.
 fn index(node: NodeId) -> i32 {
@@ -87,22 +90,27 @@ pub fn outcomes<'py>(
     history: &History<Actor>,
     start: usize,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let ops = || history.ops().iter_from(start);
-    let columns = PyDict::new(py);
-    let node = ops().map(|it| index(it.node)).collect();
-    columns.set_item("node", PyArray1::from_vec(py, node))?;
-    let load = ops().map(|it| if it.load == NO_LOAD { -1 } else { i64::from(it.load) }).collect();
-    columns.set_item("load", PyArray1::from_vec(py, load))?;
-    let called = ops().map(|it| it.called_at as i64).collect();
-    columns.set_item("called_ns", PyArray1::from_vec(py, called))?;
-    let replied = ops().map(|it| it.answer.as_ref().map_or(-1, |(at, _)| *at as i64)).collect();
-    columns.set_item("replied_ns", PyArray1::from_vec(py, replied))?;
-    let outcome = ops().map(|it| match it.outcome() {
-        Outcome::Ok => 0_u8,
-        Outcome::Fail => 1,
-        Outcome::Info => 2,
+    let count = history.ops().len().saturating_sub(start);
+    let (mut node, mut outcome) = (Vec::with_capacity(count), Vec::with_capacity(count));
+    let [mut load, mut called, mut replied] = [(); 3].map(|()| Vec::with_capacity(count));
+    // In one walk: operations are large, and many.
+    history.ops().iter_from(start).for_each(|it| {
+        node.push(index(it.node));
+        load.push(if it.load == NO_LOAD { -1 } else { i64::from(it.load) });
+        called.push(it.called_at as i64);
+        replied.push(it.answer.as_ref().map_or(-1, |(at, _)| *at as i64));
+        outcome.push(match it.outcome() {
+            Outcome::Ok => 0_u8,
+            Outcome::Fail => 1,
+            Outcome::Info => 2,
+        });
     });
-    columns.set_item("outcome", PyArray1::from_vec(py, outcome.collect()))?;
+    let columns = PyDict::new(py);
+    columns.set_item("node", PyArray1::from_vec(py, node))?;
+    for (name, column) in [("load", load), ("called_ns", called), ("replied_ns", replied)] {
+        columns.set_item(name, PyArray1::from_vec(py, column))?;
+    }
+    columns.set_item("outcome", PyArray1::from_vec(py, outcome))?;
     Ok(columns)
 }
 

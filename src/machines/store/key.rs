@@ -1,0 +1,84 @@
+//! A key of a store, which is mostly compared without a look at its text.
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
+
+use crate::sim::SortedMap;
+use crate::sim::sorted::Position;
+
+/// Text, and its beginning as a number that is in the same order. It compares, hashes and is saved as its text.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(from = "Arc<str>")]
+pub(super) struct Key {
+    head: u64,
+    pub text: Arc<str>,
+}
+
+/// How many bytes of a text its head has.
+const SHORT: usize = 7;
+
+/// The first bytes of a text, and how many there are, up to one more: all of a short text.
+#[inline]
+fn head(text: &str) -> u64 {
+    match text.as_bytes().first_chunk() {
+        Some(first) => u64::from_be_bytes(*first) & !0xff | 8,
+        None => {
+            text.bytes().rev().fold(0, |head, byte| head >> 8 | u64::from(byte) << 56) | text.len() as u64
+        }
+    }
+}
+
+/// Where a text is among keys, if it is.
+#[inline]
+pub(super) fn find<V>(map: &SortedMap<Key, V>, text: &str) -> Option<Position> {
+    let head = head(text);
+    if text.len() <= SHORT {
+        return map.position_by(|key| key.head.cmp(&head));
+    }
+    map.position_by(|key| key.head.cmp(&head).then_with(|| (*key.text).cmp(text)))
+}
+
+impl From<Arc<str>> for Key {
+    fn from(text: Arc<str>) -> Self {
+        Self { head: head(&text), text }
+    }
+}
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+    }
+}
+
+impl std::fmt::Debug for Key {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.text.fmt(f)
+    }
+}
+
+impl Serialize for Key {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.text.serialize(serializer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(5000))]
+
+        #[test]
+        fn keys_are_in_the_order_of_their_texts(both in "[\0aé]{0,9}", one in "[\0aé]{0,3}", other in "[\0aé]{0,3}") {
+            let [one, other] = [one, other].map(|it| Key::from(Arc::from(format!("{both}{it}"))));
+            prop_assert_eq!(one.cmp(&other), one.text.cmp(&other.text));
+            let map = SortedMap::from([(one.clone(), ())]);
+            prop_assert_eq!(find(&map, &other.text).is_some(), one.text == other.text);
+        }
+    }
+}
