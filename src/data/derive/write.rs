@@ -118,8 +118,9 @@ fn in_turn(
     }
 }
 
-/// A name at a place in memory that no other text has.
+/// A name at a place in memory that no other text has: a byte follows it that no text has, or the compiler might let equal
+/// text stand there, too.
 fn of_its_own(name: &str) -> TokenStream {
-    let (length, bytes) = (name.len(), Literal::byte_string(name.as_bytes()));
+    let (length, bytes) = (name.len() + 1, Literal::byte_string(&[name.as_bytes(), &[0xff]].concat()));
     quote!({ static NAME: [u8; #length] = *#bytes; const { __::text(&NAME) } })
 }

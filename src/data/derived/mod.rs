@@ -47,12 +47,12 @@ pub use serde::ser::{
 /// memory of its own, and it always has the same fields. So that place tells its shape.
 pub const FIXED: &str = "distlab::Fixed";
 
-/// The text of a name that has a place of its own.
+/// The text of a name that has a place of its own, without the byte behind it.
 ///
 /// # Panics
 /// If it is no text; that is found when it is compiled.
 pub const fn text(name: &'static [u8]) -> &'static str {
-    match std::str::from_utf8(name) {
+    match std::str::from_utf8(name.split_at(name.len() - 1).0) {
         Ok(text) => text,
         Err(_) => panic!("a name is text"),
     }

@@ -133,7 +133,7 @@ fn spoil(value: &mut Value, way: &[u8], how: u8) {
             match how % 8 {
                 0..4 if rest.is_empty() => {
                     let gone = fields.remove(&name).unwrap();
-                    fields.extend((how % 2 == 0).then(|| (word.to_owned(), gone)));
+                    fields.extend(how.is_multiple_of(2).then(|| (word.to_owned(), gone)));
                 }
                 _ => spoil(&mut fields[&name], rest, how),
             }
