@@ -15,8 +15,6 @@
 //! state is one deeper is a fact about the graph, so this too is the same in whatever order threads go.
 use std::collections::VecDeque;
 
-use rayon::prelude::*;
-
 use super::ancestry::{Ancestry, Path, Step};
 use super::course::{Course, Verdict, counterexample};
 use super::expand::{Chunk, END, Known, Link, Place};
@@ -27,6 +25,7 @@ use super::model::{Claim, Model};
 use super::pulse::{Meter, Pulse};
 use super::report::{Failed, Level, Progress, Report, Stopped};
 use super::tally::Tally;
+use super::threads;
 use super::visited::{Key, Visited};
 
 /// How much is done at once; it cannot be seen in the report.
@@ -201,14 +200,14 @@ impl<'a, M: Model, K: Key> Breadth<'a, M, K> {
         let mut waiting: Vec<Vec<M::State>> = self.now.0.drain(..all).collect();
         assert_eq!(waiting.len().div_ceil(handfuls), chunks.len(), "each chunk gets some");
         let known = Known { visited: &self.visited, later: self.later.as_ref() };
-        waiting.par_chunks_mut(handfuls).zip(chunks.par_iter_mut()).for_each(|(parents, chunk)| {
+        threads::each(waiting.chunks_mut(handfuls).zip(&mut *chunks), |(parents, chunk)| {
             let parents = parents.iter_mut().flat_map(std::mem::take).collect();
             chunk.expand(parents, course, &known, &mut Pulse::silent(meter));
         });
         let rows: Vec<_> = chunks.iter().map(|chunk| (&chunk.keys[..], &chunk.fresh[..])).collect();
         self.visited.insert_rows(&rows, self.threads);
         let open = &self.verdict.open;
-        chunks.par_iter_mut().for_each(|chunk| chunk.settle(course, open));
+        threads::each(chunks, |chunk| chunk.settle(course, open));
     }
 
     // --- taking over what was found, in order ------------------------------------------------------------
@@ -320,14 +319,14 @@ fn events<M: Model, K: Key>(chunk: &mut Chunk<M, K>, deadlock: bool) -> Vec<(Pla
         .drain(..)
         .map(|finding| (chunk.origins[finding.child].place(), finding.property, finding.result))
         .collect();
-    events.sort_by_key(|(place, property, _)| (*place, *property));
+    events.sort_by_cached_key(|(place, property, _)| (*place, *property));
     let mut events: Vec<_> =
         events.into_iter().map(|(place, property, result)| (place, Event::Found(property, result))).collect();
     if let Some(parent) = chunk.terminal.filter(|_| deadlock) {
         events.push((Place { parent, step: END }, Event::Deadlock));
     }
     events.extend(chunk.failure.take().map(|(place, error)| (place, Event::Failure(error))));
-    events.sort_by_key(|(place, _)| *place);
+    events.sort_by_cached_key(|(place, _)| *place);
     events
 }
 

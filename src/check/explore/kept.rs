@@ -96,7 +96,7 @@ impl<M: Model, K: Key> Kept<M, K> {
                 Some((link.from, Edge { to, ordinal: link.ordinal, class: link.class }))
             })
             .collect();
-        steps.sort_by_key(|(from, edge)| (*from, edge.ordinal));
+        steps.sort_by_cached_key(|(from, edge)| (*from, edge.ordinal));
         Net::new(self.initial, self.expanded.clone(), &steps)
     }
 

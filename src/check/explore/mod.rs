@@ -28,12 +28,10 @@ pub mod specs;
 mod tally;
 #[cfg(test)]
 mod tests;
+mod threads;
 mod visited;
 mod walks;
 pub mod world;
-
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::Duration;
 
 pub use model::{Claim, Model, Property};
 pub use options::{Limits, Options, Strategy};
@@ -42,9 +40,6 @@ pub use report::{Counterexample, Failed, Graph, Level, Outcome, Progress, Report
 use breadth::Batch;
 use course::Course;
 use pulse::{Meter, Pulse};
-
-/// How often who watches is asked while others work.
-const LOOK: Duration = Duration::from_millis(10);
 
 /// Explores `model`.
 ///
@@ -131,35 +126,15 @@ fn explore_by<M: Model>(
     let several = options.threads > 1 && options.strategy != Strategy::DepthFirst;
     // Where there are no more threads to be had, one does: the report is the same.
     match several.then(|| rayon::ThreadPoolBuilder::new().num_threads(options.threads).build()) {
-        Some(Ok(pool)) => together(&course, &pool, batch, &meter, watch),
+        Some(Ok(pool)) => {
+            let (count, mut report) = (pool.current_num_threads(), None);
+            threads::watched(&pool, &meter, watch, &mut |pulse| {
+                report = Some(run(&course, count, batch, pulse))
+            });
+            report.expect("a thread that panics takes the scope with it")
+        }
         _ => run(&course, 1, batch, &mut Pulse::watched(&meter, watch)),
     }
-}
-
-/// Lets the threads of the pool explore, and watches them.
-fn together<M: Model>(
-    course: &Course<M>,
-    pool: &rayon::ThreadPool,
-    batch: Batch,
-    meter: &Meter,
-    watch: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Report<M>, Failed<M>> {
-    let (done, result) = channel();
-    let result = pool.in_place_scope(|scope| {
-        scope.spawn(move |_| {
-            let report = run(course, pool.current_num_threads(), batch, &mut Pulse::silent(meter));
-            done.send(report).expect("somebody waits for it");
-        });
-        loop {
-            match result.recv_timeout(LOOK) {
-                Ok(report) => return Some(report),
-                Err(RecvTimeoutError::Timeout) if meter.cancelled() || watch(&meter.progress()) => {}
-                Err(RecvTimeoutError::Timeout) => meter.cancel(),
-                Err(RecvTimeoutError::Disconnected) => return None,
-            }
-        }
-    });
-    result.expect("a thread that panics takes the scope with it")
 }
 
 fn run<M: Model>(

@@ -8,9 +8,8 @@ use std::fmt::Debug;
 use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rayon::prelude::*;
-
 use super::model::Model;
+use super::threads;
 
 const SHARD_BITS: u32 = 6;
 const SHARDS: usize = 1 << SHARD_BITS;
@@ -190,7 +189,7 @@ impl<K: Key> Visited<K> {
     /// order of the rows: each shard belongs to one thread, and that thread keeps the order.
     pub(super) fn insert_rows(&mut self, rows: &[(&[K], &[AtomicBool])], threads: usize) {
         let together = SHARDS.div_ceil(threads);
-        self.shards.par_chunks_mut(together).enumerate().for_each(|(number, shards)| {
+        threads::each(self.shards.chunks_mut(together).enumerate(), |(number, shards)| {
             let mut part = Part { first: number * together, shards, waiting: Vec::with_capacity(TOGETHER) };
             for (keys, fresh) in rows {
                 for (key, fresh) in keys.iter().zip(*fresh) {

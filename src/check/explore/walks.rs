@@ -4,8 +4,6 @@
 //! what counts is the walk with the lowest number that finds something, and all before it. A walk remembers nothing
 //! but itself. Where it ends because nothing may happen, it ends for ever: an `eventually` that it has not come to
 //! does not hold.
-use rayon::prelude::*;
-
 use super::ancestry::{Path, list};
 use super::course::{Course, Verdict, counterexample};
 use super::finish::Found;
@@ -14,6 +12,7 @@ use super::model::{Claim, Model};
 use super::pulse::{Meter, Pulse};
 use super::report::{Counterexample, Failed, Level, Progress, Report, Stopped};
 use super::tally::Tally;
+use super::threads;
 use crate::sim::Fingerprint;
 
 /// The length of a walk where no limit of depth is given, in states.
@@ -227,8 +226,11 @@ impl<M: Model> Walks<'_, M> {
                 vec![self.walk(next, pulse)]
             } else {
                 let meter = pulse.meter;
-                let numbers = (next..next + together).into_par_iter();
-                numbers.map(|number| self.walk(number, &mut Pulse::silent(meter))).collect()
+                let mut walks: Vec<_> = (0..together).map(|_| None).collect();
+                threads::each((next..).zip(&mut walks), |(number, walk)| {
+                    *walk = Some(self.walk(number, &mut Pulse::silent(meter)));
+                });
+                walks.into_iter().flatten().collect()
             };
             if pulse.meter.cancelled() {
                 return Ok(Stopped::Cancelled);
