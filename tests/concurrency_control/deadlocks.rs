@@ -102,7 +102,7 @@ fn an_upgrade_can_deadlock_and_is_resolved() {
 #[test]
 fn nobody_starves() {
     for deadlock in [DETECT, Deadlock::WoundWait, Deadlock::WaitDie] {
-        each_seed(20, |seed| {
+        crate::shared::some_seeds(20..=300, |seed| {
             let world = distlab::sim::Config { seed, ..Default::default() };
             let mut cluster = Cluster::with(2, 6, locking(deadlock), world, |it| it.attempts = None);
             cluster.run(5 * MS);

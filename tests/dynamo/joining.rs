@@ -1,6 +1,6 @@
 //! How soon all members know that somebody comes.
 use super::*;
-use crate::shared::each_seed;
+use crate::shared::some_seeds;
 use distlab::protocols::dynamo::members::Topic;
 use distlab::sim::{Distribution, Network};
 use std::cell::Cell;
@@ -12,7 +12,7 @@ fn a_join_is_known_to_100_nodes_after_six_rounds_and_a_half() {
     let members = (0..100).map(member).collect();
     let plan = Plan { members, n: 3, tokens: 1, even: false, partitions: Some(8), steps: Vec::new() };
     let ring = Arc::new(Ring::try_from(plan).unwrap());
-    each_seed(40, |seed| {
+    some_seeds(40..=200, |seed| {
         let network = Network { latency: Distribution::Constant(MS), ..Network::default() };
         let world = sim::Config { seed, network, ..sim::Config::default() };
         let config = Config { ring: ring.clone(), gossip: Some(1_000 * MS), compare: None, ..config(3) };

@@ -9,6 +9,11 @@ use distlab::sim::{Distribution, Error, Fault, NodeId, Protocol, Purpose, Rng, T
 /// Runs `test` for `default` seeds, or as many as `DISTLAB_SEEDS` says; only for `DISTLAB_SEED` if that is
 /// given. A seed that fails is printed.
 pub fn each_seed(default: u64, test: impl Fn(u64)) {
+    some_seeds(default..=u64::MAX, test);
+}
+
+/// As [`each_seed`], for runs without faults that take long: from as many seeds as by default up to no more than so many.
+pub fn some_seeds(count: std::ops::RangeInclusive<u64>, test: impl Fn(u64)) {
     struct Running(u64);
     impl Drop for Running {
         fn drop(&mut self) {
@@ -20,7 +25,7 @@ pub fn each_seed(default: u64, test: impl Fn(u64)) {
     let number = |name: &str| std::env::var(name).ok().and_then(|it| it.parse::<u64>().ok());
     let seeds = match number("DISTLAB_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..number("DISTLAB_SEEDS").unwrap_or(default),
+        None => 0..number("DISTLAB_SEEDS").unwrap_or(*count.start()).min(*count.end()),
     };
     for seed in seeds {
         let running = Running(seed);
