@@ -17,7 +17,7 @@ const FLOORS: [&[&str]; 9] = [
     &["interleavings"],
     &["py-border"],
     &["py-tools", "py-cluster"],
-    &["distlab"],
+    &["distlab", "union-tests"],
 ];
 
 /// The modules and folders of the Python package by the same rule; in one folder all may know each other.
