@@ -4,11 +4,14 @@
 //! what is shown now. Lines that begin with `#` are comments.
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::path::Path;
 
 /// Runs every script in `tests/golden/<folder>` and compares; `begin` gives what carries out one script's commands,
 /// and `run` carries out one of them.
 pub fn check<S>(folder: &str, begin: impl Fn() -> S, run: impl Fn(&mut S, &str) -> String) {
-    let folder = format!("{}/tests/golden/{folder}", env!("CARGO_MANIFEST_DIR"));
+    // Some tests are a package of their own, further down.
+    let mut above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|it| it.join("tests/golden"));
+    let folder = above.find(|it| it.is_dir()).unwrap().join(folder);
     let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
     files.sort();
     assert!(!files.is_empty());
