@@ -170,6 +170,7 @@ impl Compiler {
         let of = if self.types.name(a.of).starts_with("untyped") { b.of } else { a.of };
         let (a, b) = (self.fit(a, of, x, "argument")?, self.fit(b, of, y, "argument")?);
         let op = match self.types.form(of) {
+            Form::Int { signed: false, .. } => Binary::LessUnsigned,
             Form::Int { .. } | Form::Duration => Binary::Less,
             Form::Float => Binary::FloatLess,
             _ => {
@@ -337,6 +338,8 @@ impl Compiler {
         }
         let op = match (&from_form, &to_form) {
             (a, b) if whole(a) && whole(b) => None,
+            (Form::Int { signed: false, .. }, Form::Float) => Some(Unary::UnsignedToFloat),
+            (Form::Float, Form::Int { signed: false, .. }) => Some(Unary::ToUnsigned),
             (a, Form::Float) if whole(a) => Some(Unary::ToFloat),
             (Form::Float, b) if whole(b) => Some(Unary::ToInt),
             (Form::Float, Form::Float) => None,

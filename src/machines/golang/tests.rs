@@ -97,6 +97,28 @@ fn prints(body: &str) -> String {
 }
 
 #[test]
+fn the_upper_half_of_unsigned_numbers_is_not_negative() {
+    for (body, printed) in [
+        (
+            "fmt.Print(x, any(x), []uint64{x})",
+            "18446744073709551615 18446744073709551615 [18446744073709551615]",
+        ),
+        (
+            "fmt.Printf(\"%x %+d %o\", x, x/2+1, x)",
+            "ffffffffffffffff +9223372036854775808 1777777777777777777777",
+        ),
+        (
+            "fmt.Print(map[uint64]int{x: 1, 1: 2, x - 1: 3})",
+            "map[1:2 18446744073709551614:3 18446744073709551615:1]",
+        ),
+        ("f := 1e19; fmt.Print(float64(x), uint64(f))", "1.8446744073709552e+19 10000000000000000000"),
+        ("fmt.Print(max(x, 5), min(x, 5), int64(x))", "18446744073709551615 5 -1"),
+    ] {
+        assert_eq!(prints(&format!("var x uint64; x--; {body}")), printed);
+    }
+}
+
+#[test]
 fn arithmetic_is_that_of_go() {
     assert_eq!(
         prints("a, b := -7, 2; fmt.Println(a/b, a%b, a>>1, a*b, a&b, a|3, 7&^2, 1<<10)"),

@@ -296,7 +296,7 @@ impl Types {
     /// The types as a program has them.
     pub(crate) fn for_program(&self) -> Vec<scheduler::Type> {
         let shape = |known: &Known| match &known.form {
-            Form::Int { bytes, .. } => Shape::Int { bytes: *bytes },
+            Form::Int { bytes, signed } => Shape::Int { bytes: *bytes, unsigned: !signed },
             Form::Bool => Shape::Bool,
             Form::Float => Shape::Float,
             Form::Text => Shape::Text,

@@ -560,6 +560,9 @@ pub enum Unary {
     Uint8,
     Uint16,
     Uint32,
+    /// As `ToFloat` and `ToInt`, of numbers without a sign.
+    UnsignedToFloat,
+    ToUnsigned,
 }
 
 /// How texts are compared.

@@ -468,6 +468,8 @@ fn unary(op: Unary, it: Word) -> Word {
         Unary::FloatNegate => (-f64::from_bits(it as u64)).to_bits() as Word,
         Unary::ToFloat => (it as f64).to_bits() as Word,
         Unary::ToInt => f64::from_bits(it as u64) as Word,
+        Unary::UnsignedToFloat => (it as u64 as f64).to_bits() as Word,
+        Unary::ToUnsigned => f64::from_bits(it as u64) as i128 as Word,
         Unary::Int8 => (it as i8).into(),
         Unary::Int16 => (it as i16).into(),
         Unary::Int32 => (it as i32).into(),

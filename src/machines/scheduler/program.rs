@@ -89,6 +89,8 @@ pub struct Type {
 pub enum Shape {
     Int {
         bytes: u8,
+        #[serde(default)]
+        unsigned: bool,
     },
     Bool,
     Float,

@@ -254,7 +254,7 @@ fn capacity(old: usize, needed: usize, size: usize) -> usize {
 /// How many bytes a value of a type takes in Go on a machine of 64 bits.
 fn size_of(program: &Program, of: TypeId) -> usize {
     match program.shape(of) {
-        Shape::Int { bytes } => usize::from(*bytes),
+        Shape::Int { bytes, .. } => usize::from(*bytes),
         Shape::Bool => 1,
         Shape::Text | Shape::Error | Shape::Any => 16,
         Shape::Slice { .. } | Shape::Time | Shape::RwMutex => 24,

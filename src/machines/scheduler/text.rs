@@ -118,14 +118,15 @@ impl Machine {
         }
         let inner = |out: &mut String, value| self.bare(program, out, value, verb, depth + 1);
         match shape {
-            Shape::Int { .. } | Shape::Atomic { .. } => number(out, word, verb),
+            Shape::Int { unsigned: true, .. } => number(out, word.cast_unsigned().into(), verb),
+            Shape::Int { .. } | Shape::Atomic { .. } => number(out, word.into(), verb),
             Shape::Bool if matches!(verb.letter, 'v' | 't') => {
                 out.push_str(if word == 0 { "false" } else { "true" })
             }
             Shape::Float => float(out, f64::from_bits(word as u64), verb),
             Shape::Text => text(out, self.text(program, word), verb),
             Shape::Duration if matches!(verb.letter, 'v' | 's') => out.push_str(&duration(word)),
-            Shape::Duration => number(out, word, verb),
+            Shape::Duration => number(out, word.into(), verb),
             Shape::Time => out.push_str(&moment(word)),
             Shape::Error => match self.heap.get(word) {
                 Object::Error(it, _) => text(out, self.text(program, *it), verb),
@@ -144,7 +145,11 @@ impl Machine {
             Shape::Map { key, value } => {
                 out.push_str("map[");
                 if let Object::Map(map) = self.heap.get(word) {
-                    for (at, (name, word)) in map.entries.iter().enumerate() {
+                    // The upper half of unsigned keys is kept below zero.
+                    let unsigned = matches!(program.shape(*key), Shape::Int { unsigned: true, .. });
+                    let (upper, lower): (Vec<_>, Vec<_>) =
+                        map.entries.iter().partition(|it| unsigned && matches!(it.0, Key::Word(..0)));
+                    for (at, (name, word)) in lower.into_iter().chain(upper).enumerate() {
                         out.push_str(if at > 0 { " " } else { "" });
                         match name {
                             Key::Word(word) => inner(out, (*key, *word)),
@@ -212,7 +217,7 @@ fn wrong(out: &mut String, verb: Verb, value: &str) {
     let _ = write!(out, "%!{}({value})", verb.letter);
 }
 
-fn number(out: &mut String, word: Word, verb: Verb) {
+fn number(out: &mut String, word: i128, verb: Verb) {
     let plus = if verb.plus && verb.letter != 'v' && word >= 0 { "+" } else { "" };
     let (sign, size) = (if word < 0 { "-" } else { "" }, word.unsigned_abs());
     let _ = match verb.letter {
