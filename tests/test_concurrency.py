@@ -294,6 +294,24 @@ def test_settings_are_refused_by_name(options, error):
     assert raised.value.parameter.startswith(next(iter(options)))
 
 
+@pytest.mark.parametrize(
+    ("ask", "error", "parameter"),
+    [
+        (lambda go: go.channel(-1), dl.ParameterError, "capacity"),
+        (lambda go: go.channel("a"), dl.ParameterTypeError, "capacity"),
+        (lambda go: go.wait_group().add("a"), dl.ParameterTypeError, "by"),
+        (lambda go: go.var("x", 0).add(2**40), dl.ParameterError, "by"),
+    ],
+)
+def test_numbers_that_goroutines_give_are_refused_by_name(ask, error, parameter):
+    def main(go):
+        with pytest.raises(error, match=f"{parameter}: .*a whole number from"):
+            ask(go)
+        yield go.print("refused")
+
+    assert dl.Goroutines(main).run().output == "refused\n"
+
+
 def test_programs_are_refused_with_their_place():
     with pytest.raises(dl.ProgramError, match=r"line 2, column 5: undefined: x"):
         dl.Goroutines("func main() {\n    x = 1\n}")
@@ -334,6 +352,8 @@ def test_tasks_that_cannot_be_done_are_refused():
         dl.Threads({"A": one, "B": one}, after={"A": ["B"], "B": ["A"]})
     with pytest.raises(dl.ParameterError, match="order"):
         dl.Threads({"A": one, "B": one}, order="A")
+    with pytest.raises(dl.ParameterError, match=r"order: .*no more often.*'B'"):
+        dl.Threads({"A": one, "B": one}, order="ABB")
     for wrong in ({"A": 1}, {"A": ["cpu"]}, {"A": [("gpu", 1)]}, {"A": [("cpu", -1)]}, {}, 5):
         with pytest.raises((dl.ParameterError, dl.ParameterTypeError)):
             dl.Threads(wrong)

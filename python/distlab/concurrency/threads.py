@@ -63,7 +63,7 @@ class Threads(Savable):
     Raises
     ------
     ParameterError
-        If tasks wait for each other in a cycle, or ``order`` leaves out some bursts.
+        If tasks wait for each other in a cycle, or ``order`` leaves out some bursts or has too many.
 
     Notes
     -----

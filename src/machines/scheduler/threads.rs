@@ -102,7 +102,7 @@ impl Work {
     /// Lets the tasks run.
     ///
     /// # Errors
-    /// If some could never begin: they wait for each other, or the order leaves them out.
+    /// If some could never begin: they wait for each other, or the order leaves them out. If the order is too long.
     pub fn schedule(&self) -> Result<Plan, Invalid> {
         let waits: Vec<usize> = self.tasks.iter().map(|it| it.after.len()).collect();
         let mut scheduling = Scheduling {
@@ -125,6 +125,13 @@ impl Work {
         if let Some(task) = (0..self.tasks.len()).find(left) {
             let what = if self.order.is_empty() { "after" } else { "order" };
             return Err(Invalid::new(what, task, "an order in which every task can be done"));
+        }
+        if let Some(task) = scheduling.order.front() {
+            return Err(Invalid::new(
+                "order",
+                task,
+                "an order that names a task no more often than it computes",
+            ));
         }
         Ok(scheduling.plan)
     }

@@ -1,4 +1,5 @@
 //! What functions written in Python ask for: the object `go`, what it makes, and what is yielded.
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -215,7 +216,12 @@ impl PyGo {
 
     /// A channel, with room for so many values.
     #[pyo3(signature = (capacity = 0, name = "channel"))]
-    fn channel(&self, py: Python<'_>, capacity: u32, name: &str) -> PyResult<Py<PyChannel>> {
+    fn channel(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = capacity)] capacity: u32,
+        name: &str,
+    ) -> PyResult<Py<PyChannel>> {
         self.make(py, name, New::Channel(capacity), PyChannel)
     }
 
@@ -290,6 +296,26 @@ impl PyGo {
     }
 }
 
+/// An argument that is a whole number in a range.
+fn whole<T>(value: &Bound<'_, PyAny>, parameter: &str, [least, most]: [T; 2]) -> PyResult<T>
+where
+    T: for<'a, 'py> FromPyObject<'a, 'py> + Display,
+{
+    value.extract().map_err(|_| {
+        let allowed = format!("a whole number from {least} to {most}");
+        let refuse = if value.hasattr("__index__").unwrap_or(false) { bad_value } else { bad_type };
+        refuse(parameter, value, allowed)
+    })
+}
+
+fn capacity(value: &Bound<'_, PyAny>) -> PyResult<u32> {
+    whole(value, "capacity", [0, u32::MAX])
+}
+
+fn by(value: &Bound<'_, PyAny>) -> PyResult<i32> {
+    whole(value, "by", [i32::MIN, i32::MAX])
+}
+
 /// A variable that goroutines share.
 #[pyclass(module = "distlab._core", name = "GoVariable", frozen, extends = PyThing)]
 pub struct PyVariable;
@@ -303,7 +329,7 @@ impl PyVariable {
         let value = given(value)?;
         Ok(about(slf, |it| Request::Set(it, value), Expects::Nothing))
     }
-    fn add(slf: &Bound<'_, Self>, by: i32) -> PyRequest {
+    fn add(slf: &Bound<'_, Self>, #[pyo3(from_py_with = by)] by: i32) -> PyRequest {
         about(slf, |it| Request::Add(it, by.into()), Expects::Value)
     }
 }
@@ -351,7 +377,7 @@ pub struct PyWaitGroup;
 
 #[pymethods]
 impl PyWaitGroup {
-    fn add(slf: &Bound<'_, Self>, by: i32) -> PyRequest {
+    fn add(slf: &Bound<'_, Self>, #[pyo3(from_py_with = by)] by: i32) -> PyRequest {
         about(slf, |it| Request::GroupAdd(it, by.into()), Expects::Nothing)
     }
     fn done(slf: &Bound<'_, Self>) -> PyRequest {
