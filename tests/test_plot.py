@@ -332,6 +332,16 @@ BAD = {
 }
 
 
+@pytest.mark.parametrize(
+    ("plot", "parameter"),
+    [("timeline", "columns"), ("spacetime", "trace"), ("throughput", "load"), ("latency_cdf", "load")],
+)
+def test_what_has_no_columns_is_refused_by_the_name_of_its_parameter(plot, parameter):
+    with pytest.raises(dl.ParameterTypeError) as raised:
+        getattr(dl.plot, plot)(5)
+    assert raised.value.parameter == parameter
+
+
 @pytest.mark.parametrize("message", BAD)
 def test_bad_arguments_say_what_would_be_right(message):
     with pytest.raises((ValueError, dl.DistlabError), match=message.replace("load.latency", "column 'latency'")):

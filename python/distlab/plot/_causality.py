@@ -41,6 +41,7 @@ def ordered_trace(source: Any) -> records.Trace:
         raise ParameterError("trace", unknown, f"kinds of row out of {', '.join(KINDS)}")
     labels, label = np.unique(rows.label, return_inverse=True)
     codes = {kind: code for code, kind in enumerate(KINDS)}
+    cause = _records.column(_records.columns_of(source, "trace"), "cause", np.zeros(len(rows.id)))
     return records.Trace(
         {
             "time": rows.time,
@@ -48,7 +49,7 @@ def ordered_trace(source: Any) -> records.Trace:
             "node": rows.node.astype(np.uint32),
             "peer": rows.peer.astype(np.uint32),
             "id": rows.id,
-            "cause": np.asarray(_records.column(source, "cause", np.zeros(len(rows.id))), np.uint64),
+            "cause": np.asarray(cause, np.uint64),
             "label": label.astype(np.uint32),
             "kinds": list(KINDS),
             "labels": [str(it) for it in labels],

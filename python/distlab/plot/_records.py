@@ -51,11 +51,16 @@ class FaultInterval(NamedTuple):
     label: str
 
 
-def column(source: Any, name: str, default: Any = None) -> Any:
-    """A column of a mapping, or of an object whose ``columns`` are one."""
+def columns_of(source: Any, parameter: str) -> Mapping[str, Any]:
+    """A mapping, or the ``columns`` of an object that has one."""
     columns = source if isinstance(source, Mapping) else getattr(source, "columns", None)
     if not isinstance(columns, Mapping):
-        raise ParameterTypeError(name, source, "a mapping of columns, or an object with columns")
+        raise ParameterTypeError(parameter, source, "a mapping of columns, or an object with columns")
+    return columns
+
+
+def column(columns: Mapping[str, Any], name: str, default: Any = None) -> Any:
+    """One of the columns; without a default it has to be there."""
     found = columns.get(name, default)
     if found is None:
         raise ParameterError(name, None, f"a column {name!r}", f"there is no column {name!r}")
@@ -77,6 +82,7 @@ class Load:
         """The columns of ``source``, checked to be equally long."""
         if isinstance(source, Load):
             return source
+        source = columns_of(source, "load")
         invoked = np.asarray(column(source, "invoked"), dtype=np.float64)
         arrays = (
             invoked,
@@ -117,6 +123,7 @@ class Trace:
         """The columns of ``source`` with kinds and labels as words."""
         if isinstance(source, Trace):
             return source
+        source = columns_of(source, "trace")
         node = np.asarray(column(source, "node"), dtype=np.int64)
         seen = int(node[node != NOBODY].max(initial=-1)) + 1
         names = tuple(str(it) for it in column(source, "names", [f"n{i}" for i in range(seen)]))

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from .._checked import checked
 from ..errors import ParameterError
 from . import _style as style
-from ._records import LEADERSHIP, FaultInterval, column, role_changes
+from ._records import LEADERSHIP, FaultInterval, column, columns_of, role_changes
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -69,7 +69,7 @@ def timeline(
     ['n0', 'n1']
     """
     now = getattr(columns, "now", None)
-    columns = _changes(columns)
+    columns = columns_of(_changes(columns), "columns")
     time = np.asarray(column(columns, "time"), dtype=np.float64)
     node = np.asarray(column(columns, "node"), dtype=np.int64)
     role = np.asarray(column(columns, "role"), dtype=np.str_)
