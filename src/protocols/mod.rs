@@ -80,7 +80,7 @@ macro_rules! protocols {
         /// event takes.
         mod wrap {
             use super::*;
-            $(pub(super) fn $module(effect: Effect<$module::Node>) -> Option<Effect<AnyNode>> {
+            $(#[inline(always)] pub(super) fn $module(effect: Effect<$module::Node>) -> Option<Effect<AnyNode>> {
                 let write = AnyWrite::$Variant;
                 Some(effect.map(AnyMsg::$Variant, AnyTimer::$Variant, AnyReply::$Variant, write))
             })*

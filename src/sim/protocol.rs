@@ -336,6 +336,7 @@ pub enum Effect<P: Protocol> {
 impl<Q: Protocol> Effect<Q> {
     /// What the effect of a part is for the protocol around it: its messages, timers, replies and writes wrapped, all else
     /// as it is.
+    #[inline(always)]
     pub fn map<P: Protocol>(
         self,
         msg: impl FnOnce(Q::Msg) -> P::Msg,
@@ -370,6 +371,10 @@ pub enum Choice {
 pub trait Backend<P: Protocol> {
     /// Carries out one effect.
     fn emit(&mut self, effect: Effect<P>);
+    /// Carries out [`Effect::Send`]. Most effects are of that kind, so it may be worth a way of its own.
+    fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
+        self.emit(Effect::Send(to, msg, order));
+    }
     /// Answers a question.
     fn choose(&mut self, choice: Choice) -> u32;
     /// Something was written to the disk. Whether anybody wants what takes it back: that comes as an effect then.
@@ -434,17 +439,17 @@ impl<'a, P: Protocol> Cx<'a, P> {
 
     /// Sends `msg`; it leaves only when everything written before is durable. To itself: no network is used.
     pub fn send(&mut self, to: NodeId, msg: P::Msg) {
-        self.backend.emit(Effect::Send(to, msg, Order::AfterWrites));
+        self.backend.send(to, msg, Order::AfterWrites);
     }
     /// Sends `msg` without waiting for the disk: only for messages that are true whatever the disk keeps.
     pub fn send_at_once(&mut self, to: NodeId, msg: P::Msg) {
-        self.backend.emit(Effect::Send(to, msg, Order::AtOnce));
+        self.backend.send(to, msg, Order::AtOnce);
     }
     /// Hands on what is still arriving: `msg` leaves from the first byte of the message on that is being handled, so
     /// that a chain of nodes takes one latency more for each, and not one transfer. It waits for no disk: most of it
     /// has left before anything could be written. Where transfers take no time, it is [`send_at_once`](Self::send_at_once).
     pub fn relay(&mut self, to: NodeId, msg: P::Msg) {
-        self.backend.emit(Effect::Send(to, msg, Order::AsItComes));
+        self.backend.send(to, msg, Order::AsItComes);
     }
     /// Answers `op`; the answer leaves only when everything written before is durable.
     pub fn reply(&mut self, op: OpId, reply: P::Reply) {
@@ -592,6 +597,13 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     fn emit(&mut self, effect: Effect<Q>) {
         if let Some(effect) = (self.wrap)(effect) {
             self.outer.emit(effect);
+        }
+    }
+    fn send(&mut self, to: NodeId, msg: Q::Msg, order: Order) {
+        match (self.wrap)(Effect::Send(to, msg, order)) {
+            Some(Effect::Send(to, msg, order)) => self.outer.send(to, msg, order),
+            Some(effect) => self.outer.emit(effect),
+            None => {}
         }
     }
     fn choose(&mut self, choice: Choice) -> u32 {

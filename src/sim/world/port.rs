@@ -30,22 +30,11 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
             // Does not count: whether there are any hangs on who looks on.
             return self.core.record(RowKind::Remark, self.id, NOBODY, number, || what);
         }
-        self.effects += 1;
-        if self.effects > self.core.limits.effects {
-            return; // the world is stopped as soon as the handler returns
+        if !self.has_effect() {
+            return;
         }
         match effect {
-            Effect::Send(to, msg, order) => match order {
-                Order::AfterWrites if !self.machine.disk.durable() => {
-                    self.machine.disk.hold(Held::Send(to, msg))
-                }
-                Order::AsItComes => {
-                    let first = self.core.now.saturating_sub(self.core.lasted);
-                    let left = Passing { first, last: self.core.now };
-                    self.core.transmit(self.id, to, msg, left, self.machine, self.count);
-                }
-                _ => self.send(to, msg),
-            },
+            Effect::Send(to, msg, order) => self.send_in(order, to, msg),
             Effect::Reply(op, reply, order) => match order {
                 Order::AfterWrites if !self.machine.disk.durable() => {
                     self.machine.disk.hold(Held::Reply(op, reply))
@@ -68,6 +57,12 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
             }
             Effect::Note(what, number) => self.note(what, number),
             Effect::Remark(..) => {}
+        }
+    }
+
+    fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
+        if self.has_effect() {
+            self.send_in(order, to, msg);
         }
     }
 
@@ -117,8 +112,23 @@ impl<P: Protocol> Port<'_, P> {
         !trace.full() && !collecting && self.machine.disk.forgets(disk_model)
     }
 
-    fn send(&mut self, to: NodeId, msg: P::Msg) {
-        self.core.transmit(self.id, to, msg, Passing::at(self.core.now), self.machine, self.count);
+    /// Counts an effect. False: there are too many, and the world is stopped as soon as the handler returns.
+    fn has_effect(&mut self) -> bool {
+        self.effects += 1;
+        self.effects <= self.core.limits.effects
+    }
+
+    #[inline]
+    fn send_in(&mut self, order: Order, to: NodeId, msg: P::Msg) {
+        let now = self.core.now;
+        let first = match order {
+            Order::AfterWrites if !self.machine.disk.durable() => {
+                return self.machine.disk.hold(Held::Send(to, msg));
+            }
+            Order::AsItComes => now.saturating_sub(self.core.lasted),
+            _ => now,
+        };
+        self.core.transmit(self.id, to, msg, Passing { first, last: now }, self.machine, self.count);
     }
 
     fn reply(&mut self, op: OpId, reply: P::Reply) {
@@ -160,7 +170,7 @@ impl<P: Protocol> Port<'_, P> {
     pub(super) fn settle(&mut self) {
         while let Some(held) = self.machine.disk.release() {
             match held {
-                Held::Send(to, msg) => self.send(to, msg),
+                Held::Send(to, msg) => self.send_in(Order::AtOnce, to, msg),
                 Held::Reply(op, reply) => self.reply(op, reply),
             }
         }
