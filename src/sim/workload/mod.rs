@@ -175,6 +175,8 @@ pub struct Generator {
     next_value: i64,
     /// How many commands were given out.
     commanded: u64,
+    /// The latest request: the next one is written over it.
+    request: Request,
 }
 
 impl Generator {
@@ -214,6 +216,11 @@ impl Generator {
 
     /// What is asked for at an arrival.
     pub fn next_request(&mut self) -> Request {
+        self.draw_request().clone()
+    }
+
+    /// As [`next_request`](Self::next_request), for who only looks at it.
+    pub(crate) fn draw_request(&mut self) -> &mut Request {
         let kind = self.kinds.pick(&mut self.requests);
         let key = match kind {
             Access::Insert => self.keys.insert(),
@@ -234,8 +241,12 @@ impl Generator {
             Access::Scan => self.requests.within(self.workload.scan_length) as u32,
             _ => 1,
         };
-        let others = self.further_keys(&key);
-        Request { kind, key, others, value, count }
+        if self.workload.width.max > 1 {
+            self.request.others = self.further_keys(&key);
+        }
+        let request = &mut self.request;
+        (request.kind, request.key, request.value, request.count) = (kind, key, value, count);
+        request
     }
 
     fn next_command(&mut self) -> Value {
@@ -245,11 +256,8 @@ impl Generator {
         commands[turn as usize].clone()
     }
 
-    /// The keys besides the first one. Most requests have none, and nothing is drawn for them.
+    /// The keys besides the first one.
     fn further_keys(&mut self, first: &Arc<str>) -> Arc<[Arc<str>]> {
-        if self.workload.width.max == 1 {
-            return Arc::default(); // takes no memory
-        }
         let width = self.requests.within(self.workload.width) as usize;
         let mut keys = vec![first.clone()];
         while keys.len() < width {
@@ -320,7 +328,9 @@ impl TryFrom<Saved> for Generator {
         let Saved { workload, times, requests, keys, arrivals, next_value, commanded } = saved;
         workload.check()?;
         let (kinds, keys) = (workload.mix.kinds(), KeySource::new(workload.keys.clone(), keys));
-        Ok(Self { workload, times, requests, kinds, keys, arrivals, next_value, commanded })
+        let (key, others) = Default::default();
+        let request = Request { kind: Access::Read, key, others, value: Value::Null, count: 1 };
+        Ok(Self { workload, times, requests, kinds, keys, arrivals, next_value, commanded, request })
     }
 }
 

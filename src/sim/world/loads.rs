@@ -40,13 +40,12 @@ impl<P: Protocol> World<P> {
     pub(super) fn next_request(&mut self, load: u32, client: NodeId) -> Result<(), Error> {
         let now = self.core.now;
         let generator = &mut self.core.loads[load as usize];
-        let mut request = generator.next_request();
         if let Some(Arrival { at, client }) = generator.after_arrival(now) {
             self.core.queue.push(at, Event::Next { load, client });
         }
-        let node = &self.nodes[client.index()];
-        sign(&mut request, node.name());
-        let call = node.state().unwrap_or(node.spawned()).compose(&request);
+        let (node, request) = (&self.nodes[client.index()], generator.draw_request());
+        sign(request, node.name());
+        let call = node.state().unwrap_or(node.spawned()).compose(request);
         let Some(call) = call else { return Ok(()) };
         let op = self.core.ask(Op::new(client, load, now, call.clone()));
         self.hand_over(client, op, call)
