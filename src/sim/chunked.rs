@@ -1,9 +1,9 @@
 //! A list that is cheap to copy however long it is.
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
+use triomphe::Arc;
 
 /// How many items share one allocation: a copy costs a reference count for each so many, and the first write
 /// to a copy's end costs so many copies of an item.
@@ -80,6 +80,13 @@ impl<T: Clone> Chunked<T> {
             Arc::make_mut(tail).truncate(keep);
         }
     }
+    /// A list of the items from `index` on. If a chunk begins there, it shares all its chunks with this one.
+    pub fn tail(&self, index: usize) -> Self {
+        match self.chunks.get(index / CHUNK..).filter(|_| index.is_multiple_of(CHUNK)) {
+            Some(chunks) => Self { chunks: chunks.to_vec(), len: self.len.saturating_sub(index) },
+            None => self.iter_from(index).cloned().collect::<Vec<_>>().into(),
+        }
+    }
     /// All items.
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
@@ -128,6 +135,9 @@ mod tests {
                 prop_assert_eq!(chunked.get(number), plain.get(number));
                 prop_assert!(chunked.iter_from(number).eq(plain.iter().skip(number)));
                 prop_assert_eq!(&chunked, &Chunked::from(plain.clone()));
+                for from in [number, number / CHUNK * CHUNK] {
+                    prop_assert_eq!(chunked.tail(from), Chunked::from(plain.get(from..).unwrap_or_default().to_vec()));
+                }
             }
             for (chunked, plain) in copies {
                 prop_assert!(chunked.iter_from(0).eq(&plain));

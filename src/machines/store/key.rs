@@ -1,12 +1,12 @@
 //! A key of a store, which is mostly compared without a look at its text.
+use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 
-use crate::sim::SortedMap;
-use crate::sim::sorted::Position;
+use crate::sim::Fingerprint;
 
 /// Text, and its beginning as a number that is in the same order. It compares, hashes and is saved as its text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -30,14 +30,31 @@ fn head(text: &str) -> u64 {
     }
 }
 
-/// Where a text is among keys, if it is.
-#[inline]
-pub(super) fn find<V>(map: &SortedMap<Key, V>, text: &str) -> Option<Position> {
-    let head = head(text);
-    if text.len() <= SHORT {
-        return map.position_by(|key| key.head.cmp(&head));
+/// A text that is looked for among keys.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    head: u64,
+    text: &'a str,
+}
+
+impl<'a> Wanted<'a> {
+    #[inline]
+    pub fn new(text: &'a str) -> Self {
+        Self { head: head(text), text }
     }
-    map.position_by(|key| key.head.cmp(&head).then_with(|| (*key.text).cmp(text)))
+
+    /// How a key compares with it.
+    #[inline]
+    pub fn compare(self, key: &Key) -> Ordering {
+        let rest = || if self.text.len() <= SHORT { Ordering::Equal } else { (*key.text).cmp(self.text) };
+        key.head.cmp(&self.head).then_with(rest)
+    }
+
+    /// A number that few other texts have.
+    #[inline]
+    pub fn hash(self) -> u64 {
+        if self.text.len() <= SHORT { Fingerprint::of(&self.head) } else { Fingerprint::of(self.text) }
+    }
 }
 
 impl From<Arc<str>> for Key {
@@ -77,8 +94,7 @@ mod tests {
         fn keys_are_in_the_order_of_their_texts(both in "[\0aé]{0,9}", one in "[\0aé]{0,3}", other in "[\0aé]{0,3}") {
             let [one, other] = [one, other].map(|it| Key::from(Arc::from(format!("{both}{it}"))));
             prop_assert_eq!(one.cmp(&other), one.text.cmp(&other.text));
-            let map = SortedMap::from([(one.clone(), ())]);
-            prop_assert_eq!(find(&map, &other.text).is_some(), one.text == other.text);
+            prop_assert_eq!(Wanted::new(&other.text).compare(&one), one.text.cmp(&other.text));
         }
     }
 }

@@ -3,30 +3,25 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
-use super::key::{Key, find};
+use super::table::Table;
 use super::{Answer, Op, Refusal};
-use crate::sim::{SortedMap, Value};
+use crate::sim::Value;
 
 /// Keys and values, in the order of the keys. Copies share everything until one of them writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Kv(Arc<SortedMap<Key, Value>>);
+pub struct Kv(triomphe::Arc<Table>);
 
 impl Kv {
     /// What `key` holds; null if nothing.
     pub fn get(&self, key: &str) -> Value {
-        find(&self.0, key).map_or(Value::Null, |at| self.0.value_at(at).clone())
+        self.0.get(key).cloned().unwrap_or_default()
     }
 
     /// Makes `key` hold `value`; returns what it held.
     fn set(&mut self, key: &Arc<str>, value: Value) -> Value {
-        let map = Arc::make_mut(&mut self.0);
-        if value == Value::Null {
-            return map.remove(&Key::from(key.clone())).unwrap_or_default();
-        }
-        match find(map, key) {
-            Some(at) => std::mem::replace(map.value_at_mut(at), value),
-            None => map.insert(key.clone().into(), value).unwrap_or_default(),
-        }
+        let table = triomphe::Arc::make_mut(&mut self.0);
+        let held = if value == Value::Null { table.remove(key) } else { table.insert(key, value) };
+        held.unwrap_or_default()
     }
 
     /// Carries out one operation.
@@ -65,12 +60,8 @@ impl Kv {
         match op {
             Op::Get { key } => Answer::Value(self.get(key)),
             Op::Scan { key, count } => {
-                let from = self.0.range(Key::from(key.clone())..);
-                Answer::Pairs(
-                    from.take(*count as usize)
-                        .map(|(key, value)| (key.text.clone(), value.clone()))
-                        .collect(),
-                )
+                let pairs = self.0.starting_at(key).take(*count as usize);
+                Answer::Pairs(pairs.map(|(key, value)| (key.clone(), value.clone())).collect())
             }
             _ => Answer::Refused(Refusal::Unsupported),
         }

@@ -19,6 +19,7 @@ mod list;
 mod lock;
 mod op;
 mod queue;
+mod table;
 pub mod tablet;
 
 use std::sync::Arc;

@@ -1,8 +1,7 @@
 //! What is known of each key, in parts of the ring: a fork copies only the part that is written next.
-use std::sync::Arc;
-
 use serde::de::Deserializer;
 use serde::{Deserialize, Serialize, Serializer};
+use triomphe::Arc;
 
 use super::ring::Place;
 use crate::sim::{Data, SortedMap};

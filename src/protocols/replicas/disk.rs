@@ -133,7 +133,7 @@ impl Log {
 
     /// What is left of it after a number, with a state after that, or a later one.
     pub fn since(&self, before: u64, snapshot: Arc<Snapshot>) -> Self {
-        let entries = self.after_number(before).cloned().collect::<Vec<_>>().into();
+        let entries = self.entries.tail(before.saturating_sub(self.before) as usize);
         Self { before, snapshot: Some(snapshot), entries }
     }
 

@@ -18,7 +18,7 @@ use super::{Entry, IntoIter, Iter, IterMut, Keys};
 pub struct SortedMap<K, V>(pub(super) Runs<(K, V)>);
 
 /// Where an entry is, until one comes or goes.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Position(At);
 
 impl<K, V> SortedMap<K, V> {
@@ -89,6 +89,10 @@ impl<K, V> SortedMap<K, V> {
     /// Where the key is that `compare` calls equal; it says of a key how that compares with the one that is looked for.
     pub fn position_by(&self, compare: impl Fn(&K) -> Ordering) -> Option<Position> {
         self.0.search(|it| compare(&it.0)).ok().map(|(at, _)| Position(at))
+    }
+    /// The key that is at a position by now, if any is.
+    pub fn key_at(&self, position: Position) -> Option<&K> {
+        self.0.try_get(position.0).map(|it| &it.0)
     }
     /// The value at a position.
     ///

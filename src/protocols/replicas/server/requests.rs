@@ -224,7 +224,9 @@ impl Server {
     fn compact(&self, cx: &mut Cx<'_, Node>) {
         let (window, log) = (self.window(), &cx.disk().own().log);
         let snapshot = Snapshot { index: self.applied, replica: self.replica.clone() };
-        let shorter = log.since(self.applied - window, Arc::new(snapshot));
+        // Whole windows go, so that what stays need not be copied.
+        let gone = ((self.applied - log.before()) / window - 1) * window;
+        let shorter = log.since(log.before() + gone, Arc::new(snapshot));
         cx.write(Write::Log(shorter));
     }
 }
