@@ -7,6 +7,9 @@ SHELL := bash
 .PHONY: help demo test verify fix notebooks bench docs site wheel api clean \
   lint lint-rust lint-python test-rust test-python test-lowest test-wheel
 
+# Python compiles what is imported, once: pip need not compile all that it installs, nor each process of a test anew.
+unexport PYTHONDONTWRITEBYTECODE
+
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
@@ -50,7 +53,7 @@ $(VENV)/plots $(VENV)/built bench test-wheel wheel: export PATH := $(CURDIR)/$(B
 
 # Cargo begins while pip still fetches packages; pip has the same built, and says what is wrong.
 INSTALL = cargo build --quiet --locked --profile $(PROFILE) 2>/dev/null & \
-  $(BIN)/python -m pip install --quiet $(BUILD) --editable
+  $(BIN)/python -m pip install --quiet --no-compile $(BUILD) --editable
 
 # An editable install: Python files are used in place, so only Rust changes lead here again.
 SOURCES := $(VENV)/bin/maturin Cargo.toml Cargo.lock pyproject.toml $(filter src/%,$(RUST))
