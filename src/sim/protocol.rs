@@ -325,7 +325,7 @@ pub enum Effect<P: Protocol> {
     Work(P::Timer, Work),
     /// Be told of the crashes of a node, each this long after it; `None`: no more.
     Watch(NodeId, Option<Time>),
-    /// The disk was changed; this takes it back. Only where [that is wanted](Backend::wrote).
+    /// The disk was changed; this takes it back. The simulator leaves it out where nobody wants that.
     Wrote(<P::Disk as Storage>::Write),
     /// Something worth noting, with a number that belongs to it.
     Note(Label, u64),
@@ -377,10 +377,6 @@ pub trait Backend<P: Protocol> {
     }
     /// Answers a question.
     fn choose(&mut self, choice: Choice) -> u32;
-    /// Something was written to the disk. Whether anybody wants what takes it back: that comes as an effect then.
-    fn wrote(&mut self) -> bool {
-        true
-    }
     /// Whether everything written so far is durable.
     fn durable(&self) -> bool;
     /// How often the node has come up, as [`Cx::boots`] tells.
@@ -414,7 +410,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
         Self { id, now, clock_read: Cell::new(false), remarks, writes: None, disk, backend }
     }
 
-    /// Where nobody wants what takes a write back, the backend need not be asked for each.
+    /// Where nobody wants what takes a write back, the backend need not be told of each.
     pub(crate) fn counting(self, writes: Option<&'a Cell<u64>>) -> Self {
         Self { writes, ..self }
     }
@@ -503,8 +499,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
         let inverse = self.disk.apply(write);
         match self.writes {
             Some(count) => count.set(count.get() + 1),
-            None if self.backend.wrote() => self.backend.emit(Effect::Wrote(inverse)),
-            None => {}
+            None => self.backend.emit(Effect::Wrote(inverse)),
         }
     }
     /// Whether everything this node wrote so far is durable.
@@ -608,9 +603,6 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
     fn choose(&mut self, choice: Choice) -> u32 {
         self.outer.choose(choice)
-    }
-    fn wrote(&mut self) -> bool {
-        self.outer.wrote()
     }
     fn durable(&self) -> bool {
         self.outer.durable()
