@@ -55,11 +55,20 @@ impl<T: Clone> Chunked<T> {
     }
     /// The item at `index`, to be changed.
     pub fn get_mut(&mut self, index: usize) -> Option<&mut T> {
-        Arc::make_mut(self.chunks.get_mut(index / CHUNK)?).get_mut(index % CHUNK)
+        own(self.chunks.get_mut(index / CHUNK)?).get_mut(index % CHUNK)
     }
     /// Puts `item` at the end.
+    #[inline]
     pub fn push(&mut self, item: T) {
         self.len += 1;
+        match self.chunks.last_mut().and_then(Arc::get_mut) {
+            Some(tail) if tail.len() < CHUNK => tail.push(item),
+            _ => self.push_elsewhere(item),
+        }
+    }
+    /// The last chunk is full, or shared with a copy.
+    #[cold]
+    fn push_elsewhere(&mut self, item: T) {
         match self.chunks.last_mut() {
             Some(tail) if tail.len() < CHUNK => Arc::make_mut(tail).push(item),
             _ => {
@@ -95,6 +104,19 @@ impl<T: Clone> Chunked<T> {
     pub fn iter_from(&self, index: usize) -> impl Iterator<Item = &T> {
         self.chunks.iter().skip(index / CHUNK).flat_map(|chunk| chunk.iter()).skip(index % CHUNK)
     }
+}
+
+/// What is shared, to be changed: as [`Arc::make_mut`], but without a call where nobody else has it.
+#[inline]
+pub fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
+    #[cold]
+    fn copy<T: Clone>(shared: &mut Arc<T>) {
+        Arc::make_mut(shared);
+    }
+    if !shared.is_unique() {
+        copy(shared);
+    }
+    Arc::get_mut(shared).expect("nobody else has it")
 }
 
 impl<T: Clone> From<Vec<T>> for Chunked<T> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 
+use super::aside::Aside;
 use super::protocol::Label;
 
 /// What a run has counted so far.
@@ -52,41 +53,50 @@ pub struct Metrics {
 /// How many there are of each kind, in the order in which the first of each came: few kinds, and each counted often.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "BTreeMap<Label, u64>")]
-pub struct Kinds(Vec<(Label, u64)>);
+pub struct Kinds {
+    counts: Vec<(Label, u64)>,
+    /// By where its name lies in memory, which of them a kind was last time.
+    hints: Aside<[u8; HINTS]>,
+}
+
+const HINTS: usize = 32;
 
 impl Kinds {
     /// One more.
     #[inline]
     pub fn count(&mut self, kind: &'static str) {
-        // Nearly always it is the same text at the same place.
-        match self.0.iter_mut().find(|(known, _)| std::ptr::eq::<str>(&**known, kind)) {
-            Some((_, count)) => *count += 1,
-            None => self.count_by_text(kind),
+        let hint = (kind.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - HINTS.ilog2());
+        match self.counts.get_mut(usize::from(self.hints[hint as usize])) {
+            Some((known, count)) if std::ptr::eq::<str>(&**known, kind) => *count += 1,
+            _ => self.hints[hint as usize] = self.count_by_text(kind) as u8,
         }
     }
 
+    /// Returns which of them it is.
     #[inline(never)]
-    fn count_by_text(&mut self, kind: &'static str) {
-        match self.0.iter_mut().find(|(known, _)| *known == kind) {
-            Some(entry) => *entry = (kind.into(), entry.1 + 1),
-            None => self.0.push((kind.into(), 1)),
-        }
+    fn count_by_text(&mut self, kind: &'static str) -> usize {
+        let at = self.counts.iter().position(|(known, _)| *known == kind).unwrap_or_else(|| {
+            self.counts.push((kind.into(), 0));
+            self.counts.len() - 1
+        });
+        self.counts[at] = (kind.into(), self.counts[at].1 + 1);
+        at
     }
 
     /// How many there were of a kind.
     pub fn of(&self, kind: &str) -> u64 {
-        self.0.iter().find(|(known, _)| *known == kind).map_or(0, |(_, count)| *count)
+        self.counts.iter().find(|(known, _)| *known == kind).map_or(0, |(_, count)| *count)
     }
 }
 
 impl From<BTreeMap<Label, u64>> for Kinds {
     fn from(counts: BTreeMap<Label, u64>) -> Self {
-        Self(counts.into_iter().collect())
+        Self { counts: counts.into_iter().collect(), hints: Aside::default() }
     }
 }
 
 impl Serialize for Kinds {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|(kind, count)| (kind, count)))
+        serializer.collect_map(self.counts.iter().map(|(kind, count)| (kind, count)))
     }
 }

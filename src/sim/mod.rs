@@ -36,7 +36,7 @@ mod world;
 
 pub use aside::{Aside, When};
 pub use bytes::Bytes;
-pub use chunked::Chunked;
+pub use chunked::{Chunked, own};
 pub use clock::Clock;
 pub use disk::{DiskModel, Held};
 pub use distribution::Distribution;

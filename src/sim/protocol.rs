@@ -371,9 +371,21 @@ pub enum Choice {
 pub trait Backend<P: Protocol> {
     /// Carries out one effect.
     fn emit(&mut self, effect: Effect<P>);
-    /// Carries out [`Effect::Send`]. Most effects are of that kind, so it may be worth a way of its own.
+    /// Carries out [`Effect::Send`]. Every operation has this effect and the next three, so they may be worth ways of their own.
     fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
         self.emit(Effect::Send(to, msg, order));
+    }
+    /// Carries out [`Effect::Reply`].
+    fn reply(&mut self, op: OpId, reply: P::Reply, order: Order) {
+        self.emit(Effect::Reply(op, reply, order));
+    }
+    /// Carries out [`Effect::Arm`].
+    fn arm(&mut self, timer: P::Timer, span: Span) {
+        self.emit(Effect::Arm(timer, span));
+    }
+    /// Carries out [`Effect::Disarm`].
+    fn disarm(&mut self, timer: P::Timer) {
+        self.emit(Effect::Disarm(timer));
     }
     /// Answers a question.
     fn choose(&mut self, choice: Choice) -> u32;
@@ -449,15 +461,15 @@ impl<'a, P: Protocol> Cx<'a, P> {
     }
     /// Answers `op`; the answer leaves only when everything written before is durable.
     pub fn reply(&mut self, op: OpId, reply: P::Reply) {
-        self.backend.emit(Effect::Reply(op, reply, Order::AfterWrites));
+        self.backend.reply(op, reply, Order::AfterWrites);
     }
     /// Answers `op` without waiting for the disk.
     pub fn reply_at_once(&mut self, op: OpId, reply: P::Reply) {
-        self.backend.emit(Effect::Reply(op, reply, Order::AtOnce));
+        self.backend.reply(op, reply, Order::AtOnce);
     }
     /// Sets `timer` to go off after `span` on this node's clock, replacing an earlier setting.
     pub fn arm(&mut self, timer: P::Timer, span: Span) {
-        self.backend.emit(Effect::Arm(timer, span));
+        self.backend.arm(timer, span);
     }
     /// Sets `timer` to go off when this node's machine has done `work`, after all that it was given before. An earlier
     /// setting is replaced, though what it stood for is done all the same.
@@ -476,7 +488,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
     }
     /// Cancels `timer` if it is set.
     pub fn disarm(&mut self, timer: P::Timer) {
-        self.backend.emit(Effect::Disarm(timer));
+        self.backend.disarm(timer);
     }
     /// One of `0..n` (0 where `n` is 0 or 1): drawn by the simulator, each in turn by an explorer.
     pub fn choose(&mut self, n: u32) -> u32 {
@@ -495,6 +507,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
         self.disk
     }
     /// Changes what survives a crash. Readable at once, durable when the disk has synced.
+    #[inline(always)]
     pub fn write(&mut self, write: <P::Disk as Storage>::Write) {
         let inverse = self.disk.apply(write);
         match self.writes {
@@ -524,19 +537,12 @@ impl<'a, P: Protocol> Cx<'a, P> {
 
     /// Runs `body` as a part of this protocol: how a protocol is built of others, and one world mixes them.
     pub fn lift<Q: Protocol>(&mut self, part: &Part<P, Q>, body: impl FnOnce(&mut Cx<'_, Q>)) {
-        self.lift_as(part, false, body);
+        self.lift_through(part.disk, part.wrapping(false), body);
     }
     /// As [`lift`](Self::lift), but nothing the part sends or replies leaves this node: for a replicated part
     /// that every replica runs and only the leader may speak for.
     pub fn lift_muted<Q: Protocol>(&mut self, part: &Part<P, Q>, body: impl FnOnce(&mut Cx<'_, Q>)) {
-        self.lift_as(part, true, body);
-    }
-    fn lift_as<Q: Protocol>(&mut self, part: &Part<P, Q>, muted: bool, body: impl FnOnce(&mut Cx<'_, Q>)) {
-        let wrap = |effect| match effect {
-            Effect::Send(..) | Effect::Reply(..) if muted => None,
-            effect => Some(part.wrap(effect)),
-        };
-        self.lift_through(part.disk, wrap, body);
+        self.lift_through(part.disk, part.wrapping(true), body);
     }
     /// As [`lift`](Self::lift), but whoever lifts sees each effect of the part and says what comes of it: for a
     /// protocol that must know what its part does, as the recorder of a snapshot must. `disk` finds the part's disk, and
@@ -578,8 +584,12 @@ pub struct Part<P: Protocol, Q: Protocol> {
 }
 
 impl<P: Protocol, Q: Protocol> Part<P, Q> {
-    fn wrap(&self, effect: Effect<Q>) -> Effect<P> {
-        effect.map(self.msg, self.timer, self.reply, self.write)
+    /// What comes of its effects. Of one type wherever the part is lifted, so it is compiled once.
+    fn wrapping(&self, muted: bool) -> impl FnMut(Effect<Q>) -> Option<Effect<P>> {
+        move |effect| match effect {
+            Effect::Send(..) | Effect::Reply(..) if muted => None,
+            effect => Some(effect.map(self.msg, self.timer, self.reply, self.write)),
+        }
     }
 }
 
@@ -588,19 +598,29 @@ struct Lifted<'a, P: Protocol, W> {
     wrap: W,
 }
 
+/// Hands an effect of a part on: by its own way, if it is still of its kind when it is wrapped.
+macro_rules! hand_on {
+    ($method:ident, $Kind:ident($($name:ident: $type:ty),*)) => {
+        fn $method(&mut self, $($name: $type),*) {
+            match (self.wrap)(Effect::$Kind($($name),*)) {
+                Some(Effect::$Kind($($name),*)) => self.outer.$method($($name),*),
+                Some(effect) => self.outer.emit(effect),
+                None => {}
+            }
+        }
+    };
+}
+
 impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend<Q> for Lifted<'_, P, W> {
     fn emit(&mut self, effect: Effect<Q>) {
         if let Some(effect) = (self.wrap)(effect) {
             self.outer.emit(effect);
         }
     }
-    fn send(&mut self, to: NodeId, msg: Q::Msg, order: Order) {
-        match (self.wrap)(Effect::Send(to, msg, order)) {
-            Some(Effect::Send(to, msg, order)) => self.outer.send(to, msg, order),
-            Some(effect) => self.outer.emit(effect),
-            None => {}
-        }
-    }
+    hand_on!(send, Send(to: NodeId, msg: Q::Msg, order: Order));
+    hand_on!(reply, Reply(op: OpId, reply: Q::Reply, order: Order));
+    hand_on!(arm, Arm(timer: Q::Timer, span: Span));
+    hand_on!(disarm, Disarm(timer: Q::Timer));
     fn choose(&mut self, choice: Choice) -> u32 {
         self.outer.choose(choice)
     }

@@ -22,12 +22,19 @@ const SHORT: usize = 7;
 /// The first bytes of a text, and how many there are, up to one more: all of a short text.
 #[inline]
 fn head(text: &str) -> u64 {
-    match text.as_bytes().first_chunk() {
-        Some(first) => u64::from_be_bytes(*first) & !0xff | 8,
-        None => {
-            text.bytes().rev().fold(0, |head, byte| head >> 8 | u64::from(byte) << 56) | text.len() as u64
-        }
+    let (bytes, length) = (text.as_bytes(), text.len());
+    if let Some(first) = bytes.first_chunk() {
+        return u64::from_be_bytes(*first) & !0xff | 8;
     }
+    // In pieces that may overlap: the end of a loop over them could not be foreseen.
+    let word = |it: &[u8; 4]| u64::from(u32::from_be_bytes(*it));
+    let byte = |at: usize| u64::from(bytes[at]) << (56 - 8 * at);
+    length as u64
+        | match (bytes.first_chunk(), bytes.last_chunk()) {
+            (Some(first), Some(last)) => word(first) << 32 | word(last) << (64 - 8 * length),
+            _ if length > 0 => byte(0) | byte(length / 2) | byte(length - 1),
+            _ => 0,
+        }
 }
 
 /// A text that is looked for among keys.

@@ -5,7 +5,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::table::Table;
 use super::{Answer, Op, Refusal};
-use crate::sim::Value;
+use crate::sim::{Value, own};
 
 /// Keys and values, in the order of the keys. Copies share everything until one of them writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -19,19 +19,31 @@ impl Kv {
 
     /// Makes `key` hold `value`; returns what it held.
     fn set(&mut self, key: &Arc<str>, value: Value) -> Value {
-        let table = triomphe::Arc::make_mut(&mut self.0);
+        let table = own(&mut self.0);
         let held = if value == Value::Null { table.remove(key) } else { table.insert(key, value) };
         held.unwrap_or_default()
     }
 
     /// Carries out one operation.
+    #[inline]
     pub fn apply(&mut self, op: &Op) -> Answer {
         match op {
-            Op::Put { key, value } => {
-                self.set(key, value.clone());
+            Op::Put { key, value } if !matches!(value, Value::Null) => {
+                self.put(key, value);
                 Answer::Done
             }
-            Op::Delete { key } => {
+            _ => self.apply_other(op),
+        }
+    }
+
+    /// What most commands are, apart from all else.
+    fn put(&mut self, key: &Arc<str>, value: &Value) {
+        own(&mut self.0).insert(key, value.clone());
+    }
+
+    fn apply_other(&mut self, op: &Op) -> Answer {
+        match op {
+            Op::Put { key, .. } | Op::Delete { key } => {
                 self.set(key, Value::Null);
                 Answer::Done
             }

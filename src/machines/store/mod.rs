@@ -85,6 +85,7 @@ macro_rules! machines {
                 }
             }
             /// Carries out one operation.
+            #[inline]
             pub fn apply(&mut self, op: &Op) -> Answer {
                 match self {
                     $(Self::$Variant(it) => it.apply(op),)*

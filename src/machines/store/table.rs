@@ -6,7 +6,7 @@ use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 
 use super::key::{Key, Wanted};
-use crate::sim::sorted::Position;
+use crate::sim::sorted::{Hint, Position};
 use crate::sim::{Aside, SortedMap, Value};
 
 /// So few keys are searched as fast as they are looked up, and explorations copy them by the million.
@@ -20,14 +20,15 @@ const HINTS: usize = 1024;
 pub(super) struct Table {
     map: SortedMap<Key, Value>,
     /// By their hashes, where keys were when they were written last. Another key may be there by now.
-    hints: Aside<Vec<Position>>,
+    hints: Aside<Vec<Hint>>,
 }
 
 impl Table {
     /// Where a key is, if its hint is right.
-    #[inline]
+    #[inline(always)]
     fn hinted(&self, key: Wanted<'_>) -> Option<Position> {
-        let at = *self.hints.get(key.hash() as usize % HINTS)?;
+        // Of few keys, the first is as good a guess as any.
+        let at = self.hints.get(key.hash() as usize % HINTS).copied().unwrap_or_default().into();
         self.map.key_at(at).is_some_and(|it| key.compare(it).is_eq()).then_some(at)
     }
 
@@ -42,21 +43,23 @@ impl Table {
     }
 
     /// Makes a key hold a value; returns what it held.
+    #[inline]
     pub fn insert(&mut self, key: &Arc<str>, value: Value) -> Option<Value> {
-        let wanted = Wanted::new(key);
-        match self.hinted(wanted).or_else(|| self.search_and_hint(wanted)) {
+        match self.hinted(Wanted::new(key)) {
             Some(at) => Some(std::mem::replace(self.map.value_at_mut(at), value)),
-            None => self.map.insert(key.clone().into(), value),
+            None => self.insert_and_hint(key, value),
         }
     }
 
-    fn search_and_hint(&mut self, key: Wanted<'_>) -> Option<Position> {
-        let at = self.search(key)?;
+    #[inline(never)]
+    fn insert_and_hint(&mut self, key: &Arc<str>, value: Value) -> Option<Value> {
+        let wanted = Wanted::new(key);
+        let Some(at) = self.search(wanted) else { return self.map.insert(key.clone().into(), value) };
         if self.map.len() > FEW {
-            self.hints.resize(HINTS, Position::default());
-            self.hints[key.hash() as usize % HINTS] = at;
+            self.hints.resize(HINTS, Hint::default());
+            self.hints[wanted.hash() as usize % HINTS] = at.into();
         }
-        Some(at)
+        Some(std::mem::replace(self.map.value_at_mut(at), value))
     }
 
     pub fn remove(&mut self, key: &Arc<str>) -> Option<Value> {

@@ -416,7 +416,7 @@ impl Replica {
             self.executed += 1;
             if let Some(request) = agreed.proposal {
                 let session = request.command.session;
-                let answer = self.state.apply(&request.command, self.memory());
+                let answer = self.state.apply(&request.command, self.memory(), Clone::clone);
                 let lane = (session.client, session.lane);
                 if self.pending.get(&lane).is_some_and(|it| it.command.session.seq <= session.seq) {
                     self.pending.remove(&lane);

@@ -199,6 +199,7 @@ impl Client {
     }
 
     /// Others serve now, or join.
+    #[cold]
     fn on_config(&mut self, cx: &mut Cx<'_, Node>, told: &Told) {
         if told.config.epoch <= self.epoch {
             return;

@@ -137,6 +137,14 @@ impl Log {
         Self { before, snapshot: Some(snapshot), entries }
     }
 
+    /// Puts an entry at its end; returns what takes that back.
+    #[inline]
+    fn append(&mut self, entry: Entry) -> Write {
+        let last = self.last();
+        self.entries.push(entry);
+        Write::Cut(last)
+    }
+
     /// The number of the last entry.
     pub fn last(&self) -> u64 {
         self.before + self.entries.len() as u64
@@ -164,21 +172,16 @@ impl Log {
     }
 }
 
-impl Storage for Disk {
-    type Write = Write;
-
-    fn apply(&mut self, write: Write) -> Write {
+impl Disk {
+    #[inline(never)]
+    fn apply_any(&mut self, write: Write) -> Write {
         if let Write::Service(write) = write {
             return Write::Service(self.service().apply(write));
         }
         let kept = self.own_mut();
         let log = &mut kept.log;
         match write {
-            Write::Append(entry) => {
-                let last = log.last();
-                log.entries.push(entry);
-                Write::Cut(last)
-            }
+            Write::Append(entry) => log.append(entry),
             Write::Promise(new) => Write::Promise(std::mem::replace(&mut kept.promise, new)),
             Write::Life { incarnation, since } => Write::Life {
                 incarnation: std::mem::replace(&mut kept.incarnation, incarnation),
@@ -196,6 +199,18 @@ impl Storage for Disk {
             }
             Write::Log(new) => Write::Log(std::mem::replace(log, new)),
             Write::Service(write) => Write::Service(write), // seen to above
+        }
+    }
+}
+
+impl Storage for Disk {
+    type Write = Write;
+
+    #[inline(always)]
+    fn apply(&mut self, write: Write) -> Write {
+        match (self, write) {
+            (Self::Own(kept), Write::Append(entry)) => kept.log.append(entry), // the way of a request
+            (disk, write) => disk.apply_any(write),
         }
     }
 

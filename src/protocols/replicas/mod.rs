@@ -82,6 +82,14 @@ const DETECTOR: Part<Node, detector::Node> = Part {
     write: |()| Write::Extend(Vec::new()),
 };
 
+#[cold]
+fn tell_service(service: &mut Service, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+    match msg {
+        Msg::Service(msg) => cx.lift(&SERVICE, |cx| service.on_message(cx, from, msg)),
+        _ => cx.note("request to the service", 0),
+    }
+}
+
 impl Protocol for Node {
     type Msg = Msg;
     type Timer = Timer;
@@ -104,13 +112,10 @@ impl Protocol for Node {
         }
     }
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
-        match (self, msg) {
-            (Self::Server(server), msg) => server.on_message(cx, from, msg),
-            (Self::Client(client), msg) => client.on_message(cx, from, msg),
-            (Self::Service(service), Msg::Service(msg)) => {
-                cx.lift(&SERVICE, |cx| service.on_message(cx, from, msg));
-            }
-            (Self::Service(_), _) => cx.note("request to the service", 0),
+        match self {
+            Self::Server(server) => server.on_message(cx, from, msg),
+            Self::Client(client) => client.on_message(cx, from, msg),
+            Self::Service(service) => tell_service(service, cx, from, msg),
         }
     }
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {

@@ -21,6 +21,26 @@ pub struct SortedMap<K, V>(pub(super) Runs<(K, V)>);
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Position(At);
 
+/// A position in a quarter of the room, to be tried first by who looks for a key: in the largest maps it may become another.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Hint(u32);
+
+/// Bits of a hint that tell the place in a run.
+const INDEX_BITS: u32 = 9;
+
+impl From<Position> for Hint {
+    fn from(Position(at): Position) -> Self {
+        Self((at.run << INDEX_BITS | at.index) as u32)
+    }
+}
+
+impl From<Hint> for Position {
+    #[inline]
+    fn from(Hint(hint): Hint) -> Self {
+        Self(At { run: (hint >> INDEX_BITS) as usize, index: (hint % (1 << INDEX_BITS)) as usize })
+    }
+}
+
 impl<K, V> SortedMap<K, V> {
     /// An empty one, which takes no memory.
     pub const fn new() -> Self {
@@ -112,10 +132,14 @@ impl<K, V> SortedMap<K, V> {
 }
 
 impl<K: Ord, V> SortedMap<K, V> {
+    #[inline]
     fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<(At, &(K, V)), At>
     where
         K: Borrow<Q>,
     {
+        if matches!(&self.0, Runs::One(run) if run.is_empty()) {
+            return Err(At::default()); // many are, as long as nothing goes wrong
+        }
         self.0.search(|it| it.0.borrow().cmp(key))
     }
     /// The value of a key.

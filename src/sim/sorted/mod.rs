@@ -23,5 +23,5 @@ mod tests;
 
 pub use entry::Entry;
 pub use iter::{IntoIter, Iter, IterMut, Keys};
-pub use map::{Position, SortedMap};
+pub use map::{Hint, Position, SortedMap};
 pub use set::SortedSet;

@@ -18,8 +18,8 @@ pub(super) struct Many<T> {
 /// Where an item is, or would be: that may be at the end of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct At {
-    run: usize,
-    index: usize,
+    pub run: usize,
+    pub index: usize,
 }
 
 pub(super) type Items<'a, T> = Flat<slice::Iter<'a, T>, slice::Iter<'a, Vec<T>>>;

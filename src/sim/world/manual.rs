@@ -228,7 +228,7 @@ impl<P: Protocol> World<P> {
         self.up(id)?;
         let count = self.nodes.len() as u32;
         let machine = &mut self.nodes[id.index()].machine;
-        Port { id, core: &mut self.core, machine, count, effects: 0 }.arm(timer, span);
+        Port { id, core: &mut self.core, machine, count, effects: 0 }.set_timer(timer, span);
         Ok(())
     }
 

@@ -26,23 +26,16 @@ pub(super) struct Port<'a, P: Protocol> {
 
 impl<P: Protocol> Backend<P> for Port<'_, P> {
     fn emit(&mut self, effect: Effect<P>) {
-        if let Effect::Remark(what, number) = effect {
-            // Does not count: whether there are any hangs on who looks on.
-            return self.core.record(RowKind::Remark, self.id, NOBODY, number, || what);
-        }
-        if !self.has_effect() {
-            return;
-        }
         match effect {
-            Effect::Send(to, msg, order) => self.send_in(order, to, msg),
-            Effect::Reply(op, reply, order) => match order {
-                Order::AfterWrites if !self.machine.disk.durable() => {
-                    self.machine.disk.hold(Held::Reply(op, reply))
-                }
-                _ => self.reply(op, reply),
-            },
+            Effect::Send(to, msg, order) => self.send(to, msg, order),
+            Effect::Reply(op, reply, order) => self.reply(op, reply, order),
             Effect::Arm(timer, span) => self.arm(timer, span),
-            Effect::Disarm(timer) => self.machine.timers.disarm(&timer),
+            Effect::Disarm(timer) => self.disarm(timer),
+            // Does not count: whether there are any hangs on who looks on.
+            Effect::Remark(what, number) => {
+                self.core.record(RowKind::Remark, self.id, NOBODY, number, || what)
+            }
+            _ if !self.has_effect() => {}
             Effect::Work(timer, work) => self.work(timer, work),
             Effect::Watch(node, after) => {
                 self.core.watchers.set((self.id, self.machine.incarnation), node, after)
@@ -56,13 +49,34 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
                 self.machine.disk.wrote(inverse, &self.core.disk_model);
             }
             Effect::Note(what, number) => self.note(what, number),
-            Effect::Remark(..) => {}
         }
     }
 
     fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
         if self.has_effect() {
             self.send_in(order, to, msg);
+        }
+    }
+
+    fn reply(&mut self, op: OpId, reply: P::Reply, order: Order) {
+        match order {
+            _ if !self.has_effect() => {}
+            Order::AfterWrites if !self.machine.disk.durable() => {
+                self.machine.disk.hold(Held::Reply(op, reply))
+            }
+            _ => self.core.answer(self.id, op, reply),
+        }
+    }
+
+    fn arm(&mut self, timer: P::Timer, span: Span) {
+        if self.has_effect() {
+            self.set_timer(timer, span);
+        }
+    }
+
+    fn disarm(&mut self, timer: P::Timer) {
+        if self.has_effect() {
+            self.machine.timers.disarm(&timer);
         }
     }
 
@@ -131,11 +145,7 @@ impl<P: Protocol> Port<'_, P> {
         self.core.transmit(self.id, to, msg, Passing { first, last: now }, self.machine, self.count);
     }
 
-    fn reply(&mut self, op: OpId, reply: P::Reply) {
-        self.core.answer(self.id, op, reply);
-    }
-
-    pub(super) fn arm(&mut self, timer: P::Timer, span: Span) {
+    pub(super) fn set_timer(&mut self, timer: P::Timer, span: Span) {
         let Machine { timers, clock, timer_rng, .. } = &mut *self.machine;
         let span = Span { min: span.min, max: span.max.max(span.min) };
         let armed = clock.counter_at(self.core.now);
@@ -171,7 +181,7 @@ impl<P: Protocol> Port<'_, P> {
         while let Some(held) = self.machine.disk.release() {
             match held {
                 Held::Send(to, msg) => self.send_in(Order::AtOnce, to, msg),
-                Held::Reply(op, reply) => self.reply(op, reply),
+                Held::Reply(op, reply) => self.core.answer(self.id, op, reply),
             }
         }
         if let Some(takes) = self.machine.disk.begin_sync(&self.core.disk_model, self.core.now) {

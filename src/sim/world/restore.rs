@@ -115,7 +115,7 @@ impl<P: Protocol> World<P> {
             machine.processor.free_at = self.core.now;
             let id = NodeId(index as u32);
             let mut port = Port { id, core: &mut self.core, machine, count, effects: 0 };
-            timers.into_iter().for_each(|(timer, span)| port.arm(timer, span));
+            timers.into_iter().for_each(|(timer, span)| port.set_timer(timer, span));
         }
         for (from, to, msg) in messages {
             let kind = if self.core.trace.full() { label(&msg) } else { "" };

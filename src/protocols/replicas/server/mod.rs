@@ -114,7 +114,7 @@ impl Server {
         };
         let memory = self.memory();
         for entry in kept.log.after_number(kept.log.snapshot().map_or(0, |it| it.index)) {
-            self.replica.apply(&entry.0, memory);
+            self.replica.apply(&entry.0, memory, |_| ());
         }
         self.applied = kept.log.last();
     }

@@ -260,17 +260,25 @@ impl Server {
     }
 
     /// Sends everybody below what they were not sent yet.
-    #[inline]
+    #[inline(always)]
     pub(super) fn hand_on(&mut self, cx: &mut Cx<'_, Node>) {
-        let count = self.office.as_ref().map_or(0, |it| it.below.len());
-        for at in 0..count {
-            let lacks = |office: &Office| office.below[at].sent < cx.disk().own().log.last();
+        let Some(office) = self.office.as_ref().filter(|it| !it.below.is_empty()) else { return };
+        let last = cx.disk().own().log.last();
+        match &office.below[..] {
+            [next] if next.sent < last => self.hand_on_to(cx, 0),
+            [_] if self.config.scheme != Scheme::Active => {}
+            _ => self.hand_on_to_all(cx, last),
+        }
+        self.mind_others(cx);
+    }
+
+    #[inline(never)]
+    fn hand_on_to_all(&mut self, cx: &mut Cx<'_, Node>, last: u64) {
+        for at in 0..self.office.as_ref().map_or(0, |it| it.below.len()) {
+            let lacks = |office: &Office| office.below[at].sent < last;
             if self.config.scheme == Scheme::Active || self.office.as_ref().is_some_and(lacks) {
                 self.hand_on_to(cx, at);
             }
-        }
-        if count > 0 && !self.resends {
-            self.mind_others(cx);
         }
     }
 
@@ -333,7 +341,14 @@ impl Server {
     /// Sees to it that what was not acknowledged is sent again, and what is missing asked for.
     #[inline]
     pub(super) fn mind_others(&mut self, cx: &mut Cx<'_, Node>) {
-        if !self.resends && self.lacks_something() {
+        if !self.resends {
+            self.begin_to_mind(cx);
+        }
+    }
+
+    #[cold]
+    fn begin_to_mind(&mut self, cx: &mut Cx<'_, Node>) {
+        if self.lacks_something() {
             self.resends = true;
             let below = self.office.iter_mut().flat_map(|it| &mut it.below);
             below.for_each(|it| it.seen = it.acked);

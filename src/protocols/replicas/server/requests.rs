@@ -62,11 +62,11 @@ impl Server {
         let (memory, own) = (self.memory(), cx.disk().own());
         let ahead = self.ahead.get_or_insert_with(|| {
             let mut ahead = self.replica.clone();
-            own.log.after_number(self.applied).for_each(|it| drop(ahead.apply(&it.0, memory)));
+            own.log.after_number(self.applied).for_each(|it| ahead.apply(&it.0, memory, |_| ()));
             ahead
         });
         let before = ahead.count;
-        let answer = ahead.apply(command, memory);
+        let answer = ahead.apply(command, memory, Answer::clone);
         let effect = Effect::State { machine: ahead.machine.clone(), answer };
         (ahead.count > before).then(|| Arc::new(Named { session: command.session, effect }.into()))
     }
@@ -168,13 +168,13 @@ impl Server {
     }
 
     /// Sees how much is settled by now, and carries that out. Whether it was more than before.
-    #[inline]
+    #[inline(always)]
     pub(super) fn advance(&mut self, cx: &mut Cx<'_, Node>) -> bool {
         let last = cx.disk().own().log.last();
         let (scheme, early) = (self.config.scheme, self.is_early());
         let Some(office) = &self.office else { return false };
         let settled = if early && office.is_first() { last } else { office.settle(scheme, last) };
-        self.settle(cx, settled)
+        settled > office.settled && self.settle(cx, settled)
     }
 
     /// Everything up to a number is settled: carries it out, and answers whom it is to answer. Whether it was not before.
@@ -194,9 +194,8 @@ impl Server {
         while self.applied < settled {
             let Some(command) = cx.disk().own().log.get(self.applied + 1) else { break };
             let session = command.session;
-            let answer = self.replica.apply(command, memory);
             self.applied += 1;
-            if answers {
+            if let Some(answer) = self.replica.apply(command, memory, |it| answers.then(|| it.clone())) {
                 tell(cx, session, epoch, answer);
             }
         }
