@@ -105,7 +105,7 @@ impl Client {
             Call::Get { key, manner } => self.begin(cx, op, Place::of(key), What::Get, manner, None),
             Call::Put { key, value, context, manner } => {
                 let place = Place::of(key);
-                let what = self.put(&place, value, context);
+                let what = self.put(&place, value, context.map(Arc::unwrap_or_clone));
                 self.begin(cx, op, place, what, manner, None);
             }
             Call::Update { key, value, manner } => {
@@ -116,11 +116,11 @@ impl Client {
     }
 
     /// The next write of a key; by default it replaces what the client has read of it last.
-    fn put(&mut self, place: &Place, value: Option<Value>, given: Option<Arc<Context>>) -> What {
+    fn put(&mut self, place: &Place, value: Option<Value>, given: Option<Context>) -> What {
         let known = self.known(place);
         known.asked += 1;
         let (number, is_unread) = (known.asked, known.is_unread);
-        let last = || if is_unread { Arc::default() } else { Arc::new(context(&known.siblings)) };
+        let last = || if is_unread { Context::default() } else { context(&known.siblings) };
         What::Put { value, context: given.unwrap_or_else(last), number }
     }
 
@@ -132,7 +132,7 @@ impl Client {
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         self.down.remove(cx, from);
         match msg {
-            Msg::Told { lane, seq, answer } => self.on_told(cx, from, lane, seq, &answer),
+            Msg::Told { lane, seq, answer } => self.on_told(cx, from, lane, seq, answer),
             Msg::Members(facts) => {
                 self.wake();
                 self.view.iter_mut().for_each(|it| it.follow(&facts));
@@ -256,22 +256,22 @@ impl Client {
         self.finish(cx, lane, asking.op, reply);
     }
 
-    fn on_told(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lane: u32, seq: u64, answer: &Answer) {
+    fn on_told(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lane: u32, seq: u64, answer: Answer) {
         let Some(slot) = self.lanes.get_mut(lane as usize).filter(|it| it.seq == seq) else { return };
         let Some(Asking { op, ask, manner, then, .. }) = slot.asking.take() else { return };
         let reply = match answer {
             Answer::Got { siblings, fastest } => {
                 let known = self.known(&ask.place);
-                (known.fastest, known.is_unread) = (*fastest, false);
-                if let Some(all) = known.siblings.merged(siblings) {
+                (known.fastest, known.is_unread) = (fastest, false);
+                if let Some(all) = known.siblings.merged(&siblings) {
                     known.siblings = all;
                 }
-                let context = context(siblings);
+                let context = context(&siblings);
                 // Where there is nothing to merge, nothing is written.
                 let then = then.filter(|it| it.is_some() || !siblings.values().is_empty());
                 if let Some(value) = then {
                     let value = Some(value.unwrap_or_else(|| union(&siblings.values())));
-                    let what = self.put(&ask.place, value, Some(Arc::new(context)));
+                    let what = self.put(&ask.place, value, Some(context));
                     return self.start(cx, lane, op, ask.place.clone(), what, manner, None);
                 }
                 let is_there = !siblings.is_deleted() && !siblings.is_empty();
@@ -280,7 +280,7 @@ impl Client {
             }
             Answer::Put { dot, stamp } => {
                 let What::Put { value, context, .. } = &ask.what else { return };
-                let (dot, seen, stamp, request) = (*dot, context.seen.clone(), stamp.clone(), ask.request());
+                let (seen, request) = (context.seen.clone(), ask.request());
                 let new = Version { dot, value: value.clone(), seen, stamp, request };
                 let context = (!manner.brief).then(|| Arc::new(new.context()));
                 let known = self.known(&ask.place);
@@ -293,7 +293,7 @@ impl Client {
             }
             // Whoever was asked before may have done it, and be silent since.
             Answer::Unavailable { reached, spread } => {
-                unavailable(&ask, *reached, *spread || !ask.skip.is_empty())
+                unavailable(&ask, reached, spread || !ask.skip.is_empty())
             }
         };
         self.finish(cx, lane, op, reply);

@@ -92,10 +92,7 @@ pub enum Write {
 impl Write {
     /// A change of a copy that is there.
     pub fn part(place: Place, change: Change) -> Self {
-        match (&change.goes[..], &change.comes[..]) {
-            ([dot], [new]) => Self::Replace(place, *dot, new.clone()),
-            _ => Self::Change(Box::new((place, change))),
-        }
+        Self::Change(Box::new((place, change)))
     }
 
     /// The key that it is about, if it is about one.
@@ -137,7 +134,27 @@ impl Disk {
 impl Storage for Disk {
     type Write = Write;
 
+    #[inline(always)]
     fn apply(&mut self, write: Write) -> Write {
+        match write {
+            Write::Replace(place, dot, new) => self.replace(place, dot, new), // the way of most writes
+            write => self.apply_any(write),
+        }
+    }
+}
+
+impl Disk {
+    #[inline]
+    fn replace(&mut self, place: Place, dot: Dot, new: Arc<Version>) -> Write {
+        let (own, copy) = (new.dot, self.copies.get_mut(&place));
+        match copy.and_then(|it| it.siblings.replace(dot, new)) {
+            Some(old) => Write::Replace(place, own, old),
+            None => Write::part(place, Change::default()),
+        }
+    }
+
+    #[inline(never)]
+    fn apply_any(&mut self, write: Write) -> Write {
         match write {
             Write::Life(lives, blank, turn) => Write::Life(
                 std::mem::replace(&mut self.lives, lives),
@@ -167,13 +184,7 @@ impl Storage for Disk {
                 }
                 Write::Change(it)
             }
-            Write::Replace(place, dot, new) => {
-                let (own, copy) = (new.dot, self.copies.get_mut(&place));
-                match copy.and_then(|it| it.siblings.replace(dot, new)) {
-                    Some(old) => Write::Replace(place, own, old),
-                    None => Write::part(place, Change::default()),
-                }
-            }
+            Write::Replace(place, dot, new) => self.replace(place, dot, new),
         }
     }
 }
@@ -210,7 +221,11 @@ mod tests {
         for (node, context) in [(1, Context::default()), (2, there.context())] {
             let actor = Actor::new(NodeId(node));
             let new = Rule::Dotted.version(&Siblings::default(), &context, actor, Some(5.into()), 0);
-            writes.push(Write::part(places[2].clone(), there.change(&Arc::new(new)).unwrap()));
+            let (place, new) = (places[2].clone(), Arc::new(new));
+            writes.push(match there.replaced_by(&new) {
+                Some(dot) => Write::Replace(place, dot, new),
+                None => Write::part(place, there.change(&new).unwrap()),
+            });
         }
         let (mut disk, mut undo) = (Disk::default(), Vec::new());
         for write in writes {

@@ -10,7 +10,7 @@ use super::ring::Place;
 use crate::gossip;
 use crate::machines::answered::Session;
 use crate::machines::versions::{Actor, Context, Dot, Siblings, Stamp};
-use crate::sim::{Label, NodeId, Value};
+use crate::sim::{Hashed, Label, NodeId, Value};
 
 /// What a client wants.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -31,6 +31,7 @@ pub struct Ask {
 
 impl Ask {
     /// The name of a write, by which everybody knows it again who is asked for it.
+    #[inline]
     pub fn request(&self) -> Option<Dot> {
         let What::Put { number, .. } = self.what else { return None };
         let actor = Actor::client(self.session.client, (self.session.seq >> 32) as u32);
@@ -49,7 +50,7 @@ pub enum What {
         /// The value; none: what is there is deleted.
         value: Option<Value>,
         /// What the client has read, and replaces.
-        context: Arc<Context>,
+        context: Context,
         /// Which of the writes of this key that the client has asked for in this life, counted from 1.
         #[serde(default)]
         number: u32,
@@ -92,6 +93,13 @@ pub struct Packet {
     pub siblings: Siblings,
 }
 
+impl Packet {
+    /// One to be stored by several.
+    pub fn to_store(place: Place, siblings: Siblings) -> Arc<Hashed<Self>> {
+        Arc::new(Self { place, siblings }.into())
+    }
+}
+
 /// A node of a tree.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Spot {
@@ -118,7 +126,7 @@ pub enum Msg {
         /// Which of the lane's operations.
         seq: u64,
         /// The answer.
-        answer: Arc<Answer>,
+        answer: Answer,
     },
     /// A member hands a request on to one who coordinates it.
     Pass {
@@ -132,14 +140,14 @@ pub enum Msg {
         /// For which of its requests.
         request: u64,
         /// The answer.
-        answer: Arc<Answer>,
+        answer: Answer,
     },
     /// Versions to store.
     Store {
         /// For which of the sender's requests; 0: none, and no answer.
         request: u64,
         /// The versions.
-        packet: Arc<Packet>,
+        packet: Arc<Hashed<Packet>>,
         /// Whether they are for a copy of its own.
         copy: bool,
         /// For whom they are to be kept.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use triomphe::Arc;
 
 use super::ring::Place;
-use crate::sim::{Data, SortedMap};
+use crate::sim::{Data, SortedMap, own};
 
 /// Something about each key. Written down, it is one map.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,14 +80,14 @@ impl<V: Data> Shelves<V> {
     /// What there is about a key, to be changed.
     pub fn get_mut(&mut self, place: &Place) -> Option<&mut V> {
         let at = self.find(place)?;
-        Arc::make_mut(&mut self.shelves[at]).get_mut(place)
+        own(&mut self.shelves[at]).get_mut(place)
     }
 
     /// Replaces what there is about a key; returns that.
     pub fn put(&mut self, place: Place, value: Option<V>) -> Option<V> {
         let Some(value) = value else {
             let at = self.find(&place)?;
-            let before = Arc::make_mut(&mut self.shelves[at]).remove(&place);
+            let before = own(&mut self.shelves[at]).remove(&place);
             if self.shelves[at].is_empty() {
                 self.shelves.remove(at);
                 self.fill(shelf(place.hash), false);
@@ -99,7 +99,11 @@ impl<V: Data> Shelves<V> {
 
     /// What there is about a key, to be changed; if there is nothing, something new.
     pub fn get_or_put(&mut self, place: &Place, new: impl FnOnce() -> V) -> &mut V {
-        self.shelf_of(place).entry(place.clone()).or_insert_with(new)
+        let shelf = self.shelf_of(place);
+        match shelf.position_by(|it| it.cmp(place)) {
+            Some(at) => shelf.value_at_mut(at),
+            None => shelf.entry(place.clone()).or_insert_with(new),
+        }
     }
 
     /// The shelf of a place, on which something is about to be put.
@@ -111,7 +115,7 @@ impl<V: Data> Shelves<V> {
             self.fill(number, true);
             at
         });
-        Arc::make_mut(&mut self.shelves[at])
+        own(&mut self.shelves[at])
     }
 
     /// Everything between two places, both included.

@@ -21,7 +21,7 @@ use super::ring::Place;
 use super::{GOSSIP, Node, Nodes};
 use crate::gossip::{self, Style};
 use crate::machines::answered::Answered;
-use crate::machines::versions::{Dot, Rule, Siblings};
+use crate::machines::versions::{Dot, Rule, Siblings, Version};
 use crate::sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
 
 pub use moving::Fetching;
@@ -151,26 +151,45 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        let is_calm = self.view.as_ref().is_some_and(|it| it.lost.is_empty()) && self.down.0.is_empty();
+        if !is_calm && !self.hears(cx, from, &msg) {
+            return;
+        }
+        // The way of a write, apart from all else.
+        match msg {
+            Msg::Ask(ask) => self.on_ask(cx, ask),
+            Msg::Store { request, packet, copy, hints } => {
+                self.on_store(cx, from, request, &packet, copy, hints.as_deref());
+            }
+            Msg::Stored { request, took } => self.on_stored(cx, from, request, took),
+            msg => self.on_other(cx, from, msg),
+        }
+    }
+
+    /// Somebody says something, so it can be reached. Whether it is listened to.
+    #[inline(never)]
+    fn hears(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: &Msg) -> bool {
         self.wake();
         if self.view().lost.contains(&from) {
             // It may have been away for so long that it would bring back what is deleted.
             if !matches!(msg, Msg::Gossip(gossip::Msg::Rest(_))) {
                 cx.send(from, Msg::Gossip(gossip::Msg::Rest(self.gossip.facts.clone())));
             }
-            return;
+            return false;
         }
         if self.down.remove(cx, from) {
             self.away.remove(&from);
             self.hand_off_soon(cx);
         }
+        true
+    }
+
+    #[inline(never)]
+    fn on_other(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
-            Msg::Ask(ask) => self.on_ask(cx, ask),
+            Msg::Ask(_) | Msg::Store { .. } | Msg::Stored { .. } => {} // seen to
             Msg::Pass { request, ask } => self.on_pass(cx, from, request, ask),
-            Msg::Passed { request, answer } => self.on_passed(cx, request, &answer),
-            Msg::Store { request, packet, copy, hints } => {
-                self.on_store(cx, from, request, &packet, copy, hints.as_deref());
-            }
-            Msg::Stored { request, took } => self.on_stored(cx, from, request, took),
+            Msg::Passed { request, answer } => self.on_passed(cx, request, answer),
             Msg::Read { request, place } => {
                 let siblings = held(cx.disk(), &place);
                 cx.send(from, Msg::Holds { request, siblings });
@@ -227,7 +246,7 @@ impl Server {
             Call::Send { key, to } => {
                 let place = Place::of(key);
                 let siblings = held(cx.disk(), &place);
-                let packet = Arc::new(Packet { place, siblings });
+                let packet = Packet::to_store(place, siblings);
                 cx.send(to, Msg::Store { request: 0, packet, copy: true, hints: None });
                 Reply::Done
             }
@@ -262,20 +281,38 @@ impl Server {
 
     /// Adds versions to its copy of a key.
     fn store(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) {
+        // Mostly one version comes, and one goes.
+        if let Some(new) = self.only_value(packet)
+            && let Some(record) = cx.disk().record(&packet.place)
+            && let Some(old) = record.siblings.replaced_by(new)
+            && record.siblings.versions().len() < MANY
+        {
+            cx.write(Write::Replace(packet.place.clone(), old, new.clone()));
+            return self.mark(&packet.place);
+        }
+        self.merge(cx, packet);
+    }
+
+    /// The one version of a packet, if those that it does not replace can stay as they are, and need not be copied.
+    fn only_value<'a>(&self, packet: &'a Packet) -> Option<&'a Arc<Version>> {
+        match packet.siblings.versions() {
+            [new] if new.value.is_some() && self.config.versions != Rule::Timestamp => Some(new),
+            _ => None,
+        }
+    }
+
+    #[inline(never)]
+    fn merge(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) {
         let Packet { place, siblings } = packet;
         if siblings.is_empty() {
             return;
         }
         let disk = cx.disk();
         let known = disk.record(place);
-        // Mostly one version comes, and few go: then those that stay need not be copied.
-        let change = match (known, siblings.versions()) {
-            (Some(record), [new]) if new.value.is_some() && self.config.versions != Rule::Timestamp => {
-                // A name that this node has given stays on its disk, though the write may have come from elsewhere before.
-                record.siblings.change(new).filter(|it| !it.is_none() || new.dot.actor.node != cx.id)
-            }
-            _ => None,
-        };
+        let change = known.zip(self.only_value(packet)).and_then(|(record, new)| {
+            // A name that this node has given stays on its disk, though the write may have come from elsewhere before.
+            record.siblings.change(new).filter(|it| !it.is_none() || new.dot.actor.node != cx.id)
+        });
         let (write, count) = match (change, known) {
             (Some(change), _) if change.is_none() => return,
             (Some(change), known) => {
@@ -302,9 +339,7 @@ impl Server {
             cx.note("siblings", count as u64);
         }
         cx.write(write);
-        if !self.breaks(Mutant::Unmarked) {
-            self.mark(place);
-        }
+        self.mark(place);
     }
 
     /// It forgets versions, and with them which names it has given to writes of that key. Where it may have given some under

@@ -43,11 +43,11 @@ impl Server {
         let reading = Reading { home, asked: Vec::new(), answers: Vec::new(), told: false };
         self.count += 1;
         let request = Request { asker, ask, work: Work::Read(reading), waits: Nodes::new() };
-        self.read_from_others(cx, self.count, request);
+        self.read_from_others(cx, self.count, Box::new(request));
     }
 
     /// Asks all that can be reached and have not been asked.
-    pub(super) fn read_from_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
+    pub(super) fn read_from_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Box<Request>) {
         let Work::Read(reading) = &mut request.work else { return };
         let mut involved = self.involved(cx.id, std::slice::from_ref(&reading.home));
         if !self.config.sloppy {
@@ -79,12 +79,12 @@ impl Server {
         if (waits.is_empty() || !reading.told && reading.is_enough(ask))
             && let Some(request) = self.requests.remove(&number)
         {
-            self.see_if_read(cx, number, *request);
+            self.see_if_read(cx, number, request);
         }
     }
 
     /// Answers a read when enough nodes have said what they have, and repairs copies when all have.
-    fn see_if_read(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
+    fn see_if_read(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Box<Request>) {
         let Work::Read(reading) = &mut request.work else { return };
         let enough = reading.is_enough(&request.ask);
         if !enough && !request.waits.is_empty() {
@@ -93,7 +93,7 @@ impl Server {
         if !reading.told {
             reading.told = true;
             if enough && self.config.repair == Repair::Before {
-                return self.repair_before(cx, request);
+                return self.repair_before(cx, *request);
             }
             let fastest = reading.answers.get(1).or(reading.answers.first()).map_or(cx.id, |it| it.0);
             let reached = reading.answers.len() as u32;
@@ -127,7 +127,7 @@ impl Server {
             self.answer(cx, asker, &ask, answer);
             return self.one_less(cx);
         }
-        let packet = Arc::new(Packet { place: ask.place.clone(), siblings });
+        let packet = Packet::to_store(ask.place.clone(), siblings);
         let involved = self.involved(cx.id, &homes);
         let stands = involved.stands.iter().copied().filter(|it| stored.contains(&it.0)).collect();
         let (copies, answer) = (stored.clone(), Some(answer));
@@ -137,7 +137,7 @@ impl Server {
 
     /// Sends those owners what they lack who have answered.
     fn repair(&mut self, cx: &mut Cx<'_, Node>, ask: &Ask, reading: &Reading) {
-        let packet = Arc::new(Packet { place: ask.place.clone(), siblings: reading.found() });
+        let packet = Packet::to_store(ask.place.clone(), reading.found());
         let owners = reading.home.owners();
         for (node, siblings) in reading.answers.iter().filter(|it| owners.contains(&it.0)) {
             if siblings.merged(&packet.siblings).is_none() {

@@ -128,8 +128,10 @@ impl Server {
     /// Takes a request, but no write twice.
     fn take(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
         if let What::Put { .. } = ask.what {
-            let mut is_new = false;
-            self.taken.once(0, &ask.session, Memory::All, || is_new = true);
+            let mut is_new = self.taken.next(&ask.session).is_some();
+            if !is_new {
+                self.taken.once(0, &ask.session, Memory::All, || is_new = true);
+            }
             if !is_new {
                 return;
             }
@@ -161,7 +163,7 @@ impl Server {
         self.count += 1;
         cx.send(first, Msg::Pass { request: self.count, ask: ask.clone() });
         let request = Request { asker, ask, work: Work::Pass, waits: Nodes::from_elem(first, 1) };
-        self.keep(cx, self.count, request);
+        self.keep(cx, self.count, Box::new(request));
     }
 
     fn coordinate(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
@@ -172,9 +174,9 @@ impl Server {
     }
 
     /// The one who coordinates it has an answer.
-    pub(super) fn on_passed(&mut self, cx: &mut Cx<'_, Node>, request: u64, answer: &Answer) {
+    pub(super) fn on_passed(&mut self, cx: &mut Cx<'_, Node>, request: u64, answer: Answer) {
         if let Some(it) = self.requests.remove(&request) {
-            self.answer(cx, it.asker, &it.ask, answer.clone());
+            self.answer(cx, it.asker, &it.ask, answer);
             self.one_less(cx);
         }
     }
@@ -192,7 +194,6 @@ impl Server {
             // Whoever was asked before may have done it, and be silent since; or this node, and has forgotten it.
             *spread |= self.unsure || !ask.skip.is_empty();
         }
-        let answer = Arc::new(answer);
         match asker {
             Asker::Client => {
                 let Session { client, lane, seq } = ask.session;
@@ -236,8 +237,8 @@ impl Server {
     // -- waiting ----------------------------------------------------------------------------------------
 
     /// Keeps a request until everybody has answered, or has not for too long.
-    pub(super) fn keep(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Request) {
-        self.requests.insert(number, Box::new(request));
+    pub(super) fn keep(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Box<Request>) {
+        self.requests.insert(number, request);
         if self.waits.is_none() {
             self.waits = Some(self.count);
             cx.arm(Timer::Wait, Span::exactly(self.config.timeout));
@@ -251,7 +252,7 @@ impl Server {
         let silent = late.iter().flat_map(|it| &self.requests[it].waits).copied().collect::<SortedSet<_>>();
         silent.into_iter().for_each(|node| self.pass_over(cx, node));
         for number in late {
-            let Some(mut request) = self.requests.remove(&number).map(|it| *it) else { continue };
+            let Some(mut request) = self.requests.remove(&number) else { continue };
             let silent = std::mem::take(&mut request.waits);
             match request.work {
                 Work::Pass => {

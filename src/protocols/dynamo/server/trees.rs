@@ -81,8 +81,15 @@ impl Grown {
 
 impl Server {
     /// A key has changed.
+    #[inline]
     pub(super) fn mark(&mut self, place: &Place) {
-        if self.trees.is_empty() {
+        if !self.trees.is_empty() {
+            self.mark_in_tree(place);
+        }
+    }
+
+    fn mark_in_tree(&mut self, place: &Place) {
+        if self.breaks(Mutant::Unmarked) {
             return;
         }
         let part = self.view().ring.part(place.hash) as u32;
@@ -212,7 +219,7 @@ impl Server {
         let Some(record) = cx.disk().record(&packet.place) else { return };
         if packet.siblings.merged(&record.siblings).is_some() {
             let siblings = record.siblings.clone();
-            let packet = Arc::new(Packet { place: packet.place.clone(), siblings });
+            let packet = Packet::to_store(packet.place.clone(), siblings);
             cx.send(from, Msg::Store { request: 0, packet, copy: true, hints: None });
         }
     }

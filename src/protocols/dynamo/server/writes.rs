@@ -9,6 +9,7 @@ use super::*;
 use crate::dynamo::config::Quorum;
 use crate::dynamo::message::{Answer, Ask, What};
 use crate::machines::versions::{Context, Rule, Stamp, Version};
+use crate::sim::Hashed;
 
 /// Where a write belongs: by one ring, or by two while members change.
 pub type Homes = SmallVec<[Home; 1]>;
@@ -17,7 +18,7 @@ pub type Homes = SmallVec<[Home; 1]>;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Writing {
     /// What is written.
-    pub packet: Arc<Packet>,
+    pub packet: Arc<Hashed<Packet>>,
     /// Where it belongs, by each ring.
     pub homes: Homes,
     /// Who was sent a copy.
@@ -44,6 +45,9 @@ impl Count {
     /// Whether a write is on enough nodes, if it is on those that are `stored`.
     pub(super) fn is_enough(self, homes: &[Home], stands: &[(NodeId, NodeId)], stored: &[NodeId]) -> bool {
         let Self { quorum, sloppy, twice } = self;
+        if stored.len() < quorum.w as usize && !twice {
+            return false;
+        }
         homes.iter().all(|home| {
             let owners = home.owners();
             let owns = |node: &&NodeId| owners.contains(node);
@@ -84,7 +88,7 @@ impl Server {
             (version.dot, version.stamp.clone(), version.into())
         });
         let answer = Some(Answer::Put { dot, stamp });
-        let packet = Arc::new(Packet { place: ask.place.clone(), siblings });
+        let packet = Packet::to_store(ask.place.clone(), siblings);
         let (copies, stands, stored) = Default::default();
         let writing = Writing { packet, homes, copies, stands, stored, answer };
         self.begin_writing(cx, asker, ask, writing, involved);
@@ -147,24 +151,36 @@ impl Server {
         involved: Involved,
     ) {
         self.count += 1;
-        let mut request = Request { asker, ask, work: Work::Pass, waits: Nodes::new() };
-        let writing = self.send_on(cx, self.count, &mut request.waits, writing, involved);
-        request.work = Work::Write(writing);
-        self.see_if_written(cx, self.count, request);
+        let request = Box::new(Request { asker, ask, work: Work::Write(writing), waits: Nodes::new() });
+        self.go_on_writing(cx, self.count, request, involved);
+    }
+
+    fn go_on_writing(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        number: u64,
+        mut request: Box<Request>,
+        involved: Involved,
+    ) {
+        let Request { work: Work::Write(writing), waits, .. } = &mut *request else { return };
+        if involved.stands.is_empty() && writing.copies.is_empty() {
+            self.send_copies(cx, number, waits, writing, involved.copies);
+        } else {
+            self.send_on(cx, number, waits, writing, involved);
+        }
+        self.see_if_written(cx, number, request);
     }
 
     /// Sends a write to those who have not been sent it, or not for all for whom they stand in.
+    #[inline(never)]
     fn send_on(
         &mut self,
         cx: &mut Cx<'_, Node>,
         number: u64,
         waits: &mut Nodes,
-        mut writing: Writing,
+        writing: &mut Writing,
         involved: Involved,
-    ) -> Writing {
-        if involved.stands.is_empty() && writing.copies.is_empty() {
-            return self.send_copies(cx, number, waits, writing, involved.copies);
-        }
+    ) {
         // A write is on the disk of who has named it before others hear of it: else a crash would free its name.
         let (all, own) = (involved.all(), cx.id);
         for &node in all.iter().filter(|it| **it == own).chain(all.iter().filter(|it| **it != own)) {
@@ -199,7 +215,6 @@ impl Server {
             }
             writing.stands.extend(owners.into_iter().map(|owner| (node, owner)));
         }
-        writing
     }
 
     /// Sends a write to its owners, all of whom can be reached: as [`send_on`](Self::send_on), with less to mind.
@@ -208,9 +223,9 @@ impl Server {
         cx: &mut Cx<'_, Node>,
         number: u64,
         waits: &mut Nodes,
-        mut writing: Writing,
+        writing: &mut Writing,
         owners: Nodes,
-    ) -> Writing {
+    ) {
         let own = cx.id;
         if owners.contains(&own) {
             self.store(cx, &writing.packet);
@@ -224,17 +239,14 @@ impl Server {
             waits.push(node);
         }
         writing.copies = owners;
-        writing
     }
 
     /// Some have not answered: others stand in for them.
-    pub(super) fn write_to_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
-        let Work::Write(writing) = request.work else { return };
+    pub(super) fn write_to_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Box<Request>) {
+        let Work::Write(writing) = &request.work else { return };
         let left = self.has_left(cx.id);
         let involved = if left { Involved::default() } else { self.involved(cx.id, &writing.homes) };
-        let writing = self.send_on(cx, number, &mut request.waits, writing, involved);
-        request.work = Work::Write(writing);
-        self.see_if_written(cx, number, request);
+        self.go_on_writing(cx, number, request, involved);
     }
 
     pub(super) fn on_store(
@@ -242,7 +254,7 @@ impl Server {
         cx: &mut Cx<'_, Node>,
         from: NodeId,
         request: u64,
-        packet: &Arc<Packet>,
+        packet: &Packet,
         copy: bool,
         hints: Option<&[NodeId]>,
     ) {
@@ -266,7 +278,7 @@ impl Server {
         if waits.is_empty() {
             let is_told = writing.answer.is_none();
             match self.requests.remove(&number) {
-                Some(request) if !is_told => self.see_if_written(cx, number, *request),
+                Some(request) if !is_told => self.see_if_written(cx, number, request),
                 _ => self.one_less(cx),
             }
             return;
@@ -294,7 +306,7 @@ impl Server {
     }
 
     /// Answers a write that enough nodes have, and keeps it until all have it, or somebody in their place.
-    fn see_if_written(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
+    fn see_if_written(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Box<Request>) {
         let Work::Write(writing) = &mut request.work else { return };
         let enough = self.count(&request.ask).is_enough(&writing.homes, &writing.stands, &writing.stored);
         if !enough && !request.waits.is_empty() {

@@ -1,0 +1,188 @@
+//! Sets of dots against plain sets, and siblings against what their writers had seen.
+use std::collections::BTreeSet;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::sim::NodeId;
+
+const RULES: [Rule; 3] = [Rule::Dotted, Rule::Vector { limit: None }, Rule::Timestamp];
+
+fn dot(node: u32, count: u32) -> Dot {
+    Dot { actor: Actor::new(NodeId(node)), count }
+}
+
+proptest! {
+    #[test]
+    fn a_set_of_dots_is_a_set(script in prop::collection::vec((0u32..3, 1u32..9, any::<bool>()), 0..40)) {
+        let (mut seen, mut truth, mut other) = (Seen::default(), BTreeSet::new(), Seen::default());
+        for (node, count, directly) in script {
+            let set = if directly { &mut seen } else { &mut other };
+            *set = set.with([dot(node, count)]);
+            truth.insert(dot(node, count));
+        }
+        let mut both = other.clone();
+        both.join(&seen);
+        prop_assert!(both.has_all(&seen) && both.has_all(&other));
+        seen.join(&other);
+        prop_assert_eq!(&seen, &both);
+        for node in 0..4 {
+            (0..10).for_each(|count| assert_eq!(seen.has(dot(node, count)), truth.contains(&dot(node, count))));
+            let last = truth.iter().filter(|it| it.actor.node.0 == node).map(|it| it.count).max();
+            prop_assert_eq!(seen.last(dot(node, 1).actor), last.unwrap_or(0));
+        }
+        // Runs neither touch nor overlap.
+        let apart = |it: &[Run]| it[0].actor != it[1].actor || it[0].last + 1 < it[1].first;
+        prop_assert!(seen.runs().windows(2).all(apart));
+    }
+}
+
+/// Clients read and write through nodes that exchange what they have now and then, and ask another node for the same once
+/// more. Returns how many values are gone though nobody who had seen them replaced them, and how many are there though
+/// somebody did, or twice; and of how many.
+fn play(rule: Rule, script: &[(u32, u32, u32)]) -> (usize, usize, usize) {
+    let mut nodes = [Siblings::default(), Siblings::default(), Siblings::default()];
+    let mut clients = [Context::default(), Context::default(), Context::default(), Context::default()];
+    // Of each value, those that its writer had seen.
+    let mut truth: Vec<BTreeSet<i64>> = Vec::new();
+    let mut knows: [BTreeSet<i64>; 4] = Default::default();
+    // What each client has asked for last, and how far each node has counted.
+    let mut asked: [Option<(Context, i64, Dot)>; 4] = Default::default();
+    let mut given = [0; 3];
+    for (time, (what, node, who)) in script.iter().enumerate() {
+        let (at, client) = (*node as usize, *who as usize);
+        match what {
+            0 => {
+                clients[client] = nodes[at].context();
+                asked[client] = None;
+                let read = nodes[at].values().into_iter().filter_map(|it| match it {
+                    Value::Int(value) => Some(value),
+                    _ => None,
+                });
+                knows[client] = read.flat_map(|it| truth[it as usize].iter().copied().chain([it])).collect();
+            }
+            1 | 3 => {
+                if *what == 1 {
+                    let value = truth.len() as i64;
+                    let request = Dot { actor: Actor::client(NodeId(9 + who), 1), count: value as u32 + 1 };
+                    asked[client] = Some((clients[client].clone(), value, request));
+                    truth.push(knows[client].clone());
+                    knows[client].insert(value);
+                }
+                let Some((context, value, request)) = asked[client].clone() else { continue };
+                if nodes[at].has_seen(request) {
+                    continue;
+                }
+                let actor = Actor::new(NodeId(*node));
+                let mut new = rule.version(&nodes[at], &context, actor, Some(value.into()), time as Reading);
+                new.dot.count = new.dot.count.max(given[at] + 1);
+                (given[at], new.request) = (new.dot.count, Some(request));
+                clients[client] = new.context();
+                nodes[at] = nodes[at].with(new);
+            }
+            _ => {
+                let from = nodes[(at + 1 + client % 2) % 3].clone();
+                nodes[at] = nodes[at].merged(&from).unwrap_or_else(|| nodes[at].clone());
+            }
+        }
+    }
+    let all = nodes.iter().skip(1).fold(nodes[0].clone(), |all, it| all.merged(it).unwrap_or(all));
+    let left: BTreeSet<i64> = all
+        .values()
+        .into_iter()
+        .filter_map(|it| if let Value::Int(it) = it { Some(it) } else { None })
+        .collect();
+    let replaced: BTreeSet<i64> = truth.iter().flatten().copied().collect();
+    let lost = (0..truth.len() as i64).filter(|it| !replaced.contains(it) && !left.contains(it)).count();
+    let twice = all.values().len().abs_diff(all.versions().len());
+    (lost, left.intersection(&replaced).count() + twice, truth.len())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(4_000))]
+    #[test]
+    fn dots_lose_nothing_and_bring_nothing_back(
+        script in prop::collection::vec((0u32..4, 0u32..3, 0u32..4), 1..60)
+    ) {
+        let (lost, back, _) = play(Rule::Dotted, &script);
+        prop_assert_eq!((lost, back), (0, 0));
+    }
+
+    /// In whatever order copies meet, the same is left.
+    #[test]
+    fn copies_merge_alike_in_any_order(
+        script in prop::collection::vec((0u32..3, 0u32..4), 1..20), rule in prop::sample::select(RULES.to_vec())
+    ) {
+        let mut all: Vec<Siblings> = vec![Siblings::default()];
+        for (time, (node, seen)) in script.iter().enumerate() {
+            let context = all[*seen as usize % all.len()].context();
+            // One node's versions follow each other.
+            let held = all.iter().fold(Siblings::default(), |held, it| held.merged(it).unwrap_or(held));
+            let actor = Actor::new(NodeId(*node));
+            all.push(rule.version(&held, &context, actor, Some((time as i64).into()), time as Reading).into());
+        }
+        let up = all.iter().fold(Siblings::default(), |held, it| held.merged(it).unwrap_or(held));
+        let down = all.iter().rev().fold(Siblings::default(), |held, it| held.merged(it).unwrap_or(held));
+        prop_assert_eq!(&up, &down);
+        prop_assert!(up.merged(&down).is_none());
+    }
+
+    /// One more version changes what merging with it does, and that can be taken back.
+    #[test]
+    fn a_change_is_a_merge_that_can_be_taken_back(
+        script in prop::collection::vec((0u32..3, 0usize..9, any::<bool>()), 1..30),
+        rule in prop::sample::select(RULES.to_vec())
+    ) {
+        let (mut all, mut known) = (Siblings::default(), vec![Siblings::default()]);
+        for (time, (node, seen, late)) in script.into_iter().enumerate() {
+            let context = known[seen % known.len()].context();
+            let actor = Actor::new(NodeId(node));
+            let held = known.iter().fold(Siblings::default(), |held, it| held.merged(it).unwrap_or(held));
+            let mut new =
+                rule.version(&held, &context, actor, Some((time as i64).into()), time as Reading);
+            let client = Actor::client(NodeId(9 + seen as u32 % 3), 1);
+            new.request = Some(Dot { actor: client, count: time as u32 + 1 });
+            let new = Arc::new(new);
+            known.push(new.clone().into());
+            // Some come only later, or twice.
+            let old = known[known.len() / 2].versions().first().cloned();
+            for new in [new].into_iter().chain(old).filter(|_| !late) {
+                let (before, merged) = (all.clone(), all.with(new.clone()));
+                if let Some(dot) = all.replaced_by(&new) {
+                    let mut replaced = all.clone();
+                    prop_assert_eq!(replaced.replace(dot, new.clone()).unwrap().dot, dot);
+                    prop_assert_eq!(&replaced, &merged);
+                }
+                for name in [new.dot, new.name()] {
+                    let has_it = |it: &Arc<Version>| it.is_named(name) || it.seen.has(name);
+                    prop_assert_eq!(all.has_seen(name), all.versions().iter().any(has_it));
+                }
+                // Where the last write wins, a name may come twice: then there is no change to speak of.
+                let Some(mut change) = all.change(&new) else { continue };
+                prop_assert_eq!(change.is_none(), merged == all);
+                all.make(&mut change);
+                prop_assert_eq!(&all, &merged);
+                let mut back = all.clone();
+                back.make(&mut change);
+                prop_assert_eq!(&back, &before);
+                if let ([dot], [new]) = (&change.goes[..], &change.comes[..]) {
+                    prop_assert_eq!(back.replace(*dot, new.clone()).unwrap().dot, *dot);
+                    prop_assert_eq!(back, merged);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn the_other_rules_lose_updates() {
+    let mut rng = crate::sim::Rng::stream(1, crate::sim::Purpose::Hashing, 0, 0);
+    let mut draw = || {
+        (0..40).map(|_| [3, 3, 4].map(|n| rng.below(n) as u32)).map(|[a, b, c]| (a, b, c)).collect::<Vec<_>>()
+    };
+    let scripts: Vec<_> = (0..200).map(|_| draw()).collect();
+    for rule in [Rule::Vector { limit: None }, Rule::Timestamp] {
+        let lost: usize = scripts.iter().map(|it| play(rule, it).0).sum();
+        assert!(lost > 200, "{rule:?}: {lost}");
+    }
+}
