@@ -553,3 +553,36 @@ def test_a_caller_with_0_lets_two_win_the_flag_of_the_notes() -> None:
         pair.test_and_set(node, value)
     with pytest.raises(dl.InvariantViolation, match="OnePrimary"):
         pair.run(until="1s")
+
+
+@pytest.mark.parametrize("kind", FACADES)
+@pytest.mark.parametrize("arbiter", ["flag", None])
+def test_what_needs_epochs_is_refused_without_them(kind: Any, arbiter: str | None) -> None:
+    cluster = kind(3, arbiter=arbiter)
+    for wrong in (lambda: cluster.suspect("n0"), lambda: cluster.join("n3")):
+        with pytest.raises(dl.ParameterError, match=f'arbiter: expected "epoch".*got {arbiter!r}'):
+            wrong()
+    assert cluster.nodes == ["n0", "n1", "n2"]
+    with pytest.raises(dl.ParameterError, match=r'cfg: expected 1 .*"epoch".*got 3'):
+        kind(3, arbiter=arbiter, cfg=3)
+
+
+@pytest.mark.parametrize("authority", ["lease", "confirm"])
+def test_weak_reads_make_sure_of_nothing(authority: str) -> None:
+    with pytest.raises(dl.ParameterError, match=r"reads: expected .*trust"):
+        dl.Chain(3, reads=("weak", authority))
+
+
+def test_a_flag_leaves_room_for_the_epoch_that_follows() -> None:
+    with pytest.raises(dl.ParameterError, match=r"^value: expected"):
+        dl.PrimaryBackup(3, arbiter="flag").test_and_set("n1", 2**32 - 1)
+
+
+@pytest.mark.parametrize(("missed_by", "primary"), [(None, "n1"), ("n1", "n2"), ("n2", "n1")])
+def test_who_wins_an_epoch_deposes_the_primary_and_the_longest_log_leads(missed_by: str | None, primary: str) -> None:
+    pair = dl.PrimaryBackup(3, network=DELAY, check_invariants=True)
+    if missed_by is not None:
+        pair.cut("n0", missed_by, oneway=True)
+    pair.client("ann").put("x", 1)
+    won = pair.run_for("5ms").test_and_set("n2", 1)
+    assert (pair.run_for("1s").primary, won.status) == (primary, "ok")

@@ -99,6 +99,10 @@ class ReplicatedCluster(StoreCluster):
         names = units.names(nodes, "nodes")
         count = units.count(cfg, "cfg")
         service = [SERVICE] if count == 1 else [f"{SERVICE}{number}" for number in range(count)]
+        if arbiter is not None:
+            units.choice(arbiter, "arbiter", ("epoch", "flag"))
+        if count > 1 and arbiter != "epoch":
+            raise ParameterError("cfg", cfg, f'1 with arbiter={arbiter!r}: only arbiter="epoch" runs on Raft')
         if taken := set(names) & set(service):
             allowed = f"names other than {min(taken)}, which is the configuration service's"
             raise ParameterError("nodes", names, allowed)
@@ -113,7 +117,7 @@ class ReplicatedCluster(StoreCluster):
         shared = {
             "servers": names,
             "scheme": self._scheme,
-            "arbiter": "nobody" if arbiter is None else units.choice(arbiter, "arbiter", ("epoch", "flag")),
+            "arbiter": arbiter or "nobody",
             "detector": noticed,
             "lease": _lease(lease, noticed, config.get("authority") == "lease"),
             "retry": patience,
@@ -267,6 +271,11 @@ class ReplicatedCluster(StoreCluster):
 
         Another server takes its place. If it is up, it asks to join again. The last server is never removed.
 
+        Raises
+        ------
+        ParameterError
+            Without ``arbiter="epoch"``: no service looks after servers then.
+
         Examples
         --------
         >>> import distlab as dl
@@ -274,14 +283,18 @@ class ReplicatedCluster(StoreCluster):
         >>> pair.config()["serving"]
         ['n1', 'n2', 'n0']
         """
-        self._needs_service("suspect", node)
+        self._needs_arbiter("suspect", "epoch")
         for service in self._client_config["service"]:
             self.call(service, {self._protocol: {"service": {"suspect": {"node": self._server(node)}}}})
         return self
 
     @journaled
     def test_and_set(self, node: str, value: int) -> Op:
-        """Make a server ask the configuration service to become primary, as in figure 2.6 of the lecture notes.
+        """Make a server ask the configuration service to replace the primary, as in figure 2.6 of the lecture notes.
+
+        With ``arbiter="flag"`` the winner becomes primary. With epochs it wins a new epoch, in which the service
+        chooses as after a crash: the first of the longest logs leads, of a chain the next server. So the winner need
+        not lead, and nothing is lost. A primary that wins stays.
 
         Parameters
         ----------
@@ -304,13 +317,15 @@ class ReplicatedCluster(StoreCluster):
         >>> one.status, two.status, two.reply
         ('ok', 'fail', {'primary_backup': {'tested': {'won': False, 'value': 2}}})
         """
-        self._needs_service("test_and_set", node)
-        call = {"test_and_set": {"value": units.count(value, "value", least=0)}}
+        self._needs_arbiter("test_and_set", "epoch", "flag")
+        call = {"test_and_set": {"value": units.count(value, "value", least=0, most=2**32 - 2)}}  # an epoch follows
         return self.call(self._server(node), {self._protocol: call})
 
-    def _needs_service(self, parameter: str, value: Any) -> None:
-        if not self._client_config["service"]:
-            raise ParameterError(parameter, value, "a cluster with an arbiter")
+    def _needs_arbiter(self, method: str, *allowed: str) -> None:
+        arbiter = self._client_config["arbiter"]
+        if arbiter not in allowed:
+            words = " or ".join(f'"{it}"' for it in allowed)
+            raise ParameterError("arbiter", None if arbiter == "nobody" else arbiter, f"{words} for {method}()")
 
     @journaled
     def join(self, name: str) -> Self:
@@ -319,7 +334,8 @@ class ReplicatedCluster(StoreCluster):
         Raises
         ------
         ParameterError
-            If the name is taken. Servers that were down or removed join again by themselves.
+            If the name is taken: servers that were down or removed join again by themselves. Without
+            ``arbiter="epoch"``: no service lets servers in then.
 
         Examples
         --------
@@ -329,7 +345,7 @@ class ReplicatedCluster(StoreCluster):
         """
         if units.name(name, "name", "the name of a server") in self._world.names:
             raise ParameterError("name", name, "a name that nobody has: servers that are there join by themselves")
-        self._needs_service("name", name)
+        self._needs_arbiter("join", "epoch")
         self._join({name: {self._protocol: {"server": {"config": self._client_config}}}})
         self._servers = [*self._servers, name]  # forks share the list
         return self

@@ -41,6 +41,7 @@ class Chain(ReplicatedCluster):
         unacknowledged writes first asks the tail which are committed (CRAQ); or ``"weak"``, any server without asking.
         The second says how that server makes sure that it still serves: ``"trust"``, ``"lease"`` or ``"confirm"``, as
         for :class:`distlab.PrimaryBackup`. The default is ``("tail", "trust")``; a single word replaces one of the two.
+        ``"weak"`` goes with ``"trust"`` only.
     lease : duration, optional
         With leases: how long a lease is. It must be below the timeout of the detector, if that has one,
         and longer than the way to the configuration service and back: otherwise no read is answered.
@@ -52,7 +53,7 @@ class Chain(ReplicatedCluster):
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
-        Raft among themselves.
+        Raft among themselves. Several need ``arbiter="epoch"``.
     check_invariants : bool or list of str
         As for :class:`distlab.PrimaryBackup`.
     mutant : str, optional
@@ -140,4 +141,6 @@ def _readers(reads: str | tuple[str, str]) -> tuple[str, str]:
     readers, authority = reads
     if readers not in READERS or authority not in AUTHORITIES:
         raise ParameterError("reads", reads, allowed)
+    if readers == "weak" and authority != "trust":
+        raise ParameterError("reads", reads, "('weak', 'trust'): a weak read makes sure of nothing")
     return readers, authority

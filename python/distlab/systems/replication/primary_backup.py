@@ -52,7 +52,7 @@ class PrimaryBackup(ReplicatedCluster):
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
-        Raft among themselves.
+        Raft among themselves. Several need ``arbiter="epoch"``.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: OnePrimary, PrefixLogs, AcknowledgedKept, SentKept,
         CarriedOutOnce.
