@@ -423,13 +423,13 @@ def test_when_a_write_is_answered_whoever_is_lost(servers: int, notice: int) -> 
             *((k, k + 1.5, n + 1) for k in range(n)),
         ],
     }
-    clients_told = {"primary_backup": {0: 5}, "chain": {0: 2, n - 1: 2, **dict.fromkeys(range(1, n - 1), 4)}}
+    clients_told = {"primary_backup": [5] + [1] * (n - 1), "chain": [2] + [4] * (n - 2) + [2]}
     for scheme, rows in laws.items():
         for stops, at, answered in rows:
             given = {"scheme": scheme, "servers": n, "stops": f"n{stops}", "at": at, "notice": told}
             found = crash(given)
             assert (found["answered"], found["value"], found["epoch"]) == (answered, 5, 2), given
-            assert found["clients_told_after"] == clients_told[scheme].get(stops, found["clients_told_after"]), given
+            assert found["clients_told_after"] == clients_told[scheme][stops], given
 
 
 class Dice:

@@ -19,6 +19,7 @@ from ...judging.history import History
 from ...units import Duration
 from ..detectors import Detector, Timeout, Told, detector_data
 from ..store import StoreClient, StoreCluster, contents, machine_kind, machine_spec, operation
+from .outages import JOINING, LEFT_OUT, SERVING, outages
 from .promises import LIMIT, PROVOKED, TOLERANCE, WITHOUT_JUMPS
 
 __all__ = ["ReplicaClient", "ReplicatedCluster"]
@@ -63,10 +64,6 @@ class ReplicaClient(StoreClient):
             return cluster.call(self.name, {protocol: {"execute": call}})
 
 
-ROLES = ("primary", "backup", "head", "middle", "tail", "head and tail", "sequencer", "replica")
-"""The roles of servers that serve."""
-
-
 class ReplicatedCluster(StoreCluster):
     """The base of :class:`distlab.PrimaryBackup`, :class:`distlab.Chain` and :class:`distlab.ActiveReplication`.
 
@@ -76,7 +73,7 @@ class ReplicatedCluster(StoreCluster):
     _scheme: ClassVar[str]
     _kept = ("_client_config", "_servers")
     tolerance = TOLERANCE
-    _roles_taken: ClassVar[tuple[str, ...]] = ROLES
+    _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # a server starts in the first
     _limit = LIMIT
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
     _provoked = PROVOKED
@@ -398,8 +395,10 @@ class ReplicatedCluster(StoreCluster):
         -------
         dict of str to numpy array
             ``node``, and in seconds ``crash`` (the time of the crash), ``told`` (when the configuration service
-            detected it) and ``served`` (when a client knew the new configuration or, where clients need not know it,
-            when another server did); nan for what has not happened.
+            learned of it: from its detector, or from the server's request to join again) and ``served`` (when a client
+            knew the new configuration or, where clients need not know it, when another server did); nan for what has
+            not happened. ``served`` is nan, too, for a server that did not belong when it crashed; and both are nan
+            without ``arbiter="epoch"``, where no service looks after servers.
 
         Examples
         --------
@@ -409,41 +408,8 @@ class ReplicatedCluster(StoreCluster):
         >>> {name: column.tolist() for name, column in pair.outages().items()}
         {'node': ['n0'], 'crash': [0.0015], 'told': [0.0115], 'served': [0.0165]}
         """
-        columns = self._recorded("crashes").columns
-        rows = {name: np.asarray(columns[name]) for name in ("time", "node", "id")}
-        rows |= {name: np.asarray(columns[f"{name}s"])[columns[name]] for name in ("kind", "label")}
-        names = list(columns["names"])
-        servers = [number for number, name in enumerate(names) if name in self._servers]
-        crashed = np.flatnonzero((rows["kind"] == "crash") & np.isin(rows["node"], servers))
-        found: dict[str, list[Any]] = {"node": [], "crash": [], "told": [], "served": []}
-        for row in crashed.tolist():
-            node = int(rows["node"][row])
-            told = _next(rows, row, ("told of a crash", "suspected"), node)
-            served = None if told is None else self._served(rows, told, names)
-            found["node"].append(names[node])
-            for column, at in (("crash", row), ("told", told), ("served", served)):
-                found[column].append(np.nan if at is None else float(rows["time"][at]))
-        return {name: np.array(column, dtype=str if name == "node" else float) for name, column in found.items()}
-
-    def _served(self, rows: Mapping[str, Any], told: int, names: Sequence[str]) -> int | None:
-        """The row in which the configuration that followed a notice came to be known."""
-        decided = _next(rows, told - 1, ("configuration",))
-        if decided is None:
-            return None
-        epoch = rows["id"][decided]
-        after = (rows["id"] == epoch) & (np.arange(len(rows["id"])) > decided) & (rows["kind"] == "note")
-        known = np.flatnonzero(after & (rows["label"] == "configuration known"))
-        others = np.flatnonzero(after & np.isin(rows["label"], ROLES))
-        return int(known[0]) if len(known) else int(others[0]) if len(others) else None
-
-
-def _next(rows: Mapping[str, Any], row: int, labels: Sequence[str], number: int | None = None) -> int | None:
-    """The first note after a row with one of these labels, and this number."""
-    fits = (rows["kind"] == "note") & np.isin(rows["label"], labels)
-    if number is not None:
-        fits &= rows["id"] == number
-    found = np.flatnonzero(fits[row + 1 :])
-    return row + 1 + int(found[0]) if len(found) else None
+        notice_ns = self._client_config["detector"].get("told", {}).get("after", 0)
+        return outages(self._recorded("crashes"), self._servers, self.clients, notice_ns)
 
 
 def _lease(lease: Duration | None, detector: Mapping[str, Any], needed: bool) -> int | None:
