@@ -227,6 +227,19 @@ def test_a_timeline_takes_a_cluster_or_its_trace():
     assert texts(dl.plot.timeline(raft)) == texts(dl.plot.timeline(raft.trace, until=1)) == of_rows != []
 
 
+def test_a_server_that_returns_is_left_out_until_it_joins():
+    chain = dl.Chain(3, network=dl.Network(latency="1ms")).run_for("100ms").crash("n1").run_for("100ms")
+    chain.cut("n1", "cfg").recover("n1").run_for("200ms").heal().run_for("600ms")
+    assert set(legend(dl.plot.timeline(chain))) == {"head", "middle", "tail", "down", "left out", "joining"}
+    pair = dl.PrimaryBackup(2).run_for("100ms").cut("n0", "cfg", oneway=True).suspect("n0").run_for("1s")
+    assert set(legend(dl.plot.timeline(pair))) == {"primary", "backup", "left out"}
+
+
+def test_a_timeline_explains_only_what_can_be_seen():
+    rows = {"time": [0.0, 1.0, 1.0001, 3.0], "node": [0] * 4, "role": ["follower", "candidate", "leader", "down"]}
+    assert legend(dl.plot.timeline({**rows, "term": [1] * 4}, until=2.0)) == ["leader", "follower"]
+
+
 def test_a_leader_that_changes_terms_gets_a_bar_for_each():
     rows = {"time": [0.0, 1.0, 2.0], "node": [0, 0, 0], "role": ["leader"] * 3, "term": [1, 1, 5]}
     ax = dl.plot.timeline(rows, until=4.0)

@@ -23,9 +23,14 @@ LOOKS: dict[str, dict[str, Any]] = {
     "pre-candidate": {"facecolor": "#F5D38A"},
     "follower": {"facecolor": style.PALE},
     "learner": {"facecolor": "#EFEFEF"},
+    "joining": {"facecolor": "#F5D38A"},
+    "left out": {"facecolor": style.PALE},
     "paused": {"facecolor": "white", "edgecolor": style.GREY, "hatch": "////", "linewidth": 0},
     "down": {"facecolor": "white", "edgecolor": style.VERMILLION, "hatch": "xxxx", "linewidth": 0},
 }
+
+THINNEST = 1.0
+"""The width in points below which a bar cannot be seen."""
 
 
 @checked
@@ -38,6 +43,8 @@ def timeline(
     seed: int | None = None,
 ) -> Axes:
     """Plot the role of every node over time, and the terms of leaders.
+
+    The legend leaves out roles that are too short to be seen.
 
     Parameters
     ----------
@@ -85,15 +92,16 @@ def timeline(
     ax = style.axes(ax, (7.2, 0.9 + 0.36 * max(len(names), 2)))
     ax.set(xlim=(min(float(time.min(initial=0.0)), 0.0), end), ylim=(max(len(names), 1) - 0.4, -0.6))
     colours = _looks(role)
+    seen: set[str] = set()
     for lane, it in enumerate(lanes):
         mine = np.flatnonzero(node == it)
-        _lane(ax, lane, time[mine], role[mine], term[mine], end, colours)
+        seen |= _lane(ax, lane, time[mine], role[mine], term[mine], end, colours)
     ax.set_yticks(range(len(names)), names)
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
     ax.set(xlabel="time (s)")
     style.shade_faults(ax, faults)
-    _explain(ax, [name for name in colours if name in set(role)], colours)
+    _explain(ax, [name for name in colours if name in seen], colours)
     style.caption(ax, style.seed_text(seed))
     return ax
 
@@ -121,10 +129,10 @@ def _lane(
     term: NDArray[np.int64],
     end: float,
     looks: dict[str, dict[str, Any]],
-) -> None:
-    """One node: neighbouring rows of the same role (and, of a leader, term) are one bar."""
+) -> set[str]:
+    """One node: neighbouring rows of the same role (and, of a leader, term) are one bar. Returns the visible roles."""
     if not len(time):
-        return
+        return set()
     leads = role == "leader"
     new = (role[1:] != role[:-1]) | (leads[1:] & (term[1:] != term[:-1]))
     starts = np.flatnonzero(np.concatenate([[True], new]))
@@ -138,6 +146,10 @@ def _lane(
     for (a, b, name), number in zip(spans, term[starts].tolist(), strict=True):
         if name == "leader" and b > a:
             _write_term(ax, lane, a, b, number, right - left)
+    shortest = THINNEST * (right - left) / style.width(ax)
+    lengths = np.maximum(stop - begin, 0.0)
+    # Many short bars add up to something that can be seen.
+    return {name for name in {name for _, _, name in spans} if lengths[role[starts] == name].sum() >= shortest}
 
 
 def _write_term(ax: Axes, lane: int, start: float, stop: float, term: int, width: float) -> None:
