@@ -231,6 +231,15 @@ def test_messages_of_an_entry(algorithm, each):
         assert len(entries["node"]) == 20 and bool((entries["start"][1:] >= entries["end"][:-1]).all())
 
 
+@pytest.mark.parametrize("mutant", [None, "forget_restart"])
+def test_a_crash_ends_a_stay(mutant):
+    cluster = dl.MutualExclusion(2, network=calm(fifo=True), algorithm="ricart_agrawala", mutant=mutant)
+    cluster.acquire("n0")
+    assert cluster.run(until="1s").crash("n1").entries()["end"].tolist() == [pytest.approx(np.nan, nan_ok=True)]
+    cluster.run(until="2s").crash("n0").recover("n0").run(until="3s").crash("n0")
+    assert (cluster.inside, cluster.entries()["end"].tolist()) == ([], [2.0])
+
+
 def test_lamports_algorithm_needs_fifo_channels():
     network = dl.Network(latency=("1ms", "20ms"))
     with pytest.raises(dl.ParameterError, match="fifo"):

@@ -263,6 +263,10 @@ class Trace(Savable):
             chosen &= np.isin(column["label"], codes)
         return np.flatnonzero(chosen)
 
+    def _rows_of(self, *kinds: str) -> list[dict[str, Any]]:
+        """The rows of several kinds, in their order."""
+        return self._told(np.sort(np.concatenate([self._chosen(kind, None) for kind in kinds])))
+
     def _told(self, places: Any) -> list[dict[str, Any]]:
         """The rows at some places as dictionaries."""
         column = self.columns

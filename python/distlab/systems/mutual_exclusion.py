@@ -203,7 +203,7 @@ class MutualExclusion(Cluster):
         -------
         dict of str to numpy array
             ``node`` (names), ``counter`` (of the request's Lamport timestamp), ``start, end`` (seconds; ``end`` is nan
-            while the node is inside).
+            while the node is inside). A crash ends a stay.
 
         Examples
         --------
@@ -213,15 +213,15 @@ class MutualExclusion(Cluster):
         >>> {name: column.tolist() for name, column in cluster.entries().items()}
         {'node': ['a', 'b'], 'counter': [1, 1], 'start': [0.005, 0.03], 'end': [0.025, 0.05]}
         """
-        begun: dict[tuple[str, int], int] = {}
+        inside: dict[str, list[Any]] = {}
         found: list[list[Any]] = []
-        for row in self._recorded("entries", whole=False).rows("note"):
-            of = (str(row["node"]), int(row["id"]))
+        for row in self._recorded("entries", whole=False)._rows_of("note", "crash"):
+            node = str(row["node"])
             if row["label"] == "enters":
-                begun[of] = len(found)
-                found.append([*of, row["time"], np.nan])
-            elif row["label"] == "leaves" and of in begun:
-                found[begun.pop(of)][3] = row["time"]
+                inside[node] = [node, int(row["id"]), row["time"], np.nan]
+                found.append(inside[node])
+            elif (row["label"] == "leaves" or row["kind"] == "crash") and node in inside:
+                inside.pop(node)[3] = row["time"]
         columns = list(zip(*found, strict=True)) if found else [()] * 4
         kinds = (np.str_, np.uint64, np.float64, np.float64)
         names = ("node", "counter", "start", "end")
