@@ -67,6 +67,43 @@ def test_long_doubts_are_measured_to_their_end():
     assert table["window"][0] > 600 and table["outcome"].tolist() == ["aborted"]
 
 
+@pytest.mark.parametrize(
+    "slow", [{"disk": dl.Disk(sync="3ms")}, {"disk": dl.Disk(sync=("0ms", "8ms"))}, {"service": "2ms"}]
+)
+def test_the_coordinator_crashes_after_the_votes_however_long_they_take(slow):
+    table = dl.TwoPhaseCommit.blocking_windows([0.0, 2.0], **slow)
+    assert (table["window"] - table["down"]).tolist() == pytest.approx([0.06, 0.06], abs=0.06)
+
+
+@pytest.mark.parametrize("facade", BOTH)
+def test_who_votes_no_is_not_blocked(facade):
+    table = facade.blocking_windows([1.0], no_probability=1.0)
+    assert (table["window"].tolist(), table["outcome"].tolist()) == ([0.0], ["aborted"])
+    with pytest.raises(dl.ParameterError, match="latency"):
+        facade.blocking_windows([1.0], latency="400ms")
+
+
+@pytest.mark.parametrize("facade", BOTH)
+def test_a_window_may_be_longer_than_the_trace(facade):
+    short, whole = facade.blocking_windows([60.0], limits={"trace_rows": 100}), facade.blocking_windows([60.0])
+    assert (short["window"], short["outcome"]) == (whole["window"], whole["outcome"])
+
+
+@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("verb", ["crash", "wipe"])
+def test_doubts_without_an_end_are_those_on_the_disks(facade, verb):
+    """Whenever a participant crashes: its vote, or the decision, may not have been on its disk yet."""
+    for at in range(10, 60, 3):
+        cluster = calm(facade, 2, disk=dl.Disk(sync="4ms"))
+        put(cluster)
+        getattr(cluster.run(until=f"{at}ms"), verb)("db0")
+        for _ in range(2):
+            doubts = cluster.in_doubt_intervals()
+            lasting = sorted(doubts["node"][np.isnan(doubts["end"])])
+            assert lasting == [node for node, txns in cluster.in_doubt().items() if txns], at
+            cluster.recover("db0").run_for("2s")
+
+
 def test_presuming_and_cooperating_end_doubts_earlier():
     presumed = dl.TwoPhaseCommit.blocking_windows([2.0], presumed_abort=True)
     assert presumed["outcome"].tolist() == ["aborted"]

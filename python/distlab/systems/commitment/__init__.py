@@ -20,6 +20,7 @@ from ...cluster.tolerance import ALL, CRASHES, Amid, Tolerance
 from ...cluster.workload import Keys, Load, Workload
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
+from .doubts import DECIDED, doubts
 
 __all__ = ["AtomicCommit", "CommitClient", "CommitOp"]
 
@@ -34,6 +35,9 @@ FIELDS: Mapping[str, tuple[str, ...]] = {
 
 UNCOUNTED = ("work", "start", "result")
 """Messages to and from clients, which are not part of the commit protocol."""
+
+DAY = 86_400.0
+"""How long a doubt is waited for, in seconds."""
 
 
 class CommitOp(Op):
@@ -424,7 +428,9 @@ class AtomicCommit(Cluster):
         -------
         dict of str to numpy array
             ``node`` (names), ``txn`` (numbers, equal for one transaction), ``start, end`` (seconds; ``end`` is nan
-            while the doubt lasts), ``outcome`` (``"committed"``, ``"aborted"`` or ``""``).
+            while the doubt lasts), ``outcome`` (``"committed"``, ``"aborted"`` or ``""``). A crash in which
+            the vote is lost ends a doubt without an outcome; one in which the decision is lost begins another.
+            After a wipe it may not show any more what an earlier crash has lost: it counts as having lost nothing.
 
         Examples
         --------
@@ -436,24 +442,21 @@ class AtomicCommit(Cluster):
         >>> doubts["node"].tolist(), (doubts["end"] - doubts["start"]).round(6).tolist()
         (['db0', 'db1', 'db2'], [0.01, 0.01, 0.01])
         """
-        rows = [
-            row
-            for row in self._recorded("doubts", whole=False).rows("note")
-            if row["label"] in ("in doubt", "committed", "aborted")
-        ]
-        begun: dict[tuple[str, int], int] = {}
-        found: list[list[Any]] = []
-        for row in rows:
-            of = (str(row["node"]), int(row["id"]))
-            if row["label"] == "in doubt":
-                begun[of] = len(found)
-                found.append([*of, row["time"], np.nan, ""])
-            elif of in begun:
-                found[begun.pop(of)][3:] = [row["time"], row["label"]]
+        found = doubts(self._recorded("doubts", whole=False)._rows_of("note", "crash"), self._doubted())
         columns = list(zip(*found, strict=True)) if found else [()] * 5
         kinds = (np.str_, np.uint64, np.float64, np.float64, np.str_)
         names = ("node", "txn", "start", "end", "outcome")
         return {name: np.array(column, kind) for name, column, kind in zip(names, columns, kinds, strict=True)}
+
+    def _doubted(self) -> set[tuple[str, int]]:
+        """What the disks are in doubt about: participants, and transactions by their numbers in the trace."""
+        places = {name: place for place, name in enumerate(self._world.names)}
+        return {
+            (node, places[client] << 48 | seq & (1 << 48) - 1)
+            for node in self._participants
+            for (client, seq), it in self._disk(node)["open"].items()
+            if "prepared" in it
+        }
 
     def message_counts(self) -> dict[str, int]:
         """Count the messages of each kind. Needs ``trace="full"``.
@@ -497,8 +500,8 @@ class AtomicCommit(Cluster):
     ) -> dict[str, Any]:
         """Measure how long participants are blocked, and hold their locks, while the coordinator is down.
 
-        For each duration in ``down``, a new cluster runs one transaction. The coordinator crashes while the votes are
-        on their way to it, and restarts after that duration.
+        For each duration in ``down``, a new cluster runs one transaction. The coordinator crashes while the last votes
+        are on their way to it, and restarts after that duration.
 
         Parameters
         ----------
@@ -515,7 +518,8 @@ class AtomicCommit(Cluster):
         -------
         dict of str to numpy array
             ``down`` and ``window`` (the longest time that a participant was in doubt), in seconds, and ``outcome``
-            (``"committed"``, ``"aborted"``). Who is still in doubt a day later has the window nan.
+            (``"committed"``, ``"aborted"``). The window is 0 if all vote NO, and nan if somebody is still in doubt a
+            day after the restart.
 
         Examples
         --------
@@ -529,24 +533,36 @@ class AtomicCommit(Cluster):
         times = [nanoseconds(it, "down") for it in down]
         delay = units.seconds(units.positive(latency, "latency"))
         facade: Any = cls
-        windows, outcomes = [], []
-        for time in times:
-            cluster = facade(participants, network=Network(latency=delay), **options)
-            work = {name: [("put", "x", 1)] for name in cluster.participants}
-            cluster.client("c0").transaction(work)
-            cluster.run_for(2.2 * delay).crash("tc").run_for(units.seconds(time)).recover("tc")
-            cluster.run_until(lambda c=cluster: not any(c.in_doubt().values()), timeout="24h")
-            doubts = cluster.in_doubt_intervals()
-            if not len(doubts["start"]):
-                raise ParameterError("latency", latency, "a latency short enough for votes to arrive in time")
-            longest = int(np.argmax(doubts["end"] - doubts["start"]))
-            windows.append(doubts["end"][longest] - doubts["start"][longest])
-            outcomes.append(str(doubts["outcome"][longest]))
+        found = [facade(participants, network=Network(latency=delay), **options)._blocked(it, delay) for it in times]
+        if None in found:
+            allowed = "a latency short enough, with the time that disks and nodes take, for votes to be asked in time"
+            raise ParameterError("latency", latency, allowed)
         return {
             "down": np.array(times, np.float64) / units.SECOND,
-            "window": np.array(windows, np.float64),
-            "outcome": np.array(outcomes, np.str_),
+            "window": np.array([window for window, _ in found], np.float64),
+            "outcome": np.array([outcome for _, outcome in found], np.str_),
         }
+
+    def _blocked(self, down_ns: int, delay: float) -> tuple[float, str] | None:
+        """The longest doubt about one transaction whose coordinator crashes, and its outcome; None: nobody voted."""
+        self.client("c0").transaction({name: [("put", "x", 1)] for name in self._participants})
+        self.run_until(lambda: all(map(self.transactions, self._participants)), timeout=DAY)
+        # The trace is read on the way: a long wait pushes out what was before.
+        trace = self._recorded("doubts", whole=False)
+        starts = {row["node"]: row["time"] for row in trace.rows("note", "in doubt")}
+        if not starts:
+            return (0.0, "aborted") if trace.rows("note", "voted no") else None
+        self.run_for(0.2 * delay).crash("tc")
+        back_ns = self._world.now + down_ns
+        self.at(units.seconds(back_ns)).recover("tc")
+        step = delay
+        while any(self.in_doubt().values()):
+            left = units.seconds(back_ns - self._world.now) + DAY
+            if left <= 0:
+                return np.nan, ""
+            self.run_for(min(step := 2 * step, left))
+        ends = [row for row in self.trace.rows("note") if row["label"] in DECIDED and row["node"] in starts]
+        return max((row["time"] - starts[row["node"]], row["label"]) for row in ends)
 
 
 def chance(value: float, parameter: str) -> int:
