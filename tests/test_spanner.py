@@ -520,3 +520,35 @@ def test_nonsense_is_refused_by_clients() -> None:
     ]:
         with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=problem):
             ask()
+
+
+def test_a_group_that_is_down_has_no_locks() -> None:
+    bank = dl.Spanner(groups=1, seed=1).run_for("1s")
+    bank.client("ann").begin().get("x")
+    for node in bank.replicas("g0"):
+        bank.crash(node)
+    assert bank.locks("g0") == []
+
+
+def test_a_leader_that_is_paused_has_not_heard_what_waits_for_it() -> None:
+    bank = dl.Spanner(groups=1, seed=1).run_for("1s")
+    txn, leader = bank.client("ann").begin(), bank.leader("g0")
+    txn.get("x")
+    held = bank.locks("g0")
+    bank.pause(leader).client("bob").transaction([("get", "y"), ("put", "y", 1)])
+    assert bank.run_for("50ms").locks("g0") == held
+    assert bank.resume(leader).locks("g0") == held
+
+
+@pytest.mark.parametrize("service", [None, "2ms"])
+def test_locks_are_those_of_now(service: str | None) -> None:
+    bank = dl.Spanner(groups=1, seed=1, service=service).run_for("1s")
+    bank.workload(clients=3, rate=300, keys=2, mix={"read_modify_write": 1}, limit=10)
+    seen = 0
+    for _ in range(100):
+        bank.step()
+        office = bank._world.state(bank.leader("g0"))[0]["spanner"]["server"]["groups"][0]["office"]
+        keys = [key for key, lock in office["table"]["locks"].items() for _ in lock["holders"]]
+        assert [it.key for it in bank.locks("g0")] == keys
+        seen += len(keys)
+    assert seen

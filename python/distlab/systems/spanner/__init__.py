@@ -398,15 +398,17 @@ class Spanner(Cluster):
             raise ParameterError("group", group, "a group with a replica that is up")
         copy = self.fork()  # to ask changes a run
         copy.watch(False)  # one that has broken an invariant stands still
-        found = []
-        for name in up:
-            copy.resume(name)
-            op = copy.call(name, {"spanner": {"look": {"group": number, "key": key}}})
-            if not copy.manual:
-                copy.run_until(op)
-            found.append(op.reply["spanner"]["looked"])
+        found = [copy._ask_at_once(name, {"look": {"group": number, "key": key}})["looked"] for name in up]
         best: dict[str, Any] = max(found, key=lambda it: it["safe"])
         return best
+
+    def _ask_at_once(self, node: str, call: Any) -> Any:
+        """Has a server answer before all that waits for it, also if it is paused or busy. For forks only."""
+        world = self.resume(node)._world
+        number = world.call(node, {"spanner": call})
+        while (reply := world.op(number)["reply"]) is None:
+            world.deliver(max(it["id"] for it in world.pending(False)))  # the call, and then its turn to be served
+        return reply["spanner"]
 
     def locks(self, group: str) -> list[HeldLock]:
         """Return the locks that the leader of a group has given. A group without a leader has none.
@@ -419,6 +421,8 @@ class Spanner(Cluster):
         >>> txn.get("x"), bank.locks("g0")
         (None, [HeldLock(transaction='ann.1', key='x', mode='S')])
         """
+        if self.leader(group) is None:
+            return []
         letters = {"shared": "S", "exclusive": "X"}
         return [HeldLock(name_of(txn), key, letters[mode]) for txn, key, mode in self._look(group)["locks"]]
 
