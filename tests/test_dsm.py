@@ -192,6 +192,24 @@ def test_a_python_program_settles_a_grid_as_numpy_does_also_in_a_fork_and_from_a
     assert run.payload % 4 == 0
 
 
+def test_a_loaded_cluster_runs_the_function_that_it_is_given() -> None:
+    def defined(result: int) -> Any:
+        def program(m: Any) -> Any:
+            yield m.work("1s")
+            return result
+
+        return program
+
+    dsm = dl.Dsm(2)
+    dsm.start(defined(1))
+    saved = dsm.run_for("100ms").save()
+    copies = [dl.load(saved), dl.load(saved, nodes=[defined(2)]), dl.Dsm.load_from(saved, nodes=[defined(3)])]
+    copies += [copies[1].fork(), dsm.fork(), dsm]
+    assert [it.run_for("2s").runs[0].results[0] for it in copies] == [1, 2, 3, 2, 1, 1]
+    run = copies[1].start(defined(4))
+    assert copies[1].run_until(run) and run.results == [4, 4]
+
+
 def test_two_machines_write_half_a_page_each() -> None:
     def halves(m: Any, data: Any) -> Any:
         own = data[m.share(len(data))]

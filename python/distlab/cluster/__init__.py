@@ -24,7 +24,7 @@ from .options import ClusterOptions, TraceLevel, as_data, closed, hand_on, spell
 from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
 from .provocation import Limit, Provocation
-from .running import LATER, Repeatable, opened
+from .running import LATER, PROGRAMS, Repeatable, opened
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels
 from .timing import Timed
 from .tolerance import Tolerance
@@ -430,7 +430,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
     @classmethod
     def _refuse_later(cls, notes: Mapping[str, Any]) -> None:
         """Refuse the file of a later version if that has saved more than this one knows."""
-        known = {_SYSTEM, _AGENDA, LATER, "tolerance", *cls._all_kept()}
+        known = {_SYSTEM, _AGENDA, LATER, PROGRAMS, "tolerance", *cls._all_kept()}
         refuse_later(cls.__name__, notes.get(LATER), set(notes) - known)
 
     @classmethod

@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any
 
 from .._above import above
 from ..errors import ParameterError
 
-__all__ = ["begin", "give", "remember"]
+__all__ = ["begin", "give", "preferring", "remember"]
 
 _known: dict[str, Callable[..., Any]] = {}
 """By name. Of several functions with one name, as when a notebook's cell runs again, each later one has a number."""
 
 _given: dict[str, Callable[..., Any]] = {}
 """Those that were given for files, by their names without modules."""
+
+_preferred: ContextVar[Mapping[str, Callable[..., Any]]] = ContextVar("preferred")
+"""Those of the cluster that runs, likewise: a name may mean another function to each cluster."""
 
 
 def remember(function: Callable[..., Any]) -> str:
@@ -37,9 +42,20 @@ def give(functions: Iterable[Callable[..., Any]]) -> None:
         _given[function.__qualname__] = function
 
 
+@contextmanager
+def preferring(functions: Mapping[str, Callable[..., Any]]) -> Iterator[None]:
+    """Meanwhile a program that begins is the one of its name among these, if there is one."""
+    token = _preferred.set(functions)
+    try:
+        yield
+    finally:
+        _preferred.reset(token)
+
+
 def begin(kind: str, given: str, machine: int, machines: int) -> Generator[Any, Any, str | None]:
     """Begin a program on a machine, for the simulator. What it returns is data, as text."""
-    function = _known.get(kind) or _given.get(kind.partition(":")[2].partition("#")[0])
+    name = kind.partition(":")[2].partition("#")[0]
+    function = _preferred.get({}).get(name) or _known.get(kind) or _given.get(name)
     if function is None:
         raise ParameterError("nodes", kind, "the function of this name too: load(..., nodes=[function])")
     data = json.loads(given)

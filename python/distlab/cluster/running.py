@@ -94,12 +94,16 @@ def progress_bar(shown: bool, start_ns: int, end_ns: int) -> Iterator[Callable[[
 LATER = "later"
 """Among what was saved beside a world: the version that did, if it is a later one than this."""
 
+PROGRAMS = "programs"
+"""Beside that, though never saved: the functions that were given to open it, by their names."""
+
 
 def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
     """Return a saved cluster's simulation, and the attributes saved with it: none, in a file of version 0.1.0."""
     listed = units.listed(nodes, "nodes", "a list of classes")
     functions = [it for it in listed if callable(it) and not isinstance(it, type)]
-    give(it for it in functions if inspect.isfunction(it))
+    programs = {it.__qualname__: it for it in functions if inspect.isfunction(it)}
+    give(programs.values())
     remember(functions, given=True)
     if isinstance(source, bytearray | memoryview):
         source = bytes(source)
@@ -109,4 +113,4 @@ def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tup
     make_known()
     world, notes = World.open(saved, [it for it in listed if isinstance(it, type) or not callable(it)])
     later = {} if (version := later_version(saved)) is None else {LATER: version}
-    return world, {**(notes or {}), **later}
+    return world, {**(notes or {}), **later, PROGRAMS: programs}

@@ -4,23 +4,25 @@ from __future__ import annotations
 
 import inspect
 import random
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
-from typing import Any, ClassVar, Literal, Unpack, cast
+from typing import Any, ClassVar, Literal, Self, Unpack, cast
 
 import numpy as np
 from numpy.typing import ArrayLike
 
 from ... import units
 from ..._checked import checked
-from ..._core import Content, nanoseconds
+from ..._core import Content, World, nanoseconds
 from ...cluster import Cluster
 from ...cluster.journal import journaled
 from ...cluster.network import Network
 from ...cluster.operation import Op
 from ...cluster.options import ClusterOptions
-from ...cluster.programs import remember
+from ...cluster.programs import preferring, remember
 from ...cluster.provocation import Limit, Provocation
+from ...cluster.running import PROGRAMS
 from ...cluster.tolerance import DELAYS, Tolerance
 from ...cluster.workload import Load, Workload, pause
 from ...errors import ParameterError, ParameterTypeError
@@ -134,6 +136,8 @@ class Dsm(Cluster):
     _protocol = "shared_memory"
     _limit = Limit(("crash",), check=lambda dsm: _complete(dsm))
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
+    _programs: Mapping[str, Callable[..., Any]] = {}
+    """The functions that it was started or loaded with, by name. Forks share it."""
     mutants: ClassVar[tuple[str, ...]] = (
         *("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order"),
     )
@@ -290,6 +294,18 @@ class Dsm(Cluster):
     def _taken(self) -> set[str]:
         """The names that no new array can have: of variables, of pages, and of arrays of several pages."""
         return {*self._named.values(), *self._pages, *(it.rpartition("/")[0] for it in self._pages)}
+
+    @classmethod
+    def _of(cls, world: World, notes: Mapping[str, Any]) -> Self:
+        dsm = super()._of(world, notes)
+        dsm._programs = notes.get(PROGRAMS, {})
+        return dsm
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        """Whatever runs the world does it in here, and a program of a copy begins only then."""
+        with preferring(self._programs), super()._explained():
+            yield
 
     def _at_once(self, node: str, call: Any) -> None:
         """Has a machine do something now, in no time."""
@@ -522,6 +538,7 @@ class Dsm(Cluster):
             speed.last_arguments[program] = arguments
             arrays = {it.name: it.name for it in arguments if isinstance(it, Array)}
             name, kind = program.__name__, remember(program)
+            self._programs = {**self._programs, program.__qualname__: program}
             value = {"foreign": {"kind": kind, "given": told, "limit": self._config["replay_limit"]}}
             self._world.call_out()
         lengths, begin = self._lengths(), self._totals()
