@@ -19,6 +19,7 @@ from ...judging.history import History
 from ...units import Duration
 from ..detectors import Detector, Timeout, Told, detector_data
 from ..store import StoreClient, StoreCluster, contents, machine_kind, machine_spec, operation
+from .outages import JOINING, LEFT_OUT, SERVING, outages
 from .promises import LIMIT, PROVOKED, TOLERANCE, WITHOUT_JUMPS
 
 __all__ = ["ReplicaClient", "ReplicatedCluster"]
@@ -63,10 +64,6 @@ class ReplicaClient(StoreClient):
             return cluster.call(self.name, {protocol: {"execute": call}})
 
 
-ROLES = ("primary", "backup", "head", "middle", "tail", "head and tail", "sequencer", "replica")
-"""The roles of servers that serve."""
-
-
 class ReplicatedCluster(StoreCluster):
     """The base of :class:`distlab.PrimaryBackup`, :class:`distlab.Chain` and :class:`distlab.ActiveReplication`.
 
@@ -76,7 +73,7 @@ class ReplicatedCluster(StoreCluster):
     _scheme: ClassVar[str]
     _kept = ("_client_config", "_servers")
     tolerance = TOLERANCE
-    _roles_taken: ClassVar[tuple[str, ...]] = ROLES
+    _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # a server starts in the first
     _limit = LIMIT
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
     _provoked = PROVOKED
@@ -99,6 +96,10 @@ class ReplicatedCluster(StoreCluster):
         names = units.names(nodes, "nodes")
         count = units.count(cfg, "cfg")
         service = [SERVICE] if count == 1 else [f"{SERVICE}{number}" for number in range(count)]
+        if arbiter is not None:
+            units.choice(arbiter, "arbiter", ("epoch", "flag"))
+        if count > 1 and arbiter != "epoch":
+            raise ParameterError("cfg", cfg, f'1 with arbiter={arbiter!r}: only arbiter="epoch" runs on Raft')
         if taken := set(names) & set(service):
             allowed = f"names other than {min(taken)}, which is the configuration service's"
             raise ParameterError("nodes", names, allowed)
@@ -113,7 +114,7 @@ class ReplicatedCluster(StoreCluster):
         shared = {
             "servers": names,
             "scheme": self._scheme,
-            "arbiter": "nobody" if arbiter is None else units.choice(arbiter, "arbiter", ("epoch", "flag")),
+            "arbiter": arbiter or "nobody",
             "detector": noticed,
             "lease": _lease(lease, noticed, config.get("authority") == "lease"),
             "retry": patience,
@@ -267,6 +268,11 @@ class ReplicatedCluster(StoreCluster):
 
         Another server takes its place. If it is up, it asks to join again. The last server is never removed.
 
+        Raises
+        ------
+        ParameterError
+            Without ``arbiter="epoch"``: no service looks after servers then.
+
         Examples
         --------
         >>> import distlab as dl
@@ -274,14 +280,18 @@ class ReplicatedCluster(StoreCluster):
         >>> pair.config()["serving"]
         ['n1', 'n2', 'n0']
         """
-        self._needs_service("suspect", node)
+        self._needs_arbiter("suspect", "epoch")
         for service in self._client_config["service"]:
             self.call(service, {self._protocol: {"service": {"suspect": {"node": self._server(node)}}}})
         return self
 
     @journaled
     def test_and_set(self, node: str, value: int) -> Op:
-        """Make a server ask the configuration service to become primary, as in figure 2.6 of the lecture notes.
+        """Make a server ask the configuration service to replace the primary, as in figure 2.6 of the lecture notes.
+
+        With ``arbiter="flag"`` the winner becomes primary. With epochs it wins a new epoch, in which the service
+        chooses as after a crash: the first of the longest logs leads, of a chain the next server. So the winner need
+        not lead, and nothing is lost. A primary that wins stays.
 
         Parameters
         ----------
@@ -304,13 +314,15 @@ class ReplicatedCluster(StoreCluster):
         >>> one.status, two.status, two.reply
         ('ok', 'fail', {'primary_backup': {'tested': {'won': False, 'value': 2}}})
         """
-        self._needs_service("test_and_set", node)
-        call = {"test_and_set": {"value": units.count(value, "value", least=0)}}
+        self._needs_arbiter("test_and_set", "epoch", "flag")
+        call = {"test_and_set": {"value": units.count(value, "value", least=0, most=2**32 - 2)}}  # an epoch follows
         return self.call(self._server(node), {self._protocol: call})
 
-    def _needs_service(self, parameter: str, value: Any) -> None:
-        if not self._client_config["service"]:
-            raise ParameterError(parameter, value, "a cluster with an arbiter")
+    def _needs_arbiter(self, method: str, *allowed: str) -> None:
+        arbiter = self._client_config["arbiter"]
+        if arbiter not in allowed:
+            words = " or ".join(f'"{it}"' for it in allowed)
+            raise ParameterError("arbiter", None if arbiter == "nobody" else arbiter, f"{words} for {method}()")
 
     @journaled
     def join(self, name: str) -> Self:
@@ -319,7 +331,8 @@ class ReplicatedCluster(StoreCluster):
         Raises
         ------
         ParameterError
-            If the name is taken. Servers that were down or removed join again by themselves.
+            If the name is taken: servers that were down or removed join again by themselves. Without
+            ``arbiter="epoch"``: no service lets servers in then.
 
         Examples
         --------
@@ -329,7 +342,7 @@ class ReplicatedCluster(StoreCluster):
         """
         if units.name(name, "name", "the name of a server") in self._world.names:
             raise ParameterError("name", name, "a name that nobody has: servers that are there join by themselves")
-        self._needs_service("name", name)
+        self._needs_arbiter("join", "epoch")
         self._join({name: {self._protocol: {"server": {"config": self._client_config}}}})
         self._servers = [*self._servers, name]  # forks share the list
         return self
@@ -382,8 +395,10 @@ class ReplicatedCluster(StoreCluster):
         -------
         dict of str to numpy array
             ``node``, and in seconds ``crash`` (the time of the crash), ``told`` (when the configuration service
-            detected it) and ``served`` (when a client knew the new configuration or, where clients need not know it,
-            when another server did); nan for what has not happened.
+            learned of it: from its detector, or from the server's request to join again) and ``served`` (when a client
+            knew the new configuration or, where clients need not know it, when another server did); nan for what has
+            not happened. ``served`` is nan, too, for a server that did not belong when it crashed; and both are nan
+            without ``arbiter="epoch"``, where no service looks after servers.
 
         Examples
         --------
@@ -393,41 +408,8 @@ class ReplicatedCluster(StoreCluster):
         >>> {name: column.tolist() for name, column in pair.outages().items()}
         {'node': ['n0'], 'crash': [0.0015], 'told': [0.0115], 'served': [0.0165]}
         """
-        columns = self._recorded("crashes").columns
-        rows = {name: np.asarray(columns[name]) for name in ("time", "node", "id")}
-        rows |= {name: np.asarray(columns[f"{name}s"])[columns[name]] for name in ("kind", "label")}
-        names = list(columns["names"])
-        servers = [number for number, name in enumerate(names) if name in self._servers]
-        crashed = np.flatnonzero((rows["kind"] == "crash") & np.isin(rows["node"], servers))
-        found: dict[str, list[Any]] = {"node": [], "crash": [], "told": [], "served": []}
-        for row in crashed.tolist():
-            node = int(rows["node"][row])
-            told = _next(rows, row, ("told of a crash", "suspected"), node)
-            served = None if told is None else self._served(rows, told, names)
-            found["node"].append(names[node])
-            for column, at in (("crash", row), ("told", told), ("served", served)):
-                found[column].append(np.nan if at is None else float(rows["time"][at]))
-        return {name: np.array(column, dtype=str if name == "node" else float) for name, column in found.items()}
-
-    def _served(self, rows: Mapping[str, Any], told: int, names: Sequence[str]) -> int | None:
-        """The row in which the configuration that followed a notice came to be known."""
-        decided = _next(rows, told - 1, ("configuration",))
-        if decided is None:
-            return None
-        epoch = rows["id"][decided]
-        after = (rows["id"] == epoch) & (np.arange(len(rows["id"])) > decided) & (rows["kind"] == "note")
-        known = np.flatnonzero(after & (rows["label"] == "configuration known"))
-        others = np.flatnonzero(after & np.isin(rows["label"], ROLES))
-        return int(known[0]) if len(known) else int(others[0]) if len(others) else None
-
-
-def _next(rows: Mapping[str, Any], row: int, labels: Sequence[str], number: int | None = None) -> int | None:
-    """The first note after a row with one of these labels, and this number."""
-    fits = (rows["kind"] == "note") & np.isin(rows["label"], labels)
-    if number is not None:
-        fits &= rows["id"] == number
-    found = np.flatnonzero(fits[row + 1 :])
-    return row + 1 + int(found[0]) if len(found) else None
+        notice_ns = self._client_config["detector"].get("told", {}).get("after", 0)
+        return outages(self._recorded("crashes"), self._servers, self.clients, notice_ns)
 
 
 def _lease(lease: Duration | None, detector: Mapping[str, Any], needed: bool) -> int | None:
