@@ -586,3 +586,18 @@ def test_who_wins_an_epoch_deposes_the_primary_and_the_longest_log_leads(missed_
     pair.client("ann").put("x", 1)
     won = pair.run_for("5ms").test_and_set("n2", 1)
     assert (pair.run_for("1s").primary, won.status) == (primary, "ok")
+
+
+def test_a_test_and_set_that_failed_is_not_tried_again_by_the_next_leader_of_the_service() -> None:
+    pair = dl.PrimaryBackup(3, cfg=3, network=DELAY).run_for("2s")
+    lost = pair.test_and_set("n1", 2)
+    pair.run_for("1s")
+    for service in ("cfg0", "cfg1", "cfg2"):
+        fork = pair.fork().crash(service).run_for("5s").crash("n2").run_for("2s")
+        assert (lost.status, fork.primary, fork.config()["serving"]) == ("fail", "n0", ["n0", "n1"])
+
+
+def test_the_largest_flag_is_followed_by_the_largest_epoch() -> None:
+    pair = dl.PrimaryBackup(3, arbiter="flag")
+    pair.call("n1", {"primary_backup": {"test_and_set": {"value": 2**32 - 1}}})
+    assert pair.run_for("1s").primary == "n1"

@@ -63,3 +63,7 @@ def test_what_happens_later_does_not_change_an_outage(system: Any, detector: Any
         known.append([column[-1] for column in cluster.outages().values()])
     assert [list(row) for row in zip(*cluster.outages().values(), strict=True)] == known
     assert all(crash < told < served < crash + 0.11 for _, crash, told, served in known)
+
+
+def test_a_request_to_join_tells_of_a_crash_though_its_server_is_down_again() -> None:
+    assert outages("5 crash n0, 8 recover n0, 9 crash n0")[0][:3] == ("n0", 5, 9)

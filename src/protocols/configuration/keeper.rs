@@ -60,6 +60,11 @@ impl Keeper {
         self.knows && self.proposed.is_none()
     }
 
+    /// Whether it speaks, or is about to.
+    pub fn leads(&self) -> bool {
+        self.leads
+    }
+
     /// Hands something to Raft; what comes of it.
     pub(super) fn step(
         &mut self,

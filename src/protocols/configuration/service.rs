@@ -105,6 +105,11 @@ impl Service {
         self.keeper.as_ref().is_none_or(Keeper::speaks)
     }
 
+    /// Whether it is this node that decides. If not, another one answers what all are asked: this one must never do that again.
+    fn leads(&self) -> bool {
+        self.keeper.as_ref().is_none_or(Keeper::leads)
+    }
+
     /// Hands something to Raft, where that keeps what was decided.
     fn ask_raft(
         &mut self,
@@ -121,6 +126,9 @@ impl Service {
     fn on_kept(&mut self, cx: &mut Cx<'_, Self>, kept: Option<Kept>) {
         let speaks = self.speaks();
         self.detector.mute = !speaks && self.keeper.is_some();
+        if !self.leads() {
+            self.tests.clear();
+        }
         match kept {
             None => {}
             Some(Kept::Stored(register)) => self.stored(cx, register),
@@ -154,6 +162,16 @@ impl Service {
         }
         self.wait(cx);
         self.consider(cx);
+        self.test_next(cx);
+    }
+
+    /// Sees to who has waited longest for a test-and-set.
+    fn test_next(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.speaks()
+            && let Some(test) = self.tests.pop_front()
+        {
+            self.on_test_and_set(cx, test);
+        }
     }
 
     // --- what becomes known ------------------------------------------------------------------------------
@@ -163,7 +181,11 @@ impl Service {
         if self.detector.standing(member) == Standing::Over {
             return; // it comes late
         }
-        self.detector.end(from, knock.incarnation.saturating_sub(1));
+        let earlier = Member { node: from, incarnation: knock.incarnation.saturating_sub(1) };
+        if earlier.incarnation > 0 && self.detector.standing(earlier) != Standing::Over {
+            cx.note("told of a return", from.0.into());
+        }
+        self.detector.end(from, earlier.incarnation);
         self.detector.acquit(from);
         cx.lift(&DETECTOR, |cx| self.detector.watch(cx, from));
         self.unheard.remove(&from);
@@ -210,7 +232,7 @@ impl Service {
     /// A member wants to go on in place of whoever leads.
     fn on_test_and_set(&mut self, cx: &mut Cx<'_, Self>, test: Test) {
         if !self.speaks() {
-            return self.tests.push_back(test);
+            return self.tests.extend(self.leads().then_some(test));
         }
         let mut register = cx.disk().register.clone();
         let leader = register.decided.serving.first().copied();
@@ -377,9 +399,7 @@ impl Service {
             cx.send(from, Msg::Tested { won, value, op });
         }
         self.consider(cx);
-        if let Some(test) = self.tests.pop_front().filter(|_| self.speaks()) {
-            self.on_test_and_set(cx, test);
-        }
+        self.test_next(cx);
     }
 
     fn say_who_belongs(&mut self, cx: &mut Cx<'_, Self>, before: &Configuration, now: &Configuration) {

@@ -291,7 +291,8 @@ class ReplicatedCluster(StoreCluster):
 
         With ``arbiter="flag"`` the winner becomes primary. With epochs it wins a new epoch, in which the service
         chooses as after a crash: the first of the longest logs leads, of a chain the next server. So the winner need
-        not lead, and nothing is lost. A primary that wins stays.
+        not lead, and nothing is lost. A primary that wins stays. With ``cfg=3`` a call gets no answer if it finds the
+        service without a leader.
 
         Parameters
         ----------

@@ -97,5 +97,8 @@ class ActiveReplication(ReplicatedCluster):
 
     @property
     def sequencer(self) -> str | None:
-        """The server that decides the order of requests, if it is up and knows its role; None otherwise."""
+        """The server that decides the order of requests, if it is up and knows its role; None otherwise.
+
+        With ``order=None`` it decides nothing, and only hands the state to servers that join.
+        """
         return self._end(first=True)

@@ -17,12 +17,12 @@ SERVING = ("primary", "backup", "head", "middle", "tail", "head and tail", "sequ
 
 JOINING, LEFT_OUT = "joining", "left out"
 MEMBERS = (*SERVING, JOINING)
-NOTICE, SUSPICION = "told of a crash", "suspected"
-BEGUN, DECIDED, KNOWN = "epoch", "configuration", "configuration known"
+NOTICE, SUSPICION, RETURN = "told of a crash", "suspected", "told of a return"
+DECIDED, KNOWN = "configuration", "configuration known"
 
 
 class Row(NamedTuple):
-    """Something that happened to a node; of a notice or a suspicion, to the node that it is about."""
+    """Something that happened to a node; of what the service learns, to the node that it is about."""
 
     place: int
     time_ns: int
@@ -50,12 +50,12 @@ def _rows(trace: Trace) -> list[Row]:
     columns = trace.columns
     kind, label = (np.asarray(columns[f"{name}s"])[columns[name]] for name in ("kind", "label"))
     what = np.where(kind == "note", label, kind)
-    wanted = np.isin(what, ("start", "crash", *MEMBERS, LEFT_OUT, NOTICE, SUSPICION, BEGUN, DECIDED, KNOWN))
+    wanted = np.isin(what, ("start", "crash", *MEMBERS, LEFT_OUT, NOTICE, SUSPICION, RETURN, DECIDED, KNOWN))
     chosen = (np.asarray(it)[wanted].tolist() for it in (columns["time"], columns["node"], what, columns["id"]))
     rows: list[Row] = []
     down: set[str] = set()
     for time, at, event, number in zip(*chosen, strict=True):
-        node = columns["names"][number if event in (NOTICE, SUSPICION) else at]
+        node = columns["names"][number if event in (NOTICE, SUSPICION, RETURN) else at]
         if event == "crash":
             if node in down:
                 continue
@@ -78,9 +78,9 @@ def _told(rows: Sequence[Row], crash: Row, notice_ns: int) -> Row | None:
     end_ns = np.inf if again is None else again.time_ns
     due = (it for it in later if crash.time_ns <= it.time_ns - notice_ns < end_ns)
     found = [_first(due, (NOTICE,), crash.node), _first(before_again, (SUSPICION,), crash.node)]
-    # Who asks to join says that its earlier life is over: that begins the epoch in which it is let in.
-    if back := _first(before_again, MEMBERS, crash.node):
-        found.append(_first((it for it in before_again if it.epoch == back.epoch), (BEGUN, DECIDED)))
+    # Who asks to join says that its earlier life is over. If that was known, it says so of a later one.
+    back = _first(later, ("start",), crash.node)
+    found.append(back and _first(rows[back.place :], (RETURN,), crash.node))
     return min(filter(None, found), default=None)
 
 

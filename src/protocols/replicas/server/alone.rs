@@ -53,7 +53,7 @@ impl Server {
         let others = office.told.config.serving.iter().filter(|it| **it != own);
         let up = others.filter(|it| self.detector.standing(**it) == detector::Standing::Up);
         let left = [own].into_iter().chain(up.copied()).collect();
-        self.go_on_with(cx, 1 + value, left);
+        self.go_on_with(cx, value.saturating_add(1), left);
     }
 
     /// Goes on with those who are left, as far as it knows, as if all had the same log.
