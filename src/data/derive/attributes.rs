@@ -4,6 +4,9 @@ use syn::parse::Parse;
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Ident, LitStr, Path, Result, Token, Type, WherePredicate, parse_quote};
 
+/// What to do with a type that is refused here.
+pub const WAY_OUT: &str = "derive with serde's own macros for this type";
+
 /// The attributes that are known of a type.
 pub const OF_TYPE: &[&str] = &[
     "bound",
@@ -52,10 +55,7 @@ impl Attributes {
         for attribute in attributes.iter().filter(|it| it.path().is_ident("serde")) {
             attribute.parse_nested_meta(|meta| match known.iter().find(|it| meta.path.is_ident(it)) {
                 Some(name) => all.add(name, &meta),
-                None => {
-                    Err(meta
-                        .error(format!("not one of {known:?}: derive with serde's own macros for this type")))
-                }
+                None => Err(meta.error(format!("not one of {known:?}: {WAY_OUT}"))),
             })?;
         }
         Ok(all)

@@ -4,7 +4,7 @@ use proc_macro2::{Ident, TokenStream};
 use quote::quote;
 use syn::{Data, DataEnum, DeriveInput, Error, Field, Fields, FieldsNamed, Result, Type, parse_quote};
 
-use crate::attributes::{Attributes, OF_FIELD, OF_PLACE, OF_TYPE, OF_VARIANT};
+use crate::attributes::{Attributes, OF_FIELD, OF_PLACE, OF_TYPE, OF_VARIANT, WAY_OUT};
 use crate::local;
 
 /// The bodies of the functions that read a type.
@@ -55,6 +55,10 @@ fn bodies(input: &DeriveInput, said: &Attributes) -> Result<Bodies> {
     };
     let own = quote!(Self);
     match fields {
+        Fields::Named(it) if said.transparent && !is_one_plain(it) => Err(Error::new_spanned(
+            it,
+            format!("transparent, but not one field without attributes: {WAY_OUT}"),
+        )),
         Fields::Named(it) if said.transparent => {
             let field = it.named.iter().map(|it| &it.ident);
             only(then(&any, quote!(it), quote!(Self { #(#field: it),* })))
@@ -68,6 +72,11 @@ fn bodies(input: &DeriveInput, said: &Attributes) -> Result<Bodies> {
         Fields::Unnamed(_) => only(unnamed(&own, fields, &quote!(__::newtype(__from, #name)))?),
         Fields::Unit => only(then(&any, quote!(()), own)),
     }
+}
+
+fn is_one_plain(fields: &FieldsNamed) -> bool {
+    let is_plain = |field: &Field| !field.attrs.iter().any(|it| it.path().is_ident("serde"));
+    fields.named.len() == 1 && fields.named.iter().all(is_plain)
 }
 
 fn variants(name: &str, data: &DataEnum, said: &Attributes) -> Result<Bodies> {
@@ -121,6 +130,9 @@ fn then(read: &TokenStream, given: TokenStream, value: TokenStream) -> TokenStre
 
 /// Fields without names are read as a tuple; one, as it is.
 fn unnamed(own: &TokenStream, fields: &Fields, read: &TokenStream) -> Result<TokenStream> {
+    if fields.is_empty() {
+        return Err(Error::new_spanned(fields, format!("an empty tuple: {WAY_OUT}")));
+    }
     let locals: Vec<Ident> = (0..fields.len()).map(local).collect();
     let mut given = Vec::new();
     for (field, local) in fields.iter().zip(&locals) {
