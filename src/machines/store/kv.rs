@@ -25,7 +25,7 @@ impl Kv {
     }
 
     /// Carries out one operation.
-    #[inline]
+    #[inline(always)]
     pub fn apply(&mut self, op: &Op) -> Answer {
         match op {
             Op::Put { key, value } if !matches!(value, Value::Null) => {

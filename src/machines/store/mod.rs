@@ -85,7 +85,7 @@ macro_rules! machines {
                 }
             }
             /// Carries out one operation.
-            #[inline]
+            #[inline(always)]
             pub fn apply(&mut self, op: &Op) -> Answer {
                 match self {
                     $(Self::$Variant(it) => it.apply(op),)*
