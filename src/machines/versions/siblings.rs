@@ -138,7 +138,9 @@ impl Serialize for Siblings {
 }
 impl<'de> Deserialize<'de> for Siblings {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(Self::of(Vec::deserialize(deserializer)?.into_iter().map(|Saved(it)| it).collect()))
+        // In some files it is the list that is shared.
+        let list: Arc<Vec<Saved>> = distlab_data::shared::deserialize(deserializer)?;
+        Ok(Self::of(list.iter().map(|Saved(it)| it.clone()).collect()))
     }
 }
 

@@ -186,3 +186,17 @@ fn the_other_rules_lose_updates() {
         assert!(lost > 200, "{rule:?}: {lost}");
     }
 }
+
+#[test]
+fn siblings_are_read_whether_their_list_is_shared_or_each_of_them() {
+    #[derive(Serialize)]
+    struct List(#[serde(with = "distlab_data::shared")] Arc<Vec<Version>>);
+    let version = |node| Rule::Dotted.named(dot(node, 1), &Context::default(), Some(7.into()), 0);
+    let (list, both) = (Arc::new(vec![version(0), version(1)]), Siblings::from(version(0)).with(version(1)));
+    let twice = [both.clone(), both];
+    for saved in [distlab_data::write(&[List(list.clone()), List(list)]), distlab_data::write(&twice)] {
+        let [one, other]: [Siblings; 2] = distlab_data::read(&saved.unwrap()).unwrap();
+        assert!(Arc::ptr_eq(&one.versions()[1], &other.versions()[1]));
+        assert_eq!([one, other], twice);
+    }
+}
