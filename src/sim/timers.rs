@@ -2,11 +2,9 @@
 //! only writes the new time down: its old entry in the queue, when it comes up, is put back at the right time.
 use std::cmp::Ordering;
 use std::collections::VecDeque;
-use std::hash::Hash;
 
 use distlab_data::{Deserialize, Serialize};
 
-use super::fingerprint::Fingerprint;
 use super::protocol::Time;
 
 /// One timer: when it is due, and the entry in the queue that stands for it.
@@ -32,12 +30,7 @@ pub struct Timers<T> {
     idle: usize,
     /// How many idle slots make a sweep worth its walk.
     sweep_at: usize,
-    /// By the hashes of names, where they were when they were last looked for. Another one may be there by now.
-    #[serde(skip)]
-    hints: [u8; HINTS],
 }
-
-const HINTS: usize = 32;
 
 /// Of a timer that goes off when something is done, whatever the node's clock does until then.
 const WHEN_DONE: (i64, i64) = (i64::MIN, i64::MAX);
@@ -47,7 +40,7 @@ const SWEEP: usize = 16;
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
-        Self { slots: VecDeque::new(), idle: 0, sweep_at: SWEEP, hints: [0; HINTS] }
+        Self { slots: VecDeque::new(), idle: 0, sweep_at: SWEEP }
     }
 }
 
@@ -62,7 +55,7 @@ pub enum Due {
     Stale,
 }
 
-impl<T: Ord + Hash + Clone> Timers<T> {
+impl<T: Ord + Clone> Timers<T> {
     fn find(&self, name: &T) -> Result<usize, usize> {
         // Names that count up come at the end, and are the ones that are looked for.
         let (mut low, mut high) = (0, self.slots.len());
@@ -78,23 +71,9 @@ impl<T: Ord + Hash + Clone> Timers<T> {
         Err(low)
     }
 
-    /// As [`find`](Self::find), for who will look for it again: as a client does for the timers of its lanes.
-    fn find_and_hint(&mut self, name: &T) -> Result<usize, usize> {
-        // Very few are found as fast, and very many are names that count up.
-        if !(4..=HINTS).contains(&self.slots.len()) {
-            return self.find(name);
-        }
-        let hint = Fingerprint::of(name) as usize % HINTS;
-        let hinted = usize::from(self.hints[hint]);
-        if self.slots.get(hinted).is_some_and(|it| it.name == *name) {
-            return Ok(hinted);
-        }
-        self.find(name).inspect(|at| self.hints[hint] = *at as u8)
-    }
-
     /// Arms a timer; true when it needs an entry in the queue at `(at, number)`.
     pub fn arm(&mut self, name: T, due: i64, span: (i64, i64), at: Time, number: u64) -> bool {
-        let index = match self.find_and_hint(&name) {
+        let index = match self.find(&name) {
             Ok(index) => {
                 self.idle -= usize::from(self.slots[index].due.is_none());
                 index
@@ -121,7 +100,7 @@ impl<T: Ord + Hash + Clone> Timers<T> {
 
     /// Cancels a timer.
     pub fn disarm(&mut self, name: &T) {
-        if let Ok(index) = self.find_and_hint(name)
+        if let Ok(index) = self.find(name)
             && self.slots[index].due.take().is_some()
         {
             self.idle += 1;
