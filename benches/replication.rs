@@ -89,7 +89,7 @@ impl Replicated {
     }
 
     /// Some writes, and as many again when they are answered.
-    fn write(&mut self, wrap: fn(Call) -> AnyCall) {
+    fn write(&mut self, wrap: impl Fn(Call) -> AnyCall) {
         for _ in 0..WRITES / AT_ONCE {
             for value in 0..AT_ONCE as i64 {
                 let op = Op::Put { key: self.key.clone(), value: value.into() };

@@ -24,26 +24,23 @@ impl Kv {
         held.unwrap_or_default()
     }
 
-    /// Carries out one operation.
-    #[inline(always)]
-    pub fn apply(&mut self, op: &Op) -> Answer {
-        match op {
-            Op::Put { key, value } if !matches!(value, Value::Null) => {
-                self.put(key, value);
-                Answer::Done
-            }
-            _ => self.apply_other(op),
+    /// As [`set`](Self::set), for who does not ask what it held.
+    pub(super) fn put(&mut self, key: &Arc<str>, value: &Value) {
+        let table = own(&mut self.0);
+        match value {
+            Value::Null => drop(table.remove(key)),
+            _ => drop(table.insert(key, value.clone())),
         }
     }
 
-    /// What most commands are, apart from all else.
-    fn put(&mut self, key: &Arc<str>, value: &Value) {
-        own(&mut self.0).insert(key, value.clone());
-    }
-
-    fn apply_other(&mut self, op: &Op) -> Answer {
+    /// Carries out one operation.
+    pub fn apply(&mut self, op: &Op) -> Answer {
         match op {
-            Op::Put { key, .. } | Op::Delete { key } => {
+            Op::Put { key, value } => {
+                self.put(key, value);
+                Answer::Done
+            }
+            Op::Delete { key } => {
                 self.set(key, Value::Null);
                 Answer::Done
             }

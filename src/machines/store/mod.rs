@@ -85,7 +85,6 @@ macro_rules! machines {
                 }
             }
             /// Carries out one operation.
-            #[inline(always)]
             pub fn apply(&mut self, op: &Op) -> Answer {
                 match self {
                     $(Self::$Variant(it) => it.apply(op),)*
@@ -119,6 +118,17 @@ machines! {
     Queue(Queues),
     /// Lists by name that only grow.
     List(Lists),
+}
+
+impl Machine {
+    /// As [`apply`](Self::apply), with the answer in the place of an earlier one. After a write that mostly stays as it is.
+    #[inline(always)]
+    pub fn apply_into(&mut self, op: &Op, answer: &mut Answer) {
+        if let (Self::Kv(kv), Op::Put { key, value }, Answer::Done) = (&mut *self, op, &*answer) {
+            return kv.put(key, value);
+        }
+        *answer = self.apply(op);
+    }
 }
 
 impl Default for Machine {

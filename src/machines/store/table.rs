@@ -43,7 +43,7 @@ impl Table {
     }
 
     /// Makes a key hold a value; returns what it held.
-    #[inline]
+    #[inline(always)]
     pub fn insert(&mut self, key: &Arc<str>, value: Value) -> Option<Value> {
         match self.hinted(Wanted::new(key)) {
             Some(at) => Some(std::mem::replace(self.map.value_at_mut(at), value)),

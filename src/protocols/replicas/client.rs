@@ -105,6 +105,7 @@ impl Client {
         }
     }
 
+    #[inline(never)]
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
             Msg::Answer { lane, epoch, seq, answer } => self.on_answer(cx, from, lane, epoch, seq, answer),

@@ -111,6 +111,7 @@ impl Protocol for Node {
             Self::Service(service) => cx.lift(&SERVICE, |cx| service.on_start(cx)),
         }
     }
+    #[inline(always)]
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match self {
             Self::Server(server) => server.on_message(cx, from, msg),

@@ -59,7 +59,7 @@ impl Replica {
             && let Some(answer) = self.answered.next(&command.session)
         {
             self.count += 1;
-            *answer = self.machine.apply(op);
+            self.machine.apply_into(op, answer);
             return read(answer);
         }
         read(&self.apply_any(command, memory))

@@ -119,6 +119,7 @@ impl Server {
         self.applied = kept.log.last();
     }
 
+    #[inline(never)]
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         // The way of a write, apart from all else.
         match msg {

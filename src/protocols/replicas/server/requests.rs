@@ -109,10 +109,11 @@ impl Server {
     /// What came early may follow now.
     #[inline(never)]
     pub(super) fn take_early(&mut self, cx: &mut Cx<'_, Node>) {
-        let next = |cx: &Cx<'_, Node>| cx.disk().own().log.last() + 1;
-        while let Some((index, entry)) = self.early.pop_first_if(|it| *it <= next(cx)) {
-            if index == next(cx) {
+        let mut next = cx.disk().own().log.last() + 1;
+        while let Some((index, entry)) = self.early.pop_first_if(|it| *it <= next) {
+            if index == next {
                 self.append(cx, entry);
+                next += 1;
             }
         }
     }
