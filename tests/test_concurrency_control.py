@@ -271,3 +271,15 @@ def test_only_clients_that_know_transactions_take_wide_workloads():
         raft.load(dl.Workload(["c0"], width=2))
     with pytest.raises(dl.ParameterError, match="width"):
         dl.Transactions(1).workload(keys=2, width=3)
+
+
+@pytest.mark.parametrize("facade", [dl.Transactions, dl.Spanner])
+def test_an_append_to_a_register_that_was_refused_leaves_the_history_to_be_judged(facade):
+    bank = facade(1, seed=1, attempts=1)
+    alice = bank.client("alice")
+    ops = []
+    for step in [("put", "x", 1), ("append", "x", 2), ("get", "x")]:
+        ops.append(alice.transaction([step]))
+        bank.run_for("1s")
+    assert [op.status for op in ops] == ["ok", "fail", "ok"]
+    assert bank.history.check("strict-serializable").ok and bank.history.check("read-committed").ok

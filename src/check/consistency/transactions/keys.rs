@@ -1,6 +1,7 @@
 //! What each key holds: a register or a list.
 use crate::check::consistency::Error;
 use crate::check::consistency::history::{Access, History, NULL};
+use crate::sim::Outcome;
 
 /// What the keys of a history hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +22,16 @@ enum Use {
     Either,
 }
 
+impl Use {
+    fn of(access: Access) -> Self {
+        match access {
+            Access::Append(_) | Access::ReadList(_) => Self::List,
+            Access::Read(NULL) | Access::ReadUnknown => Self::Either,
+            Access::Read(_) | Access::Write(_) => Self::Register,
+        }
+    }
+}
+
 impl Keys {
     /// Looks at all accesses. O(accesses + values).
     ///
@@ -31,11 +42,10 @@ impl Keys {
         let (mut lists, mut registers) = (false, false);
         for row in 0..history.len() {
             for (key, access) in history.accesses.of(row) {
-                let used = match access {
-                    Access::Append(_) | Access::ReadList(_) => Use::List,
-                    Access::Read(NULL) | Access::ReadUnknown => continue,
-                    Access::Read(_) | Access::Write(_) => Use::Register,
-                };
+                let used = Use::of(access);
+                if used == Use::Either {
+                    continue;
+                }
                 let first = &mut first[key as usize];
                 match first.0 {
                     Use::Either => *first = (used, row as u32),
@@ -52,6 +62,27 @@ impl Keys {
             (false, _) => Self::Registers,
         })
     }
+}
+
+/// The history in which failed transactions have not done to a key what does not go with its use by others: a store refuses an
+/// append to a register, and that says nothing about it. `None`: there is no such access.
+pub(super) fn without_refused(history: &History) -> Option<History> {
+    let mut uses = vec![Use::Either; history.names.values.len()];
+    let (failed, others): (Vec<_>, Vec<_>) =
+        (0..history.len()).partition(|row| history.status[*row] == Outcome::Fail);
+    for (key, access) in others.into_iter().flat_map(|row| history.accesses.of(row)) {
+        if uses[key as usize] == Use::Either {
+            uses[key as usize] = Use::of(access);
+        }
+    }
+    let mut without: Option<History> = None;
+    for at in failed.into_iter().flat_map(|row| history.accesses.range(row)) {
+        let both = [uses[history.accesses.key[at] as usize], Use::of(history.accesses.access[at])];
+        if both[0] != both[1] && !both.contains(&Use::Either) {
+            without.get_or_insert_with(|| history.clone()).accesses.access[at] = Access::ReadUnknown;
+        }
+    }
+    without
 }
 
 fn clash(history: &History, row: usize, key: u32, other: usize) -> Error {

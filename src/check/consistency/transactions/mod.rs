@@ -78,8 +78,14 @@ pub fn check_with_versions(
 fn on_transactions(
     history: &History,
     model: Model,
-    judge: impl FnOnce(&History) -> Result<Verdict, Error>,
+    judge: impl Fn(&History) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
+    let judge = |history: &History| match judge(history) {
+        Err(error @ Error::BadOperation { .. }) => {
+            keys::without_refused(history).map_or(Err(error), |it| judge(&it))
+        }
+        verdict => verdict,
+    };
     match prepare(history, model)? {
         Cow::Borrowed(history) => judge(history),
         Cow::Owned(history) => {
