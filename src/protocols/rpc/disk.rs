@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
-use super::memory::{Known, Memory, Reply};
+use super::memory::{Amendment, Known, Memory, Reply};
 use super::message::Head;
 use super::service::Service;
 use crate::machines::json::Json;
@@ -115,6 +115,8 @@ pub struct Changed {
     pub service: Option<Service>,
     /// What is known of the client from now on, where that is to survive.
     pub known: Option<Option<Known>>,
+    /// What changes of that, where something is known already.
+    pub amended: Option<Amendment>,
     /// Its questions, of which none are needed any more.
     pub asked: Option<Box<Begun>>,
 }
@@ -129,19 +131,21 @@ struct Saved {
     runs: u64,
     service: Option<Service>,
     known: Option<Option<Known>>,
+    #[serde(default)]
+    amended: Option<Amendment>,
     asked: Option<Box<Begun>>,
 }
 
 impl From<Run> for Saved {
     fn from(Run { key, ran, returned, runs, changed }: Run) -> Self {
-        let Changed { service, known, asked } = changed.map_or_else(Changed::default, |it| *it);
-        Self { key, ran, returned, runs, service, known, asked }
+        let Changed { service, known, amended, asked } = changed.map_or_else(Changed::default, |it| *it);
+        Self { key, ran, returned, runs, service, known, amended, asked }
     }
 }
 
 impl From<Saved> for Run {
-    fn from(Saved { key, ran, returned, runs, service, known, asked }: Saved) -> Self {
-        let changed = Changed { service, known, asked };
+    fn from(Saved { key, ran, returned, runs, service, known, amended, asked }: Saved) -> Self {
+        let changed = Changed { service, known, amended, asked };
         let changed = (changed != Changed::default()).then(|| Box::new(changed));
         Self { key, ran, returned, runs, changed }
     }
@@ -161,6 +165,11 @@ impl Storage for Disk {
                     }
                     if let Some(known) = it.known.take() {
                         it.known = Some(swap(&mut self.replies, run.key.client, known));
+                    }
+                    if let (Some(amendment), Some(known)) =
+                        (&mut it.amended, self.replies.get_mut(&run.key.client))
+                    {
+                        known.amend(amendment);
                     }
                     it.asked = swap(&mut self.asked, run.key, it.asked.take());
                 }

@@ -24,6 +24,16 @@ pub struct Known {
     replies: SmallVec<[(u64, Reply); 1]>,
 }
 
+/// A change of that. It is as large as what changes, however many calls are open.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Amendment {
+    session: u32,
+    below: u64,
+    /// The numbers of the replies that are forgotten.
+    goes: SmallVec<[u64; 2]>,
+    comes: SmallVec<[(u64, Reply); 1]>,
+}
+
 /// A reply that was sent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Reply(#[serde(with = "distlab_data::shared")] pub Letter);
@@ -62,13 +72,55 @@ impl Known {
         if head.session < self.session {
             return; // its client has begun anew, and what it asks now must stay known
         }
-        let same = head.session == self.session;
-        let below = if same { self.below.max(head.below) } else { head.below };
+        let (below, over) = self.over(head, early);
         (self.session, self.below) = (head.session, below);
-        self.replies.retain(|(number, _)| same && !early && *number >= below);
+        self.replies.drain(..over);
         if let Err(place) = self.replies.binary_search_by_key(&head.number, |(number, _)| *number) {
             self.replies.insert(place, (head.number, Reply(reply)));
         }
+    }
+
+    /// Below which number all calls are over after a request, and how many replies that leaves without use.
+    #[inline]
+    fn over(&self, head: &Head, early: bool) -> (u64, usize) {
+        let same = head.session == self.session;
+        let below = if same { self.below.max(head.below) } else { head.below };
+        (below, if same && !early { self.place(below) } else { self.replies.len() })
+    }
+
+    /// What changes if it [remembers](Self::remember) that.
+    pub fn amendment(&self, head: &Head, reply: Letter, early: bool) -> Amendment {
+        if head.session < self.session {
+            return Amendment { session: self.session, below: self.below, ..Amendment::default() };
+        }
+        let (below, over) = self.over(head, early);
+        let (gone, kept) = self.replies.split_at(over);
+        let is_new = kept.binary_search_by_key(&head.number, |(number, _)| *number).is_err();
+        Amendment {
+            session: head.session,
+            below,
+            goes: gone.iter().map(|(number, _)| *number).collect(),
+            comes: is_new.then_some((head.number, Reply(reply))).into_iter().collect(),
+        }
+    }
+
+    /// Makes a change, which then is the one that takes it back.
+    pub fn amend(&mut self, it: &mut Amendment) {
+        std::mem::swap(&mut self.session, &mut it.session);
+        std::mem::swap(&mut self.below, &mut it.below);
+        let (goes, comes) = (std::mem::take(&mut it.goes), std::mem::take(&mut it.comes));
+        // Those that go are next to each other.
+        let first = goes.first().map_or(0, |it| self.place(*it));
+        it.comes.extend(self.replies.drain(first..self.replies.len().min(first + goes.len())));
+        it.goes.extend(comes.iter().map(|(number, _)| *number));
+        if let Some((number, _)) = comes.first() {
+            self.replies.insert_many(self.place(*number), comes);
+        }
+    }
+
+    /// Where the reply to a call is, or would be.
+    fn place(&self, number: u64) -> usize {
+        self.replies.partition_point(|it| it.0 < number)
     }
 
     /// How many replies are kept.
@@ -109,5 +161,24 @@ mod tests {
             Seen::Answered(reply("x")),
             "a method of an earlier life ends late"
         );
+    }
+
+    #[test]
+    fn an_amendment_is_what_is_remembered_and_can_be_taken_back() {
+        let mut rng = crate::sim::Rng::stream(1, crate::sim::Purpose::Hashing, 0, 0);
+        let mut known = Known::default();
+        for step in 0..5_000u64 {
+            let session = (step / 500 + rng.below(50) / 49) as u32;
+            let (number, below) = (step / 3 + rng.below(40), step / 3 + rng.below(5));
+            let head = Head { session, number, below, ..Head::default() };
+            let (reply, early) = (head.over(Bytes::from(&step.to_le_bytes()[..])), rng.below(100) == 0);
+            let (before, mut amended) = (known.clone(), known.clone());
+            let mut amendment = known.amendment(&head, reply.clone(), early);
+            known.remember(&head, reply, early);
+            for expected in [&known, &before, &known] {
+                amended.amend(&mut amendment);
+                assert_eq!(&amended, expected, "step {step}");
+            }
+        }
     }
 }

@@ -20,7 +20,7 @@ use super::Node;
 use super::codec;
 use super::config::{Mutant, Semantics, Transport};
 use super::disk::{Begun, Changed, Key, Run, Write};
-use super::memory::{Memory, Reply, Seen};
+use super::memory::{Known, Memory, Reply, Seen};
 use super::message::{Head, Kind, Letter, Timer};
 use super::service::{Question, Ran, Service, Told};
 use crate::machines::json::Json;
@@ -326,8 +326,10 @@ impl Node {
         let early = self.config.breaks(Mutant::ForgetEarly);
         let semantics = self.config.semantics;
         let durable = semantics == Semantics::ExactlyOnce;
-        let known = durable.then(|| {
-            let mut known = cx.disk().replies.get(&from).cloned().unwrap_or_default();
+        let before = cx.disk().replies.get(&from).filter(|_| durable);
+        let amended = before.map(|it| it.amendment(head, reply.clone(), early));
+        let known = (durable && before.is_none()).then(|| {
+            let mut known = Known::default();
             known.remember(head, reply.clone(), early);
             Some(known)
         });
@@ -336,9 +338,9 @@ impl Node {
             self.desk.replies.entry(from).or_default().remember(head, reply.clone(), early);
         }
         self.desk.asked.remove(&run.key);
-        let changed = Changed { service, known, asked: None };
+        let changed = Changed { service, known, amended, asked: None };
         if run.ran && self.config.breaks(Mutant::TwoWrites) {
-            let effect = Changed { known: None, ..changed.clone() };
+            let effect = Changed { known: None, amended: None, ..changed.clone() };
             let answer = Changed { service: None, ..changed };
             cx.write(Write::Run(Run { changed: Some(effect.into()), ..run.clone() }));
             cx.write(Write::Run(Run { ran: false, changed: Some(answer.into()), ..run }));
