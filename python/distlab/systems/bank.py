@@ -24,6 +24,8 @@ _MOST = 2**62
 class Bank(Cluster):
     """Accounts that send each other money: a small system to take global snapshots of.
 
+    Accounts have no disks: one that crashes comes back with its initial balance, and :attr:`total` no longer holds.
+
     Parameters
     ----------
     accounts : int or list of str
