@@ -36,7 +36,12 @@ demo: $(VENV)/plots
 # The native module is built first, so that the summaries of the two test runners come last.
 test: $(VENV)/built test-rust test-python
 
-verify: $(VENV)/built lint api test-wheel test-lowest test
+# Python's checks use one core each: meanwhile Rust is linted, and its tests are compiled. Tests then have the machine to themselves.
+verify: $(VENV)/built test-wheel
+	$(MAKE) --no-print-directory lint-python api test-lowest > $(VENV)/checks.log 2>&1 & \
+	  rust=0; $(MAKE) --no-print-directory lint-rust && cargo test --locked --no-run --lib --tests || rust=$$?; \
+	  python=0; wait $$! || python=$$?; cat $(VENV)/checks.log; exit $$((rust | python))
+	$(MAKE) --no-print-directory test
 
 # --- the environment ---------------------------------------------------------------------------------
 
