@@ -24,11 +24,11 @@
 //! | 7 | `RingsMeet` | from whatever ring one server reads, all others write to that |
 //!
 //! They hold because:
-//! - a context says exactly what was seen, and a version replaces no more than that            (1: `versions.rs`)
+//! - a context says exactly what was seen, and a version replaces no more than that            (1: `machines/versions`)
 //! - an owner says what it has taken, and a hint that has changed since stays                   (2: `server/handoff.rs`)
 //! - every write to a copy marks its key                                                        (3: `server/mod.rs`)
 //! - a name is on the disk of who gives it before others hear of it                            (4: `server/writes.rs`)
-//! - a write that its client asks for again is known by its request, whoever has taken it        (1: `versions.rs`)
+//! - a write that its client asks for again is known by its request, whoever has taken it        (1: `machines/versions`)
 //! - a node that forgets which names it has given goes on under another                         (4: `server/mod.rs`)
 //! - a node counts once, and acknowledges what is on its disk                                   (5: `server/writes.rs`)
 //! - a tombstone is forgotten when all owners have it, and no member has a hint for its key     (6: `server/tombstones.rs`)
