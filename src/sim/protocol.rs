@@ -510,9 +510,22 @@ impl<'a, P: Protocol> Cx<'a, P> {
     #[inline(always)]
     pub fn write(&mut self, write: <P::Disk as Storage>::Write) {
         let inverse = self.disk.apply(write);
+        self.wrote(|| inverse);
+    }
+    /// A [write](Self::write) that is found out and made in one look at the disk. `change` says how to make the write that takes
+    /// it back, which is mostly not needed; or it leaves the disk as it is, and returns `None`. Whether something was written.
+    #[inline(always)]
+    pub fn write_in_place<I: FnOnce() -> <P::Disk as Storage>::Write>(
+        &mut self,
+        change: impl FnOnce(&mut P::Disk) -> Option<I>,
+    ) -> bool {
+        change(self.disk).map(|inverse| self.wrote(inverse)).is_some()
+    }
+    #[inline(always)]
+    fn wrote(&mut self, inverse: impl FnOnce() -> <P::Disk as Storage>::Write) {
         match self.writes {
             Some(count) => count.set(count.get() + 1),
-            None => self.backend.emit(Effect::Wrote(inverse)),
+            None => self.backend.emit(Effect::Wrote(inverse())),
         }
     }
     /// Whether everything this node wrote so far is durable.

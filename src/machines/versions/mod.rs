@@ -30,6 +30,8 @@
 //! ```
 mod clock;
 mod dots;
+mod list;
+mod seen;
 mod siblings;
 #[cfg(test)]
 mod tests;
@@ -37,12 +39,14 @@ mod tests;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use prefetch_index::prefetch_index;
 use smallvec::SmallVec;
 
 use crate::sim::{NodeId, Reading, Value};
 
 pub use clock::{Clock, Entry};
-pub use dots::{Actor, Dot, Run, Seen};
+pub use dots::{Actor, Dot};
+pub use seen::{Run, Seen};
 pub use siblings::{Change, Siblings};
 
 /// What a write says of its place among others.
@@ -75,7 +79,6 @@ pub struct Version {
 
 impl Version {
     /// Whether it takes the place of another one.
-    #[inline]
     pub fn replaces(&self, other: &Self) -> bool {
         match (&self.stamp, &other.stamp) {
             (Stamp::Time(own), Stamp::Time(time)) => (own, self.dot) > (time, other.dot),
@@ -83,6 +86,21 @@ impl Version {
             (Stamp::Clock(own), Stamp::Clock(clock)) => self.dot != other.dot && own.covers(clock),
             _ => self.has_seen(other),
         }
+    }
+
+    /// Whether it takes the place of another write, whose name is not lost with that.
+    fn succeeds(&self, other: &Self) -> bool {
+        self.dot != other.dot && !self.is_again(other) && self.replaces(other) && self.may_drop(other)
+    }
+
+    /// Whether it is the next write of a client that is [alone](Self::alone), taken by the same actor: then it
+    /// [succeeds](Self::succeeds) the other one.
+    #[inline(always)]
+    fn follows(&self, other: &Self) -> bool {
+        let (Stamp::Seen, Some(request), Some(before)) = (&self.stamp, self.request, other.request) else {
+            return false;
+        };
+        self.seen.ends_with(before, other.dot) && request.is_after(before) && self.dot.is_after(other.dot)
     }
 
     /// Whether its writer had seen another version, under whatever name.
@@ -110,6 +128,16 @@ impl Version {
         !matches!(self.stamp, Stamp::Seen) || self.seen.has(other.dot)
     }
 
+    /// Has the processor fetch it: a client's last version of one of many keys has left the cache.
+    #[inline]
+    pub fn prefetch(self: &Arc<Self>) {
+        prefetch_index(std::slice::from_ref(&self.value), 0);
+        prefetch_index(std::slice::from_ref(&self.seen), 0);
+        prefetch_index(std::slice::from_ref(&self.request), 0);
+        prefetch_index(std::slice::from_ref(&self.dot), 0);
+        self.seen.prefetch();
+    }
+
     /// The name by which all know it, whoever has taken it: its request, if it has one.
     pub fn name(&self) -> Dot {
         self.request.unwrap_or(self.dot)
@@ -128,15 +156,21 @@ impl Version {
             _ => Clock::default(),
         };
         let values = SmallVec::from_buf([self.value.clone().unwrap_or_default()]);
-        Context { seen: self.seen.with(self.request.into_iter().chain([self.dot])), clock, values }
+        Context { seen: self.seen_with_it(), clock, values }
+    }
+
+    /// What one has seen who has read this version alone.
+    #[inline(always)]
+    pub fn seen_with_it(&self) -> Seen {
+        self.seen.with(self.request, self.dot)
     }
 
     /// Its client, if that had seen no requests but its own: then it takes the place of nobody else's.
     #[inline]
     fn alone(&self) -> Option<NodeId> {
-        let client = self.request.filter(|_| matches!(self.stamp, Stamp::Seen))?.actor.node;
-        let mut requests = self.seen.runs().iter().take_while(|it| it.actor.is_client());
-        requests.all(|it| it.actor.node == client).then_some(client)
+        let client =
+            self.request.filter(|it| it.actor.is_client() && matches!(self.stamp, Stamp::Seen))?.actor.node;
+        self.seen.has_only_requests_of(client).then_some(client)
     }
 
     #[inline]

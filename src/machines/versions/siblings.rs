@@ -8,11 +8,12 @@ use distlab_data::{Deserialize, Serialize};
 use serde::{Deserializer, Serializer};
 use smallvec::SmallVec;
 
+use super::list::List;
 use super::{Actor, Context, Dot, Version};
-use crate::sim::{NodeId, Value, own};
+use crate::sim::{Value, own};
 
-/// All versions of a key that none of the others replaces, by dot. A copy shares them. It compares, hashes, prints and is saved
-/// as their list.
+/// All versions of a key that none of the others replaces. A copy shares them. It compares, hashes, prints and is saved as
+/// their list.
 #[derive(Clone, Default)]
 pub struct Siblings(Held);
 
@@ -22,68 +23,6 @@ enum Held {
     None,
     One(Arc<Version>),
     Any(triomphe::Arc<List>),
-}
-
-/// Versions, each with a mark. Clients that write without reading have a version each; by the marks a write finds the one that
-/// it replaces without a look at the others.
-#[derive(Clone)]
-struct List {
-    versions: Vec<Arc<Version>>,
-    marks: Vec<Mark>,
-}
-
-#[derive(Clone, Copy)]
-struct Mark {
-    /// Its client, if that had seen no requests but its own; else [`ANYBODY`].
-    writer: NodeId,
-    /// The count of its dot.
-    count: u32,
-}
-
-const ANYBODY: NodeId = NodeId(u32::MAX);
-
-impl Mark {
-    #[inline]
-    fn of(version: &Version) -> Self {
-        Self { writer: version.alone().unwrap_or(ANYBODY), count: version.dot.count }
-    }
-
-    /// Whether one of two versions may replace the other, or have its name.
-    #[inline]
-    fn meets(self, other: Self) -> bool {
-        // All are compared: no branch could be foreseen.
-        (self.writer == other.writer)
-            | (self.writer == ANYBODY)
-            | (other.writer == ANYBODY)
-            | (self.count == other.count)
-    }
-}
-
-impl List {
-    fn of(versions: Vec<Arc<Version>>) -> Self {
-        Self { marks: versions.iter().map(|it| Mark::of(it)).collect(), versions }
-    }
-
-    #[inline]
-    fn insert(&mut self, version: Arc<Version>) {
-        let (rank, mark) = (version.dot.rank(), Mark::of(&version));
-        // Mostly it is the latest.
-        if self.versions.last().is_none_or(|it| it.dot.rank() <= rank) {
-            self.marks.push(mark);
-            return self.versions.push(version);
-        }
-        let at = self.versions.partition_point(|it| it.dot.rank() < rank);
-        self.marks.insert(at, mark);
-        self.versions.insert(at, version);
-    }
-
-    #[inline]
-    fn remove(&mut self, dot: Dot) -> Option<Arc<Version>> {
-        let mut all = self.marks.iter().zip(&self.versions);
-        let at = all.position(|(mark, version)| mark.count == dot.count && version.dot == dot)?;
-        self.marks.remove(at);
-        Some(self.versions.remove(at))
-    }
 }
 
 impl From<Version> for Siblings {
@@ -122,7 +61,7 @@ impl Hash for Siblings {
 }
 impl fmt::Debug for Siblings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.versions().fmt(f)
+        self.by_dot().fmt(f)
     }
 }
 
@@ -133,7 +72,7 @@ struct Saved(#[serde(with = "distlab_data::shared")] Arc<Version>);
 
 impl Serialize for Siblings {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.versions().iter().cloned().map(Saved))
+        serializer.collect_seq(self.by_dot().into_iter().cloned().map(Saved))
     }
 }
 impl<'de> Deserialize<'de> for Siblings {
@@ -149,39 +88,33 @@ impl Siblings {
         Self(match &versions[..] {
             [] => Held::None,
             [one] => Held::One(one.clone()),
-            _ => Held::Any(triomphe::Arc::new(List::of(versions.into_vec()))),
+            _ => Held::Any(triomphe::Arc::new(List::of(versions.into_iter()))),
         })
     }
 
-    /// The versions.
+    /// The versions, by name.
     #[inline]
     pub fn versions(&self) -> &[Arc<Version>] {
         match &self.0 {
             Held::None => &[],
             Held::One(version) => std::slice::from_ref(version),
-            Held::Any(list) => &list.versions,
+            Held::Any(list) => list.versions(),
         }
     }
 
-    /// Those that may have to do with a version that has a mark.
-    #[inline]
-    fn meeting(&self, mark: Mark) -> impl Iterator<Item = &Arc<Version>> {
-        let marks = match &self.0 {
-            Held::Any(list) => &list.marks[..],
-            _ => &[Mark { writer: ANYBODY, count: 0 }],
-        };
-        self.versions().iter().zip(marks).filter(move |(_, it)| it.meets(mark)).map(|(version, _)| version)
+    /// The versions by dot: as they are shown.
+    pub fn by_dot(&self) -> SmallVec<[&Arc<Version>; 4]> {
+        let mut versions: SmallVec<_> = self.versions().iter().collect();
+        versions.sort_unstable_by_key(|it: &&Arc<Version>| it.dot.rank());
+        versions
     }
 
-    /// The versions, to be changed.
+    /// At least those that a version replaces, that replace it, or that have one of its names.
     #[inline]
-    fn list(&mut self) -> &mut List {
-        if !matches!(self.0, Held::Any(_)) {
-            self.0 = Held::Any(triomphe::Arc::new(List::of(self.versions().to_vec())));
-        }
-        match &mut self.0 {
-            Held::Any(list) => own(list),
-            _ => unreachable!("it was just made a list"),
+    fn meeting(&self, new: &Version) -> &[Arc<Version>] {
+        match &self.0 {
+            Held::Any(list) => &list.versions()[list.meeting(new)],
+            _ => self.versions(),
         }
     }
 
@@ -199,7 +132,7 @@ impl Siblings {
     /// The values, each once, without what is deleted.
     pub fn values(&self) -> Vec<Value> {
         let mut values: Vec<Value> = Vec::with_capacity(self.versions().len());
-        for value in self.versions().iter().filter_map(|it| it.value.as_ref()) {
+        for value in self.by_dot().into_iter().filter_map(|it| it.value.as_ref()) {
             if !values.contains(value) {
                 values.push(value.clone());
             }
@@ -211,14 +144,15 @@ impl Siblings {
     #[inline]
     pub fn context(&self) -> Context {
         match self.versions() {
-            [] => Context::default(),
             [one] => one.context(),
-            [first, others @ ..] => Self::joined(first.context(), others),
+            _ => self.joined(),
         }
     }
 
-    fn joined(mut context: Context, others: &[Arc<Version>]) -> Context {
-        for Context { seen, clock, values } in others.iter().map(|it| it.context()) {
+    fn joined(&self) -> Context {
+        let mut contexts = self.by_dot().into_iter().map(|it| it.context());
+        let mut context = contexts.next().unwrap_or_default();
+        for Context { seen, clock, values } in contexts {
             context.seen.join(&seen);
             clock.entries().iter().for_each(|it| context.clock.raise(*it));
             context
@@ -229,30 +163,30 @@ impl Siblings {
     }
 
     /// The greatest count that an actor has given, as far as one can tell from here.
+    #[inline]
     pub fn last(&self, actor: Actor) -> u32 {
-        if let Some(last) = self.last_of(actor) {
-            return last;
-        }
+        let latest = match &self.0 {
+            Held::None => return 0,
+            Held::One(version) => Some(version.dot),
+            Held::Any(list) => list.latest(),
+        };
+        latest.filter(|it| it.actor == actor).map_or_else(|| self.last_seen(actor), |it| it.count)
+    }
+
+    fn last_seen(&self, actor: Actor) -> u32 {
         // It has counted on from all that the writer had seen.
         let last = |it: &Arc<Version>| if it.dot.actor == actor { it.dot.count } else { it.seen.last(actor) };
         self.versions().iter().map(last).max().unwrap_or(0)
     }
 
-    /// The greatest count among them, if all are an actor's: they are in order.
-    fn last_of(&self, actor: Actor) -> Option<u32> {
-        let is_its = |it: &&Arc<Version>| it.dot.actor == actor;
-        self.versions()
-            .first()
-            .filter(is_its)
-            .and(self.versions().last())
-            .filter(is_its)
-            .map(|it| it.dot.count)
-    }
-
     /// Whether a write is one of them, or its place was taken by somebody who had seen it; by either of its names.
+    #[inline]
     pub fn has_seen(&self, name: Dot) -> bool {
-        let writer = if name.actor.is_client() { name.actor.node } else { ANYBODY };
-        self.meeting(Mark { writer, count: 0 }).any(|it| it.is_named(name) || it.seen.has(name))
+        let versions = match &self.0 {
+            Held::Any(list) if name.actor.is_client() => &list.versions()[list.knowing(name.actor.node)],
+            _ => self.versions(),
+        };
+        versions.iter().any(|it| it.is_named(name) || it.seen.has(name))
     }
 
     /// What is left of these and one more.
@@ -262,33 +196,34 @@ impl Siblings {
 
     /// Adds a version.
     #[inline]
-    pub fn add(&mut self, version: Version) {
+    pub fn add(&mut self, version: Arc<Version>) {
         if let Held::One(own) = &mut self.0
-            && version.replaces(own)
+            && (version.follows(own) || version.replaces(own))
         {
-            match Arc::get_mut(own) {
-                Some(own) => *own = version,
-                None => *own = Arc::new(version),
-            }
+            *own = version;
         } else if let Some(all) = self.merged(&version.into()) {
             *self = all;
         }
     }
 
-    /// The version that a new one takes the place of, if that is all that changes: which is most of what happens to siblings.
-    #[inline]
-    pub fn replaced_by(&self, new: &Version) -> Option<Dot> {
-        let mut meeting = self.meeting(Mark::of(new));
-        let (Some(own), None) = (meeting.next(), meeting.next()) else { return None };
-        let is_another = own.dot != new.dot && !own.is_again(new);
-        (is_another && new.replaces(own) && new.may_drop(own)).then_some(own.dot)
+    /// Puts a new version in the place of another one, if that is all that changes: which is most of what happens to siblings.
+    /// Returns that one.
+    #[inline(always)]
+    pub fn succeed(&mut self, new: &Arc<Version>) -> Option<Arc<Version>> {
+        match &mut self.0 {
+            Held::None => None,
+            Held::One(old) => {
+                (new.follows(old) || new.succeeds(old)).then(|| std::mem::replace(old, new.clone()))
+            }
+            Held::Any(list) => own(list).succeed(new),
+        }
     }
 
     /// What changes if one more version comes. `None`: another one has its name, and is not it, or one of them goes whose name
     /// nobody has seen.
     pub fn change(&self, new: &Arc<Version>) -> Option<Change> {
         let (mut change, mut is_new) = (Change::default(), true);
-        for own in self.meeting(Mark::of(new)) {
+        for own in self.meeting(new) {
             if own.dot == new.dot {
                 if !own.is(new) {
                     return None;
@@ -311,24 +246,14 @@ impl Siblings {
         Some(change)
     }
 
-    /// Puts a version in the place of another one; returns that, if it is there.
-    pub fn replace(&mut self, dot: Dot, new: Arc<Version>) -> Option<Arc<Version>> {
-        if let Held::One(own) = &mut self.0 {
-            return (own.dot == dot).then(|| std::mem::replace(own, new));
-        }
-        let list = self.list();
-        let old = list.remove(dot)?;
-        list.insert(new);
-        Some(old)
-    }
-
     /// Makes a change, which then is the one that takes it back.
     pub fn make(&mut self, change: &mut Change) {
-        let (list, Change { goes, comes }) = (self.list(), std::mem::take(change));
-        change.comes.extend(goes.into_iter().filter_map(|dot| list.remove(dot)));
-        for version in comes {
-            change.goes.push(version.dot);
-            list.insert(version);
+        if !matches!(self.0, Held::Any(_)) {
+            self.0 = Held::Any(triomphe::Arc::new(List::of(self.versions().iter().cloned())));
+        }
+        if let Held::Any(list) = &mut self.0 {
+            let gone = own(list).exchange(&change.goes, &change.comes);
+            *change = Change { goes: change.comes.iter().map(|it| it.dot).collect(), comes: gone };
         }
     }
 
@@ -352,9 +277,7 @@ impl Siblings {
         if kept.is_empty() && new.len() == others.versions().len() {
             return Some(others.clone());
         }
-        let mut all: SmallVec<[Arc<Version>; 1]> = kept.into_iter().chain(new).cloned().collect();
-        all.sort_unstable_by_key(|it| it.dot);
-        Some(Self::of(all))
+        Some(Self::of(kept.into_iter().chain(new).cloned().collect()))
     }
 }
 

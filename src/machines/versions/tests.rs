@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
-use crate::sim::NodeId;
+use crate::sim::{Fingerprint, NodeId};
 
 const RULES: [Rule; 3] = [Rule::Dotted, Rule::Vector { limit: None }, Rule::Timestamp];
 
@@ -18,7 +18,7 @@ proptest! {
         let (mut seen, mut truth, mut other) = (Seen::default(), BTreeSet::new(), Seen::default());
         for (node, count, directly) in script {
             let set = if directly { &mut seen } else { &mut other };
-            *set = set.with([dot(node, count)]);
+            *set = set.with(None, dot(node, count));
             truth.insert(dot(node, count));
         }
         let mut both = other.clone();
@@ -34,6 +34,100 @@ proptest! {
         // Runs neither touch nor overlap.
         let apart = |it: &[Run]| it[0].actor != it[1].actor || it[0].last + 1 < it[1].first;
         prop_assert!(seen.runs().windows(2).all(apart));
+    }
+}
+
+fn request(client: u32, count: u32) -> Dot {
+    Dot { actor: Actor::client(NodeId(client), 1), count }
+}
+
+/// The same set as a file would give it.
+fn read_again(seen: &Seen) -> Seen {
+    distlab_data::read(&distlab_data::write(seen).unwrap()).unwrap()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(1_000))]
+
+    /// Mostly one client goes on through one node, so that lines fill up; now and then anything else happens.
+    #[test]
+    fn a_line_of_writes_is_the_set_of_their_names(script in prop::collection::vec((0u32..60, 1u32..4), 1..40)) {
+        let (mut seen, mut truth) = (Seen::default(), BTreeSet::new());
+        let (mut client, mut node, mut asked, mut given) = (9, 1, 0_u32, 0_u32);
+        for (what, step) in script {
+            (asked, given) = (asked + 1, given + step);
+            match what {
+                0 => client = 8 + step,
+                1..4 => node = step - 1,
+                4 => asked += 1,
+                5 => asked = asked.saturating_sub(step).max(1),
+                6 | 7 => given = given.saturating_sub(2 * step).max(1),
+                _ => {}
+            }
+            let request = (what != 8).then_some(request(client, asked));
+            let name = request.filter(|_| what == 9).unwrap_or(dot(node, given));
+            seen = seen.with(request, name);
+            truth.extend(request.into_iter().chain([name]));
+            let plain = truth.iter().fold(Seen::default(), |all, it| all.with(None, *it));
+            for other in [&plain, &read_again(&seen)] {
+                prop_assert_eq!((&seen, Fingerprint::of(&seen)), (other, Fingerprint::of(other)));
+            }
+            for actor in (0..3).map(|it| dot(it, 1).actor).chain((9..12).map(|it| self::request(it, 1).actor)) {
+                let own = || truth.iter().filter(|it| it.actor == actor).map(|it| it.count);
+                let found = (0..130).filter(|count| seen.has(Dot { actor, count: *count }));
+                prop_assert!(found.eq(own()));
+                prop_assert_eq!(seen.last(actor), own().max().unwrap_or(0));
+                let only = truth.iter().all(|it| !it.actor.is_client() || it.actor.node == actor.node);
+                prop_assert_eq!(seen.has_only_requests_of(actor.node), only);
+            }
+        }
+    }
+
+    /// Clients that do not read have a version each. Their writes come in turn, late, twice or under a name that is taken.
+    #[test]
+    fn siblings_of_blind_writers_are_those_that_nobody_replaces(
+        script in prop::collection::vec((0usize..5, 0u32..40, any::<prop::sample::Index>()), 1..80), gap in 1u32..3
+    ) {
+        let (mut all, mut made) = (Siblings::default(), Vec::<Arc<Version>>::new());
+        let (mut contexts, mut asked, mut node): ([Context; 5], _, _) = (Default::default(), [0; 5], 0);
+        for (count, (who, what, which)) in (1..).zip(script) {
+            match what {
+                0 => node = 1 - node,
+                1 => contexts[who] = all.context(),
+                2 => contexts[who] = Context::default(),
+                _ => {}
+            }
+            asked[who] += 1;
+            let name = if what == 3 && count > 1 { which.get(&made).dot } else { dot(node, count) };
+            let request = Some(request(9 + gap * who as u32, asked[who]));
+            let new = Arc::new(Version { request, ..Rule::Dotted.named(name, &contexts[who], Some(i64::from(count).into()), 0) });
+            if what == 3 && all.versions().iter().any(|it| it.dot == name) {
+                prop_assert!(all.clone().succeed(&new).is_none(), "a name is there twice");
+            }
+            if what != 3 || count == 1 {
+                contexts[who] = new.context();
+                made.push(new);
+            }
+            let new = if (4..10).contains(&what) { which.get(&made) } else { &made[made.len() - 1] };
+            let merged = all.with(new.clone());
+            if all.succeed(new).is_none() {
+                match all.change(new) {
+                    Some(mut change) => all.make(&mut change),
+                    None => all = merged.clone(),
+                }
+            }
+            prop_assert_eq!(&all, &merged);
+            for name in made.iter().flat_map(|it| [it.dot, it.name()]).chain(request) {
+                let has_it = |it: &Arc<Version>| it.is_named(name) || it.seen.has(name);
+                prop_assert_eq!(all.has_seen(name), all.versions().iter().any(has_it));
+            }
+            for actor in [0, 1].map(|it| dot(it, 1).actor) {
+                let last = |it: &Arc<Version>| it.seen_with_it().last(actor);
+                prop_assert_eq!(all.last(actor), all.versions().iter().map(last).max().unwrap());
+            }
+        }
+        let values: Vec<Value> = all.by_dot().iter().filter_map(|it| it.value.clone()).collect();
+        prop_assert!(all.by_dot().is_sorted_by_key(|it| it.dot) && all.values() == values);
     }
 }
 
@@ -148,11 +242,9 @@ proptest! {
             let old = known[known.len() / 2].versions().first().cloned();
             for new in [new].into_iter().chain(old).filter(|_| !late) {
                 let (before, merged) = (all.clone(), all.with(new.clone()));
-                if let Some(dot) = all.replaced_by(&new) {
-                    let mut replaced = all.clone();
-                    prop_assert_eq!(replaced.replace(dot, new.clone()).unwrap().dot, dot);
-                    prop_assert_eq!(&replaced, &merged);
-                }
+                let mut next = all.clone();
+                let old = next.succeed(&new);
+                prop_assert_eq!(&next, if old.is_some() { &merged } else { &all });
                 for name in [new.dot, new.name()] {
                     let has_it = |it: &Arc<Version>| it.is_named(name) || it.seen.has(name);
                     prop_assert_eq!(all.has_seen(name), all.versions().iter().any(has_it));
@@ -165,10 +257,6 @@ proptest! {
                 let mut back = all.clone();
                 back.make(&mut change);
                 prop_assert_eq!(&back, &before);
-                if let ([dot], [new]) = (&change.goes[..], &change.comes[..]) {
-                    prop_assert_eq!(back.replace(*dot, new.clone()).unwrap().dot, *dot);
-                    prop_assert_eq!(back, merged);
-                }
             }
         }
     }

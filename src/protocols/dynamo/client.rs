@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use smallvec::{SmallVec, smallvec};
+use smallvec::smallvec;
 
 use super::Node;
 use super::config::{Config, Coordinator};
@@ -20,7 +20,7 @@ use super::ring::Place;
 use super::shelves::Shelves;
 use crate::machines::answered::Session;
 use crate::machines::versions::{Context, Siblings, Version};
-use crate::sim::{Cx, NodeId, OpId, Span, Status, Value};
+use crate::sim::{Aside, Cx, NodeId, OpId, Span, Status, Value};
 
 /// How much longer than servers for each other a client waits for a server, which may have to wait for others itself.
 pub(super) const PATIENCE: u64 = 3;
@@ -82,6 +82,35 @@ struct Asking {
     then: Option<Option<Value>>,
 }
 
+impl Known {
+    /// The next write of the key.
+    #[inline(always)]
+    fn write(&mut self, (value, given): Put) -> What {
+        self.asked += 1;
+        let number = self.asked;
+        let context = match (given, self.siblings.versions()) {
+            (Some(given), _) => given,
+            (None, [last]) => return What::Replace { value, last: last.clone(), number },
+            (None, _) if self.is_unread => Arc::default(),
+            (None, _) => Arc::new(context(&self.siblings)),
+        };
+        What::Put { value, context, number }
+    }
+}
+
+/// Looks at what is known of a key, or changes that.
+#[inline(always)]
+fn about<T>(all: &mut Shelves<Known>, place: &Place, look: impl FnOnce(&mut Known) -> T) -> T {
+    let known = match all.get_mut(place) {
+        Some(known) => known,
+        None => all.add(place.clone(), Known { is_unread: true, ..Known::default() }),
+    };
+    look(known)
+}
+
+/// What to write, and what that replaces: by default what the client has read of the key last.
+type Put = (Option<Value>, Option<Arc<Context>>);
+
 impl Client {
     /// A client before its first start.
     pub fn new(config: Arc<Config>) -> Self {
@@ -101,32 +130,18 @@ impl Client {
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
-        match call {
-            Call::Get { key, manner } => self.begin(cx, op, Place::of(key), What::Get, manner, None),
-            Call::Put { key, value, context, manner } => {
-                let place = Place::of(key);
-                let what = self.put(&place, value, context.map(Arc::unwrap_or_clone));
-                self.begin(cx, op, place, what, manner, None);
-            }
-            Call::Update { key, value, manner } => {
-                self.begin(cx, op, Place::of(key), What::Get, manner, Some(value));
-            }
-            _ => cx.reply_at_once(op, Reply::Refused { reason: "not a server".into() }),
-        }
-    }
-
-    /// The next write of a key; by default it replaces what the client has read of it last.
-    fn put(&mut self, place: &Place, value: Option<Value>, given: Option<Context>) -> What {
-        let known = self.known(place);
-        known.asked += 1;
-        let (number, is_unread) = (known.asked, known.is_unread);
-        let last = || if is_unread { Context::default() } else { context(&known.siblings) };
-        What::Put { value, context: given.unwrap_or_else(last), number }
-    }
-
-    /// What it knows of a key.
-    fn known(&mut self, place: &Place) -> &mut Known {
-        self.known.get_or_put(place, || Known { is_unread: true, ..Known::default() })
+        let (key, put, manner, then) = match call {
+            Call::Get { key, manner } => (key, None, manner, None),
+            Call::Put { key, value, context, manner } => (key, Some((value, context)), manner, None),
+            Call::Update { key, value, manner } => (key, None, manner, Some(value)),
+            _ => return cx.reply_at_once(op, Reply::Refused { reason: "not a server".into() }),
+        };
+        let lane = self.idle.pop().unwrap_or_else(|| {
+            // A client that comes up again has forgotten its lanes: its names go on above the old ones.
+            self.lanes.push(Lane { seq: u64::from(cx.disk().lives) << 32, asking: None });
+            (self.lanes.len() - 1) as u32
+        });
+        self.start(cx, (op, lane), Place::of(key), put, manner, then);
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
@@ -155,68 +170,76 @@ impl Client {
         vec![("role", "client".into()), ("outstanding", outstanding.into())]
     }
 
-    fn begin(
-        &mut self,
-        cx: &mut Cx<'_, Node>,
-        op: OpId,
-        place: Place,
-        what: What,
-        manner: Manner,
-        then: Option<Option<Value>>,
-    ) {
-        let lane = self.idle.pop().unwrap_or_else(|| {
-            // A client that comes up again has forgotten its lanes: its names go on above the old ones.
-            self.lanes.push(Lane { seq: u64::from(cx.disk().lives) << 32, asking: None });
-            (self.lanes.len() - 1) as u32
-        });
-        self.start(cx, lane, op, place, what, manner, then);
-    }
-
-    /// Asks for the next thing on a lane.
-    #[expect(clippy::too_many_arguments, reason = "all of them make an operation")]
+    /// Asks for the next thing on a lane: to write a key, or else to read it.
+    #[inline(always)]
     fn start(
         &mut self,
         cx: &mut Cx<'_, Node>,
-        lane: u32,
-        op: OpId,
+        (op, lane): (OpId, u32),
         place: Place,
-        what: What,
+        put: Option<Put>,
         manner: Manner,
         then: Option<Option<Value>>,
     ) {
         let slot = &mut self.lanes[lane as usize];
         slot.seq += 1;
         let session = Session { client: cx.id, lane, seq: slot.seq };
-        let quorum = manner.quorum.unwrap_or(self.config.quorum);
-        let made = self.wake().made;
+        let (quorum, made) = (manner.quorum.unwrap_or(self.config.quorum), self.wake().made);
+        // There always is somebody.
+        let Some(node) = self.whom(cx, &place, &[], manner.node) else { return };
+        let patience = self.patience();
+        let what = match put {
+            None => {
+                cx.arm(Timer::Retry(lane), patience);
+                What::Get
+            }
+            Some(put) => about(&mut self.known, &place, |known| {
+                known.siblings.versions().first().inspect(|it| it.prefetch());
+                cx.arm(Timer::Retry(lane), patience);
+                known.write(put)
+            }),
+        };
         let ask = Arc::new(Ask { session, place, what, quorum, skip: Vec::new(), made });
-        match self.whom(cx, &ask, manner.node) {
-            Some(node) => self.ask(cx, lane, Asking { op, ask, manner, node, then }),
-            None => self.lanes[lane as usize].asking = None, // there always is somebody
-        }
+        cx.send(node, Msg::Ask(ask.clone()));
+        self.lanes[lane as usize].asking = Some(Asking { op, ask, manner, node, then });
     }
 
-    fn ask(&mut self, cx: &mut Cx<'_, Node>, lane: u32, asking: Asking) {
-        cx.send(asking.node, Msg::Ask(asking.ask.clone()));
-        cx.arm(Timer::Retry(lane), Span::exactly(self.config.timeout.saturating_mul(PATIENCE)));
-        self.lanes[lane as usize].asking = Some(asking);
+    fn patience(&self) -> Span {
+        Span::exactly(self.config.timeout.saturating_mul(PATIENCE))
     }
 
     /// Whom to ask: nobody twice, and those who cannot be reached last.
-    fn whom(&self, cx: &mut Cx<'_, Node>, ask: &Ask, wanted: Option<NodeId>) -> Option<NodeId> {
-        let new = |node: &NodeId| !ask.skip.contains(node);
-        if wanted.as_ref().is_some_and(new) {
-            return wanted;
-        }
+    #[inline(always)]
+    fn whom(
+        &self,
+        cx: &mut Cx<'_, Node>,
+        place: &Place,
+        skip: &[NodeId],
+        wanted: Option<NodeId>,
+    ) -> Option<NodeId> {
         let view = self.view.as_ref()?;
-        let ring = view.reads();
-        let part = ring.part(ask.place.hash);
+        let is_calm = skip.is_empty() && self.down.0.is_empty() && view.lost.is_empty();
+        match wanted {
+            Some(wanted) if !skip.contains(&wanted) => Some(wanted),
+            _ if is_calm && self.config.coordinator == Coordinator::First => {
+                let ring = view.reads();
+                ring.owners(ring.part(place.hash)).first().copied()
+            }
+            _ => self.choose(cx, view, place, skip),
+        }
+    }
+
+    #[inline(never)]
+    fn choose(&self, cx: &mut Cx<'_, Node>, view: &View, place: &Place, skip: &[NodeId]) -> Option<NodeId> {
+        let new = |node: &NodeId| !skip.contains(node);
         let up = |node: &NodeId| new(node) && !self.down.has(*node) && !view.lost.contains(node);
+        let ring = view.reads();
+        let part = ring.part(place.hash);
         let mut owners = ring.owners(part).iter().copied().filter(up);
         match self.config.coordinator {
             Coordinator::First => {}
             Coordinator::Fastest => {
-                let known = self.known.get(&ask.place).filter(|it| !it.is_unread);
+                let known = self.known.get(place).filter(|it| !it.is_unread);
                 let fastest = known.map(|it| it.fastest);
                 if owners.clone().any(|it| Some(it) == fastest) {
                     return fastest;
@@ -249,8 +272,11 @@ impl Client {
         };
         self.down.add(cx, asking.node, self.config.probe);
         Arc::make_mut(&mut asking.ask).skip.push(asking.node);
-        if let Some(node) = self.whom(cx, &asking.ask, None) {
-            return self.ask(cx, lane, Asking { node, ..asking });
+        if let Some(node) = self.whom(cx, &asking.ask.place, &asking.ask.skip, None) {
+            cx.arm(Timer::Retry(lane), self.patience());
+            cx.send(node, Msg::Ask(asking.ask.clone()));
+            self.lanes[lane as usize].asking = Some(Asking { node, ..asking });
+            return;
         }
         let reply = unavailable(&asking.ask, 0, true);
         self.finish(cx, lane, asking.op, reply);
@@ -258,47 +284,62 @@ impl Client {
 
     fn on_told(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lane: u32, seq: u64, answer: Answer) {
         let Some(slot) = self.lanes.get_mut(lane as usize).filter(|it| it.seq == seq) else { return };
-        let Some(Asking { op, ask, manner, then, .. }) = slot.asking.take() else { return };
+        let Some(asking) = slot.asking.take() else { return };
+        let Asking { op, ask, manner, .. } = &asking;
         let reply = match answer {
-            Answer::Got { siblings, fastest } => {
-                let known = self.known(&ask.place);
-                (known.fastest, known.is_unread) = (fastest, false);
-                if let Some(all) = known.siblings.merged(&siblings) {
-                    known.siblings = all;
-                }
-                let context = context(&siblings);
-                // Where there is nothing to merge, nothing is written.
-                let then = then.filter(|it| it.is_some() || !siblings.values().is_empty());
-                if let Some(value) = then {
-                    let value = Some(value.unwrap_or_else(|| union(&siblings.values())));
-                    let what = self.put(&ask.place, value, Some(context));
-                    return self.start(cx, lane, op, ask.place.clone(), what, manner, None);
-                }
-                let is_there = !siblings.is_deleted() && !siblings.is_empty();
-                let values = if is_there { context.values.to_vec() } else { Vec::new() };
-                Reply::Got { values, context: (!manner.brief).then(|| Arc::new(context)), node: from }
-            }
-            Answer::Put { dot, stamp } => {
-                let What::Put { value, context, .. } = &ask.what else { return };
-                let (seen, request) = (context.seen.clone(), ask.request());
-                let new = Version { dot, value: value.clone(), seen, stamp, request };
+            Answer::Got { siblings, fastest } => return self.on_got(cx, from, asking, &siblings, fastest),
+            Answer::Put { .. } if !ask.what.writes() => return,
+            Answer::Put { dot, stamp, made: Aside(made) } => {
+                let (value, request) = (ask.what.value(), ask.request());
+                let make = || Version { dot, value: value.clone(), seen: ask.what.seen(), stamp, request };
+                let new = made.unwrap_or_else(|| Arc::new(make()));
                 let context = (!manner.brief).then(|| Arc::new(new.context()));
-                let known = self.known(&ask.place);
-                if std::mem::take(&mut known.is_unread) {
-                    known.fastest = from;
-                }
-                known.siblings.add(new);
-                let (value, replaced) = (value.clone(), replaced(&ask));
-                Reply::Put { dot, request, value, replaced, context, node: from }
+                about(&mut self.known, &ask.place, |known| {
+                    if std::mem::take(&mut known.is_unread) {
+                        known.fastest = from;
+                    }
+                    known.siblings.add(new);
+                });
+                Reply::Put { dot, request, value, replaced: ask.what.replaced(), context, node: from }
             }
             // Whoever was asked before may have done it, and be silent since.
             Answer::Unavailable { reached, spread } => {
-                unavailable(&ask, reached, spread || !ask.skip.is_empty())
+                unavailable(ask, reached, spread || !ask.skip.is_empty())
             }
         };
-        self.finish(cx, lane, op, reply);
+        self.finish(cx, lane, *op, reply);
     }
 
+    /// It has read a key: that is the answer, or what it was to write with.
+    #[inline(never)]
+    fn on_got(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        from: NodeId,
+        asking: Asking,
+        siblings: &Siblings,
+        fastest: NodeId,
+    ) {
+        let Asking { op, ask, manner, then, .. } = asking;
+        about(&mut self.known, &ask.place, |known| {
+            (known.fastest, known.is_unread) = (fastest, false);
+            if let Some(all) = known.siblings.merged(siblings) {
+                known.siblings = all;
+            }
+        });
+        let (context, lane) = (context(siblings), ask.session.lane);
+        // Where there is nothing to merge, nothing is written.
+        if let Some(value) = then.filter(|it| it.is_some() || !siblings.values().is_empty()) {
+            let put = (Some(value.unwrap_or_else(|| union(&siblings.values()))), Some(Arc::new(context)));
+            return self.start(cx, (op, lane), ask.place.clone(), Some(put), manner, None);
+        }
+        let is_there = !siblings.is_deleted() && !siblings.is_empty();
+        let values = if is_there { context.values.to_vec() } else { Vec::new() };
+        let context = (!manner.brief).then(|| Arc::new(context));
+        self.finish(cx, lane, op, Reply::Got { values, context, node: from });
+    }
+
+    #[inline(always)]
     fn finish(&mut self, cx: &mut Cx<'_, Node>, lane: u32, op: OpId, reply: Reply) {
         cx.disarm(Timer::Retry(lane));
         cx.reply(op, reply);
@@ -307,24 +348,16 @@ impl Client {
 }
 
 /// What one writes with who has read versions: where there is nothing, nothing is replaced, and that is known.
+#[inline(never)]
 fn context(siblings: &Siblings) -> Context {
-    let mut context = siblings.context();
     if siblings.is_empty() {
-        context.values = smallvec![Value::Null];
+        return Context { values: smallvec![Value::Null], ..Context::default() };
     }
-    context
-}
-
-/// The values that a write replaces.
-fn replaced(ask: &Ask) -> SmallVec<[Value; 1]> {
-    match &ask.what {
-        What::Get => SmallVec::new(),
-        What::Put { context, .. } => context.values.clone(),
-    }
+    siblings.context()
 }
 
 fn unavailable(ask: &Ask, reached: u32, spread: bool) -> Reply {
-    Reply::Unavailable { reached, spread: spread && ask.what != What::Get, replaced: replaced(ask) }
+    Reply::Unavailable { reached, spread: spread && ask.what.writes(), replaced: ask.what.replaced() }
 }
 
 /// All values as one list, each item once.

@@ -134,27 +134,7 @@ impl Disk {
 impl Storage for Disk {
     type Write = Write;
 
-    #[inline(always)]
     fn apply(&mut self, write: Write) -> Write {
-        match write {
-            Write::Replace(place, dot, new) => self.replace(place, dot, new), // the way of most writes
-            write => self.apply_any(write),
-        }
-    }
-}
-
-impl Disk {
-    #[inline]
-    fn replace(&mut self, place: Place, dot: Dot, new: Arc<Version>) -> Write {
-        let (own, copy) = (new.dot, self.copies.get_mut(&place));
-        match copy.and_then(|it| it.siblings.replace(dot, new)) {
-            Some(old) => Write::Replace(place, own, old),
-            None => Write::part(place, Change::default()),
-        }
-    }
-
-    #[inline(never)]
-    fn apply_any(&mut self, write: Write) -> Write {
         match write {
             Write::Life(lives, blank, turn) => Write::Life(
                 std::mem::replace(&mut self.lives, lives),
@@ -184,7 +164,9 @@ impl Disk {
                 }
                 Write::Change(it)
             }
-            Write::Replace(place, dot, new) => self.replace(place, dot, new),
+            Write::Replace(place, dot, new) => {
+                self.apply(Write::part(place, Change { goes: smallvec![dot], comes: smallvec![new] }))
+            }
         }
     }
 }
@@ -222,8 +204,8 @@ mod tests {
             let actor = Actor::new(NodeId(node));
             let new = Rule::Dotted.version(&Siblings::default(), &context, actor, Some(5.into()), 0);
             let (place, new) = (places[2].clone(), Arc::new(new));
-            writes.push(match there.replaced_by(&new) {
-                Some(dot) => Write::Replace(place, dot, new),
+            writes.push(match there.clone().succeed(&new) {
+                Some(old) => Write::Replace(place, old.dot, new),
                 None => Write::part(place, there.change(&new).unwrap()),
             });
         }

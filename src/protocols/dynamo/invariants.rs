@@ -17,7 +17,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::disk::{Disk, Hint, Record, Write};
 use super::message::What;
-use super::server::Work;
+use super::server::Request;
 use super::{Node, Place, Ring, Server};
 use crate::machines::versions::{Actor, Dot, Seen, Siblings, Version};
 use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, Value, View};
@@ -286,16 +286,10 @@ fn has(seen: &Seen, version: &Version) -> bool {
 
 /// Whether the writer of a version had seen another one, as far as the server that names it still knows.
 fn has_told(server: Option<&Server>, place: &Place, version: &Version, old: &Version) -> bool {
-    let asks = server.into_iter().flat_map(|it| it.requests.values());
-    let mut named = asks.filter(|request| match &request.work {
-        Work::Write(writing) if writing.packet.place == *place => {
-            let is_it = |it: &Arc<Version>| it.dot == version.dot && it.request == request.ask.request();
-            writing.packet.siblings.versions().iter().any(is_it)
-        }
-        _ => false,
-    });
-    named.all(|it| match &it.ask.what {
-        What::Put { context, .. } => has(&context.seen, old),
-        What::Get => true,
-    })
+    let names_it = |request: &Request| {
+        let is_it = |it: &Arc<Version>| it.dot == version.dot && it.request == request.ask.request();
+        request.work.packet().is_some_and(|it| it.place == *place && it.siblings.versions().iter().any(is_it))
+    };
+    let had_not = |what: &What| what.writes() && !has(&what.seen(), old);
+    !server.is_some_and(|it| it.requests.any(|_, it| names_it(it) && had_not(&it.ask.what)))
 }

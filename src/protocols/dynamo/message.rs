@@ -1,4 +1,6 @@
 //! What servers and clients say, and what they can be asked.
+use std::borrow::Cow;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -9,11 +11,11 @@ use super::members::{Change, Fact, Facts, Topic};
 use super::ring::Place;
 use crate::gossip;
 use crate::machines::answered::Session;
-use crate::machines::versions::{Actor, Context, Dot, Siblings, Stamp};
-use crate::sim::{Hashed, Label, NodeId, Value};
+use crate::machines::versions::{Actor, Context, Dot, Seen, Siblings, Stamp, Version};
+use crate::sim::{Aside, Hashed, Label, NodeId, Value};
 
 /// What a client wants.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ask {
     /// The client's name for it.
     pub session: Session,
@@ -29,11 +31,35 @@ pub struct Ask {
     pub made: u32,
 }
 
+/// In few words: every input is hashed.
+impl Hash for Ask {
+    #[inline]
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self { session, place, what, quorum: Quorum { r, w, pr, pw, n }, skip, made } = self;
+        let pairs = [
+            (session.client.0, session.lane),
+            (*r, *w),
+            (*pr, *pw),
+            (*n, *made),
+            (what.number(), skip.len() as u32),
+        ];
+        pairs.into_iter().for_each(|(high, low)| state.write_u64(u64::from(high) << 32 | u64::from(low)));
+        (session.seq, place).hash(state);
+        skip.iter().for_each(|it| it.hash(state));
+        match what {
+            What::Get => {}
+            What::Put { value, context, .. } => (value, context).hash(state),
+            // Its two names say which write it is.
+            What::Replace { value, last, .. } => (value, last.dot, last.name()).hash(state),
+        }
+    }
+}
+
 impl Ask {
     /// The name of a write, by which everybody knows it again who is asked for it.
     #[inline]
     pub fn request(&self) -> Option<Dot> {
-        let What::Put { number, .. } = self.what else { return None };
+        let number = self.what.number();
         let actor = Actor::client(self.session.client, (self.session.seq >> 32) as u32);
         (number > 0).then_some(Dot { actor, count: number })
     }
@@ -50,11 +76,75 @@ pub enum What {
         /// The value; none: what is there is deleted.
         value: Option<Value>,
         /// What the client has read, and replaces.
-        context: Context,
+        context: Arc<Context>,
         /// Which of the writes of this key that the client has asked for in this life, counted from 1.
         #[serde(default)]
         number: u32,
     },
+    /// The same where the client has read or written one version: that says all that a context would.
+    Replace {
+        /// The value; none: what is there is deleted.
+        value: Option<Value>,
+        /// What it replaces.
+        #[serde(with = "distlab_data::shared")]
+        last: Arc<Version>,
+        /// Which of the client's writes of this key.
+        number: u32,
+    },
+}
+
+impl What {
+    /// Whether something is to be written.
+    #[inline]
+    pub fn writes(&self) -> bool {
+        !matches!(self, Self::Get)
+    }
+
+    /// What is to be written; none also for a deletion.
+    #[inline]
+    pub fn value(&self) -> Option<Value> {
+        match self {
+            Self::Get => None,
+            Self::Put { value, .. } | Self::Replace { value, .. } => value.clone(),
+        }
+    }
+
+    #[inline]
+    fn number(&self) -> u32 {
+        match self {
+            Self::Get => 0,
+            Self::Put { number, .. } | Self::Replace { number, .. } => *number,
+        }
+    }
+
+    /// What the client has read, and replaces.
+    pub fn context(&self) -> Cow<'_, Context> {
+        match self {
+            Self::Get => Cow::Owned(Context::default()),
+            Self::Put { context, .. } => Cow::Borrowed(context),
+            Self::Replace { last, .. } => Cow::Owned(last.context()),
+        }
+    }
+
+    /// The writes in that context.
+    #[inline(always)]
+    pub fn seen(&self) -> Seen {
+        match self {
+            Self::Get => Seen::default(),
+            Self::Put { context, .. } => context.seen.clone(),
+            Self::Replace { last, .. } => last.seen_with_it(),
+        }
+    }
+
+    /// The values in it.
+    #[inline(always)]
+    pub fn replaced(&self) -> SmallVec<[Value; 1]> {
+        match self {
+            Self::Get => SmallVec::new(),
+            Self::Put { context, .. } => context.values.clone(),
+            Self::Replace { last, .. } => SmallVec::from_buf([last.value.clone().unwrap_or_default()]),
+        }
+    }
 }
 
 /// What a client is told.
@@ -74,6 +164,9 @@ pub enum Answer {
         dot: Dot,
         /// And with which stamp.
         stamp: Stamp,
+        /// What the client would make of that, where it is at hand: so the two share it.
+        #[serde(skip)]
+        made: Aside<Option<Arc<Version>>>,
     },
     /// Too few nodes can be reached.
     Unavailable {

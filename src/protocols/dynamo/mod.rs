@@ -57,6 +57,7 @@ pub mod reach;
 pub mod ring;
 mod server;
 mod shelves;
+mod table;
 
 use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -72,6 +73,7 @@ pub use message::{Answer, Ask, Call, Manner, Msg, Packet, Reply, Spot, Timer, Wh
 pub use ring::{Member, Place, Plan, Ring};
 pub use server::Server;
 pub use shelves::Shelves;
+pub use table::{Key, Table};
 
 /// Some nodes: of a request, mostly no more than a key has owners.
 pub type Nodes = SmallVec<[NodeId; 4]>;

@@ -93,7 +93,7 @@ impl PartialOrd for Place {
 impl PartialEq for Place {
     #[inline]
     fn eq(&self, other: &Self) -> bool {
-        self.cmp(other).is_eq()
+        self.hash == other.hash && (Arc::ptr_eq(&self.key, &other.key) || self.key == other.key)
     }
 }
 /// Its place says enough.
@@ -263,6 +263,13 @@ impl Ring {
     /// The owners of a part: its preference list's first N.
     pub fn owners(&self, part: usize) -> &[NodeId] {
         &self.owners[part * self.n()..][..self.n()]
+    }
+
+    /// Whether a node is among the owners of a place.
+    #[inline]
+    pub fn is_owner(&self, node: NodeId, place: &Place) -> bool {
+        // All are looked at: which of them it is cannot be foreseen.
+        self.owners(self.part(place.hash)).iter().fold(false, |is, it| is | (*it == node))
     }
 
     /// The owners of a part, and after them all others in the order in which they stand in for those.

@@ -123,16 +123,25 @@ impl Server {
     }
 
     /// Takes a copy of its own; of what others own, one for them. Whether there is room.
+    #[inline]
     pub(super) fn take_copy(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
-        let (own, view) = (cx.id, self.view());
-        let part = |ring: &Ring| ring.part(packet.place.hash);
-        let owns = view.writes().any(|ring| ring.owners(part(ring)).contains(&own));
-        // Who has not heard yet that it is to be a member owns what others say.
-        if owns || !view.ring.has(own) && !self.has_left(own) {
+        if self.view().ring.is_owner(cx.id, &packet.place) {
             self.store(cx, packet);
             return true;
         }
-        let owners = view.ring.owners(part(&view.ring)).to_vec();
+        self.take_foreign(cx, packet)
+    }
+
+    #[inline(never)]
+    fn take_foreign(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
+        let (own, view) = (cx.id, self.view());
+        let will_own = view.next.as_ref().is_some_and(|it| it.ring.is_owner(own, &packet.place));
+        // Who has not heard yet that it is to be a member owns what others say.
+        if will_own || !view.ring.has(own) && !self.has_left(own) {
+            self.store(cx, packet);
+            return true;
+        }
+        let owners = view.ring.owners(view.ring.part(packet.place.hash)).to_vec();
         self.keep_hint(cx, packet, &owners)
     }
 

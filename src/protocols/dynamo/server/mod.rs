@@ -1,4 +1,5 @@
 //! A server: its copies, and the way from an input to the part that deals with it.
+mod copying;
 mod handoff;
 mod moving;
 mod reads;
@@ -18,7 +19,7 @@ use super::members::{Fact, Topic, View};
 use super::message::{Call, Msg, Packet, Reply, Timer};
 use super::reach::Silent;
 use super::ring::Place;
-use super::{GOSSIP, Node, Nodes};
+use super::{GOSSIP, Node, Nodes, Table};
 use crate::gossip::{self, Style};
 use crate::machines::answered::Answered;
 use crate::machines::versions::{Dot, Rule, Siblings, Version};
@@ -49,7 +50,7 @@ pub struct Server {
     pub down: Silent,
     /// What it coordinates, or has handed on.
     #[serde(default)]
-    pub requests: SortedMap<u64, Box<Request>>,
+    pub requests: Table<u64, Request>,
     /// How many requests there were.
     #[serde(default)]
     count: u64,
@@ -96,7 +97,7 @@ impl Server {
             view: None,
             gossip: gossip::Node::default(),
             down: Silent::default(),
-            requests: SortedMap::new(),
+            requests: Table::default(),
             count: 0,
             waits: None,
             taken: Answered::default(),
@@ -282,12 +283,14 @@ impl Server {
     /// Adds versions to its copy of a key.
     fn store(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) {
         // Mostly one version comes, and one goes.
-        if let Some(new) = self.only_value(packet)
-            && let Some(record) = cx.disk().record(&packet.place)
-            && let Some(old) = record.siblings.replaced_by(new)
-            && record.siblings.versions().len() < MANY
-        {
-            cx.write(Write::Replace(packet.place.clone(), old, new.clone()));
+        let succeeds = |new: &Arc<Version>| {
+            cx.write_in_place(|disk| {
+                let siblings = &mut disk.copies.get_mut(&packet.place)?.siblings;
+                let old = (siblings.versions().len() < MANY).then(|| siblings.succeed(new))??;
+                Some(move || Write::Replace(packet.place.clone(), new.dot, old))
+            })
+        };
+        if self.only_value(packet).is_some_and(succeeds) {
             return self.mark(&packet.place);
         }
         self.merge(cx, packet);

@@ -62,7 +62,7 @@ impl Server {
         let (number, step) = (view.made + 1, next.step);
         let (there, mine) = progress(&self.gossip.facts, cx.id);
         let mine = if there == number { mine } else { 0 };
-        let is_over = self.requests.range(..=self.since).next().is_none();
+        let is_over = !self.requests.any(|number, _| *number <= self.since);
         // Nobody asks who has left what it keeps for others: it must not bring that back when it is deleted.
         let leaves = !next.change.joins && next.change.member.node == cx.id;
         let keeps = |it: &Hint| it.owners.iter().any(|owner| !view.lost.contains(owner));

@@ -42,12 +42,12 @@ impl Server {
         let home = Home::of(self.view().reads(), &ask.place, ask.quorum.n);
         let reading = Reading { home, asked: Vec::new(), answers: Vec::new(), told: false };
         self.count += 1;
-        let request = Request { asker, ask, work: Work::Read(reading), waits: Nodes::new() };
-        self.read_from_others(cx, self.count, Box::new(request));
+        let request = Request { asker, ask, work: Work::Read(Box::new(reading)), waits: Nodes::new() };
+        self.read_from_others(cx, self.count, request);
     }
 
     /// Asks all that can be reached and have not been asked.
-    pub(super) fn read_from_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Box<Request>) {
+    pub(super) fn read_from_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
         let Work::Read(reading) = &mut request.work else { return };
         let mut involved = self.involved(cx.id, std::slice::from_ref(&reading.home));
         if !self.config.sloppy {
@@ -70,7 +70,7 @@ impl Server {
 
     pub(super) fn on_holds(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, siblings: Siblings) {
         let Some(request) = self.requests.get_mut(&number) else { return };
-        let Request { work: Work::Read(reading), waits, ask, .. } = &mut **request else { return };
+        let Request { work: Work::Read(reading), waits, ask, .. } = request else { return };
         if !waits.contains(&from) {
             return; // it came twice
         }
@@ -84,7 +84,7 @@ impl Server {
     }
 
     /// Answers a read when enough nodes have said what they have, and repairs copies when all have.
-    fn see_if_read(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Box<Request>) {
+    fn see_if_read(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
         let Work::Read(reading) = &mut request.work else { return };
         let enough = reading.is_enough(&request.ask);
         if !enough && !request.waits.is_empty() {
@@ -93,7 +93,7 @@ impl Server {
         if !reading.told {
             reading.told = true;
             if enough && self.config.repair == Repair::Before {
-                return self.repair_before(cx, *request);
+                return self.repair_before(cx, request);
             }
             let fastest = reading.answers.get(1).or(reading.answers.first()).map_or(cx.id, |it| it.0);
             let reached = reading.answers.len() as u32;

@@ -10,8 +10,9 @@ use std::borrow::Cow;
 use super::*;
 use crate::dynamo::config::Hints;
 use crate::dynamo::hints::stand_ins;
-use crate::dynamo::message::{Answer, Ask, What};
+use crate::dynamo::message::{Answer, Ask};
 use crate::dynamo::ring::Ring;
+use crate::dynamo::server::copying::Copying;
 use crate::dynamo::server::reads::Reading;
 use crate::dynamo::server::writes::{Homes, Writing};
 use crate::machines::answered::{Memory, Session};
@@ -39,6 +40,20 @@ pub enum Asker {
     Member(NodeId, u64),
 }
 
+impl Asker {
+    /// Tells it what has come of a request.
+    #[inline]
+    pub(super) fn tell(self, cx: &mut Cx<'_, Node>, ask: &Ask, answer: Answer) {
+        match self {
+            Self::Client => {
+                let Session { client, lane, seq } = ask.session;
+                cx.send(client, Msg::Told { lane, seq, answer });
+            }
+            Self::Member(node, request) => cx.send(node, Msg::Passed { request, answer }),
+        }
+    }
+}
+
 /// How far a request is.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -46,9 +61,22 @@ pub enum Work {
     /// Another member coordinates it.
     Pass,
     /// A write that it coordinates.
-    Write(Writing),
+    Write(Box<Writing>),
     /// A read that it coordinates.
-    Read(Reading),
+    Read(Box<Reading>),
+    /// A write that it coordinates, as long as all is well.
+    Copy(Copying),
+}
+
+impl Work {
+    /// What is written, if anything is.
+    pub fn packet(&self) -> Option<&Packet> {
+        match self {
+            Self::Write(it) => Some(&it.packet),
+            Self::Copy(it) => Some(&it.packet),
+            Self::Pass | Self::Read(_) => None,
+        }
+    }
 }
 
 /// Where a key belongs by a ring.
@@ -127,7 +155,7 @@ impl Server {
 
     /// Takes a request, but no write twice.
     fn take(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
-        if let What::Put { .. } = ask.what {
+        if ask.what.writes() {
             let mut is_new = self.taken.next(&ask.session).is_some();
             if !is_new {
                 self.taken.once(0, &ask.session, Memory::All, || is_new = true);
@@ -135,11 +163,15 @@ impl Server {
             if !is_new {
                 return;
             }
+            if let Some(home) = self.calm_home(cx.id, &ask) {
+                return self.copy(cx, asker, ask, home);
+            }
         }
         self.dispatch(cx, asker, ask);
     }
 
     /// Coordinates a request, or hands it on to one who should.
+    #[inline(never)]
     fn dispatch(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
         let own = cx.id;
         let n = ask.quorum.n;
@@ -163,14 +195,11 @@ impl Server {
         self.count += 1;
         cx.send(first, Msg::Pass { request: self.count, ask: ask.clone() });
         let request = Request { asker, ask, work: Work::Pass, waits: Nodes::from_elem(first, 1) };
-        self.keep(cx, self.count, Box::new(request));
+        self.keep(cx, self.count, request);
     }
 
     fn coordinate(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
-        match ask.what {
-            What::Get => self.read(cx, asker, ask),
-            What::Put { .. } => self.write(cx, asker, ask),
-        }
+        if ask.what.writes() { self.write(cx, asker, ask) } else { self.read(cx, asker, ask) }
     }
 
     /// The one who coordinates it has an answer.
@@ -194,13 +223,7 @@ impl Server {
             // Whoever was asked before may have done it, and be silent since; or this node, and has forgotten it.
             *spread |= self.unsure || !ask.skip.is_empty();
         }
-        match asker {
-            Asker::Client => {
-                let Session { client, lane, seq } = ask.session;
-                cx.send(client, Msg::Told { lane, seq, answer });
-            }
-            Asker::Member(node, request) => cx.send(node, Msg::Passed { request, answer }),
-        }
+        asker.tell(cx, ask, answer);
     }
 
     /// Where a write belongs.
@@ -214,9 +237,6 @@ impl Server {
 
     /// Whom a request for a key involves, as far as this node can reach them. Whom the client cannot reach, it tries itself.
     pub(super) fn involved(&self, own: NodeId, homes: &[Home]) -> Involved {
-        if let ([home], true) = (homes, self.down.0.is_empty()) {
-            return Involved { copies: Nodes::from_slice(home.owners()), stands: Vec::new() };
-        }
         let is_up = |node: NodeId| node == own || !self.down.has(node);
         let mut found = Involved::default();
         for home in homes {
@@ -237,8 +257,9 @@ impl Server {
     // -- waiting ----------------------------------------------------------------------------------------
 
     /// Keeps a request until everybody has answered, or has not for too long.
-    pub(super) fn keep(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Box<Request>) {
-        self.requests.insert(number, request);
+    #[inline(always)]
+    pub(super) fn keep(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Request) {
+        self.requests.add(number, request);
         if self.waits.is_none() {
             self.waits = Some(self.count);
             cx.arm(Timer::Wait, Span::exactly(self.config.timeout));
@@ -248,18 +269,20 @@ impl Server {
     /// Those who have not answered what was asked before the timer was set are passed over.
     pub(super) fn look_who_is_silent(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(until) = self.waits.take() else { return };
-        let late: Vec<u64> = self.requests.range(..=until).map(|it| *it.0).collect();
-        let silent = late.iter().flat_map(|it| &self.requests[it].waits).copied().collect::<SortedSet<_>>();
+        let late = || self.requests.select(|number| *number <= until);
+        let silent: SortedSet<_> = late().flat_map(|it| &it.1.waits).copied().collect();
+        let late: Vec<u64> = late().map(|it| *it.0).collect();
         silent.into_iter().for_each(|node| self.pass_over(cx, node));
         for number in late {
             let Some(mut request) = self.requests.remove(&number) else { continue };
+            request.note_all();
             let silent = std::mem::take(&mut request.waits);
             match request.work {
                 Work::Pass => {
                     Arc::make_mut(&mut request.ask).skip.extend(silent);
                     self.dispatch(cx, request.asker, request.ask);
                 }
-                Work::Write(_) => self.write_to_others(cx, number, request),
+                Work::Write(_) | Work::Copy(_) => self.write_to_others(cx, number, request),
                 Work::Read(_) => self.read_from_others(cx, number, request),
             }
         }

@@ -102,7 +102,7 @@ impl Server {
 
     /// Whether it coordinates a request for a key: that may send on, or repair, what it was told of it long ago.
     fn is_busy_with(&self, place: &Place) -> bool {
-        self.requests.values().any(|it| it.ask.place == *place)
+        self.requests.any(|_, it| it.ask.place == *place)
     }
 
     /// Another member has nothing from before it.

@@ -22,7 +22,7 @@ pub struct Grown {
 /// What a tree says of a key: the names of its versions.
 fn names(siblings: &Siblings) -> Vec<u8> {
     let mut bytes = Vec::new();
-    for version in siblings.versions() {
+    for version in siblings.by_dot() {
         let (dot, actor) = (version.dot, version.dot.actor);
         for number in [actor.node.0, actor.disk, actor.turn, dot.count] {
             bytes.extend(number.to_le_bytes());

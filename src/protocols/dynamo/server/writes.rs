@@ -2,14 +2,17 @@
 //!
 //! While members change, it goes to the owners by both rings, and W of each must have it. Whoever stands in for an owner counts in
 //! its place, but nobody counts twice.
+use std::borrow::Cow;
+
 use smallvec::SmallVec;
 
+use super::copying::told;
 use super::requests::Involved;
 use super::*;
 use crate::dynamo::config::Quorum;
-use crate::dynamo::message::{Answer, Ask, What};
-use crate::machines::versions::{Context, Rule, Stamp, Version};
-use crate::sim::Hashed;
+use crate::dynamo::message::{Answer, Ask};
+use crate::machines::versions::{Rule, Stamp, Version};
+use crate::sim::{Aside, Hashed};
 
 /// Where a write belongs: by one ring, or by two while members change.
 pub type Homes = SmallVec<[Home; 1]>;
@@ -70,7 +73,6 @@ impl Count {
 impl Server {
     /// Coordinates a write.
     pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
-        let What::Put { value, context, .. } = &ask.what else { return };
         let homes = self.homes(&ask);
         let mut involved = self.involved(cx.id, &homes);
         if !involved.all().contains(&cx.id) {
@@ -81,64 +83,73 @@ impl Server {
         if !self.count(&ask).is_enough(&homes, &involved.stands, &involved.all()) {
             return self.answer(cx, asker, &ask, Answer::Unavailable { reached: 0, spread: false });
         }
+        let (packet, answer) = self.name(cx, &ask);
+        let (copies, stands, stored) = Default::default();
+        let writing = Writing { packet, homes, copies, stands, stored, answer: Some(answer) };
+        self.begin_writing(cx, asker, ask, writing, involved);
+    }
+
+    /// What is to be stored of a write, and what its client is told then.
+    #[inline(always)]
+    pub(super) fn name(&self, cx: &Cx<'_, Node>, ask: &Ask) -> (Arc<Hashed<Packet>>, Answer) {
         let disk = cx.disk();
         let held = [disk.record(&ask.place), disk.hints.get(&ask.place).map(|it| &it.record)];
-        let (dot, stamp, siblings) = self.known(held, &ask, context).unwrap_or_else(|| {
-            let version = self.version(cx, held, &ask, context, value.clone());
-            (version.dot, version.stamp.clone(), version.into())
-        });
-        let answer = Some(Answer::Put { dot, stamp });
-        let packet = Packet::to_store(ask.place.clone(), siblings);
-        let (copies, stands, stored) = Default::default();
-        let writing = Writing { packet, homes, copies, stands, stored, answer };
-        self.begin_writing(cx, asker, ask, writing, involved);
+        let has_seen =
+            |request: &Dot| held.iter().any(|it| it.is_some_and(|it| it.siblings.has_seen(*request)));
+        let (dot, stamp, siblings, made) = match ask.request().filter(has_seen) {
+            Some(request) => {
+                let (dot, stamp, siblings) = self.known(held, request, ask);
+                (dot, stamp, siblings, None)
+            }
+            None => {
+                let version = self.version(cx, held, ask);
+                let made = (!self.breaks(Mutant::OneClock)).then(|| version.clone());
+                (version.dot, version.stamp.clone(), version.into(), made)
+            }
+        };
+        (Packet::to_store(ask.place.clone(), siblings), Answer::Put { dot, stamp, made: Aside(made) })
     }
 
     /// What there is already of a write that comes again, or late, with its name. It must not get another name here: of one
     /// node's writes an earlier one has never seen a later one.
-    fn known(
-        &self,
-        held: [Option<&Record>; 2],
-        ask: &Ask,
-        context: &Context,
-    ) -> Option<(Dot, Stamp, Siblings)> {
-        let request = ask.request()?;
-        if !held.into_iter().flatten().any(|it| it.siblings.has_seen(request)) {
-            return None;
-        }
+    #[cold]
+    fn known(&self, held: [Option<&Record>; 2], request: Dot, ask: &Ask) -> (Dot, Stamp, Siblings) {
         let held = together(held);
         if let Some(it) = held.versions().iter().find(|it| it.request == Some(request)) {
-            return Some((it.dot, it.stamp.clone(), it.clone().into()));
+            return (it.dot, it.stamp.clone(), it.clone().into());
         }
         // Somebody has replaced it since, and nobody remembers its other name.
         let stamp = match self.config.versions {
-            Rule::Vector { .. } => Stamp::Clock(Arc::new(context.clock.clone())),
+            Rule::Vector { .. } => Stamp::Clock(Arc::new(ask.what.context().clock.clone())),
             _ => Stamp::Seen,
         };
-        Some((request, stamp, held))
+        (request, stamp, held)
     }
 
     /// Names a write, and says what it replaces.
-    fn version(
-        &self,
-        cx: &Cx<'_, Node>,
-        held: [Option<&Record>; 2],
-        ask: &Ask,
-        context: &Context,
-        value: Option<crate::sim::Value>,
-    ) -> Version {
-        let (disk, rule) = (cx.disk(), self.config.versions);
-        let first = held.into_iter().flatten().next();
-        let actor = disk.actor(cx.id, first.map_or(disk.turn, |it| it.turn));
-        let given = held.into_iter().flatten().map(|it| it.last(actor)).max().unwrap_or(0);
-        let dot = Dot { actor, count: given.max(context.seen.last(actor)).saturating_add(1) };
+    #[inline(always)]
+    fn version(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask) -> Arc<Version> {
+        let (disk, [copy, hint], seen) = (cx.disk(), held, ask.what.seen());
+        let actor = disk.actor(cx.id, copy.or(hint).map_or(disk.turn, |it| it.turn));
+        let given = copy.map_or(0, |it| it.last(actor)).max(hint.map_or(0, |it| it.last(actor)));
+        let dot = Dot { actor, count: given.max(seen.last(actor)).saturating_add(1) };
+        if self.config.versions != Rule::Dotted || self.breaks(Mutant::OneClock) {
+            return Arc::new(self.stamped(cx, held, ask, dot));
+        }
+        Arc::new(Version { dot, value: ask.what.value(), seen, stamp: Stamp::Seen, request: ask.request() })
+    }
+
+    /// A write of which more is said than what its writer had seen.
+    #[inline(never)]
+    fn stamped(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask, dot: Dot) -> Version {
+        let rule = self.config.versions;
         let now = if rule == Rule::Timestamp { cx.now() } else { 0 };
-        let version = if self.breaks(Mutant::OneClock) {
-            rule.named(dot, &together(held).context(), value, now)
+        let context = if self.breaks(Mutant::OneClock) {
+            Cow::Owned(together(held).context())
         } else {
-            rule.named(dot, context, value, now)
+            ask.what.context()
         };
-        Version { request: ask.request(), ..version }
+        Version { request: ask.request(), ..rule.named(dot, &context, ask.what.value(), now) }
     }
 
     /// Sends what is to be written to all who are involved.
@@ -151,7 +162,7 @@ impl Server {
         involved: Involved,
     ) {
         self.count += 1;
-        let request = Box::new(Request { asker, ask, work: Work::Write(writing), waits: Nodes::new() });
+        let request = Request { asker, ask, work: Work::Write(Box::new(writing)), waits: Nodes::new() };
         self.go_on_writing(cx, self.count, request, involved);
     }
 
@@ -159,20 +170,15 @@ impl Server {
         &mut self,
         cx: &mut Cx<'_, Node>,
         number: u64,
-        mut request: Box<Request>,
+        mut request: Request,
         involved: Involved,
     ) {
-        let Request { work: Work::Write(writing), waits, .. } = &mut *request else { return };
-        if involved.stands.is_empty() && writing.copies.is_empty() {
-            self.send_copies(cx, number, waits, writing, involved.copies);
-        } else {
-            self.send_on(cx, number, waits, writing, involved);
-        }
+        let Request { work: Work::Write(writing), waits, .. } = &mut request else { return };
+        self.send_on(cx, number, waits, writing, involved);
         self.see_if_written(cx, number, request);
     }
 
     /// Sends a write to those who have not been sent it, or not for all for whom they stand in.
-    #[inline(never)]
     fn send_on(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -217,32 +223,8 @@ impl Server {
         }
     }
 
-    /// Sends a write to its owners, all of whom can be reached: as [`send_on`](Self::send_on), with less to mind.
-    fn send_copies(
-        &mut self,
-        cx: &mut Cx<'_, Node>,
-        number: u64,
-        waits: &mut Nodes,
-        writing: &mut Writing,
-        owners: Nodes,
-    ) {
-        let own = cx.id;
-        if owners.contains(&own) {
-            self.store(cx, &writing.packet);
-            if !writing.stored.contains(&own) {
-                writing.stored.push(own);
-            }
-        }
-        for &node in owners.iter().filter(|it| **it != own) {
-            let packet = writing.packet.clone();
-            cx.send(node, Msg::Store { request: number, packet, copy: true, hints: None });
-            waits.push(node);
-        }
-        writing.copies = owners;
-    }
-
     /// Some have not answered: others stand in for them.
-    pub(super) fn write_to_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Box<Request>) {
+    pub(super) fn write_to_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Request) {
         let Work::Write(writing) = &request.work else { return };
         let left = self.has_left(cx.id);
         let involved = if left { Involved::default() } else { self.involved(cx.id, &writing.homes) };
@@ -267,29 +249,17 @@ impl Server {
         if self.breaks(Mutant::AckBeforeSync) { cx.send_at_once(from, stored) } else { cx.send(from, stored) }
     }
 
-    pub(super) fn on_stored(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, took: bool) {
-        let (sloppy, twice) = (self.config.sloppy, self.breaks(Mutant::CountTwice));
-        let Some(request) = self.requests.get_mut(&number) else { return };
-        let Request { work: Work::Write(writing), waits, ask, asker } = &mut **request else { return };
+    /// Counts a node that has a write, or had no room for it.
+    #[inline(never)]
+    pub(super) fn count_in(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, took: bool) {
+        let request = self.requests.get_mut(&number);
+        let Some(Request { work: Work::Write(writing), waits, .. }) = request else { return };
         waits.retain(|it| *it != from);
         if took && !writing.stored.contains(&from) {
             writing.stored.push(from);
         }
-        if waits.is_empty() {
-            let is_told = writing.answer.is_none();
-            match self.requests.remove(&number) {
-                Some(request) if !is_told => self.see_if_written(cx, number, request),
-                _ => self.one_less(cx),
-            }
-            return;
-        }
-        let count = Count { quorum: ask.quorum, sloppy, twice };
-        if writing.answer.is_some()
-            && count.is_enough(&writing.homes, &writing.stands, &writing.stored)
-            && let Some(answer) = writing.answer.take()
-        {
-            let (asker, ask, packet) = (*asker, ask.clone(), writing.packet.clone());
-            self.tell(cx, asker, &ask, &packet, answer);
+        if let Some(request) = self.requests.remove(&number) {
+            self.see_if_written(cx, number, request);
         }
     }
 
@@ -297,16 +267,8 @@ impl Server {
         Count { quorum: ask.quorum, sloppy: self.config.sloppy, twice: self.breaks(Mutant::CountTwice) }
     }
 
-    /// Answers a write that enough nodes have.
-    fn tell(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: &Ask, packet: &Packet, answer: Answer) {
-        if let Some(name) = ask.request().or(packet.siblings.versions().first().map(|it| it.name())) {
-            self.told = Some((packet.place.clone(), name, ask.quorum.w));
-        }
-        self.answer(cx, asker, ask, answer);
-    }
-
     /// Answers a write that enough nodes have, and keeps it until all have it, or somebody in their place.
-    fn see_if_written(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Box<Request>) {
+    fn see_if_written(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
         let Work::Write(writing) = &mut request.work else { return };
         let enough = self.count(&request.ask).is_enough(&writing.homes, &writing.stands, &writing.stored);
         if !enough && !request.waits.is_empty() {
@@ -315,11 +277,12 @@ impl Server {
         match writing.answer.take() {
             None => {}
             Some(answer) if enough => {
-                self.tell(cx, request.asker, &request.ask, &writing.packet, answer);
+                self.told = told(&request.ask, &writing.packet);
+                self.answer(cx, request.asker, &request.ask, answer);
             }
             Some(_) => {
                 let reached = writing.stored.len() as u32;
-                let spread = request.ask.what != What::Get;
+                let spread = request.ask.what.writes();
                 self.answer(cx, request.asker, &request.ask, Answer::Unavailable { reached, spread });
             }
         }
