@@ -12,19 +12,20 @@ COMMANDS, KEYS, TRIALS = 50_000, 100_000, 1_000_000
 
 
 @pytest.mark.parametrize("system", [dl.Dynamo, dl.Raft])
-def test_writes(benchmark, rate, system):
-    """Three servers, sixteen clients, one write after the other."""
+@pytest.mark.parametrize("clients", [1, 16])
+def test_writes(benchmark, rate, clients, system):
+    """Three servers; each client has one write after the other."""
 
     def setup():
         store = system(3, seed=3, trace="off")
         store.run_for("2s")
-        return (store, store.workload(clients=16, reads=0.0, keys=100, limit=COMMANDS)), {}
+        return (store, store.workload(clients=clients, reads=0.0, keys=100, limit=COMMANDS)), {}
 
     def serve(store, load):
         while load.counts()["ok"] < COMMANDS:
-            store.run_for("1s")
+            store.run_for(f"{16 // clients}s")
 
-    benchmark.pedantic(serve, setup=setup, rounds=5)
+    benchmark.pedantic(serve, setup=setup, rounds=10)
     rate(COMMANDS)
 
 
