@@ -56,19 +56,17 @@ pub struct Metrics {
 pub struct Kinds {
     counts: Vec<(Label, u64)>,
     /// By where its name lies in memory, which of them a kind was last time.
-    hints: Aside<[u8; HINTS]>,
+    hints: Aside<[[u8; 16]; 16]>,
 }
-
-const HINTS: usize = 32;
 
 impl Kinds {
     /// One more.
     #[inline]
     pub fn count(&mut self, kind: &'static str) {
-        let hint = (kind.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - HINTS.ilog2());
-        match self.counts.get_mut(usize::from(self.hints[hint as usize])) {
+        let hint = (kind.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56;
+        match self.counts.get_mut(usize::from(self.hints.as_flattened()[hint as usize])) {
             Some((known, count)) if std::ptr::eq::<str>(&**known, kind) => *count += 1,
-            _ => self.hints[hint as usize] = self.count_by_text(kind) as u8,
+            _ => self.hints.as_flattened_mut()[hint as usize] = self.count_by_text(kind) as u8,
         }
     }
 

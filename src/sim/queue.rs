@@ -315,7 +315,19 @@ impl Front {
         }
         // Messages are due before the timers that wait for them: the few keys before it move into the room of one that is gone.
         self.gone -= 1;
-        let keys = &mut self.keys[self.gone..];
+        let mut keys = &mut self.keys[self.gone..];
+        // Four at a time, and the last three without a question: where a loop over them would end cannot be foreseen.
+        while let Some(eight) = keys.first_chunk_mut::<8>() {
+            if eight[4] > key {
+                let at = eight[1..4].iter().filter(|it| **it < key).count();
+                let stay = [eight[at + 1], eight[at + 2], eight[at + 3]];
+                eight.copy_within(1..4, 0);
+                eight[at] = key;
+                return eight[at + 1..at + 4].copy_from_slice(&stay);
+            }
+            eight.copy_within(1..5, 0);
+            keys = &mut keys[4..];
+        }
         let mut at = 0;
         while let Some(&next) = keys.get(at + 1).filter(|it| **it < key) {
             keys[at] = next;
