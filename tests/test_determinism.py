@@ -90,6 +90,27 @@ def test_committed_fingerprints_of_files(seed):
     assert hex(files_in_a_storm(seed).run(until="12s").fingerprint) == hex(FILES[seed])
 
 
+def siblings_in_a_storm(seed):
+    """Clients of a Dynamo, most of whom write without reading, while servers crash and are cut off."""
+    shop = dl.Dynamo(4, seed=seed, anti_entropy="1s", check_invariants=True, disk=dl.Disk(sync="1ms"))
+    shop.workload(clients=4, rate=300, keys=3, reads=0.0, until="4s")
+    shop.workload(["reader"], rate=10, keys=3, mix="F", until="4s")
+    shop.nemesis("crash", "partition", "duplicates", until="4s")
+    return shop
+
+
+SIBLINGS = {0: 0xB6752436EC899C5B, 1: 0xF945A8BE22A4B577}
+
+
+@pytest.mark.parametrize("seed", SIBLINGS)
+def test_committed_fingerprints_of_siblings_straight_forked_and_saved(seed):
+    shop = siblings_in_a_storm(seed)
+    for _ in range(6):
+        shop = dl.load(shop.run_for("0.5s").save()).fork()
+    for run in (siblings_in_a_storm(seed), shop):
+        assert hex(run.run(until="6s").fingerprint) == hex(SIBLINGS[seed])
+
+
 def told(code, hash_seed):
     """What a process prints in which text has other hashes."""
     environment = {

@@ -198,6 +198,19 @@ def test_all_orders_of_two_writers_with_two_writes_each(versions: str, ok: bool)
         assert found.violation is not None and found.violation.property == "OnlyCoveredGo", found
 
 
+def test_explored_writers_keep_their_own_versions_though_their_answers_are_alike():
+    """Whoever comes first is told "your first write is n0's first", and an exploration keeps that message once."""
+    shop = dl.Dynamo(2, gossip=None, anti_entropy=None, probe=None)
+    writers = [shop.client(who).name for who in ("ann", "bob")]
+    asked = {who: [{"dynamo": {"put": {"key": "x", "value": f"{who}'s"}}}] * 2 for who in writers}
+
+    def keep_their_own(view):
+        return "bob's" not in str(view.state("ann")) and "ann's" not in str(view.state("bob"))
+
+    found = shop.explore(faults=dl.Budget(timeouts=0), calls=asked, always=keep_their_own)
+    assert found.violation is None and found.complete, found
+
+
 def test_many_siblings_are_noted():
     shop = dl.Dynamo(3, seed=1)
     for number in range(101):

@@ -89,7 +89,7 @@ impl Dot {
         [self.actor.life(), u64::from(self.actor.turn) | u64::from(self.count) << 32]
     }
 
-    /// One number that orders dots as they are ordered: what is compared all the time.
+    /// One number that orders dots as they are ordered.
     #[inline]
     pub(super) fn rank(self) -> u128 {
         let Actor { node, disk, turn } = self.actor;

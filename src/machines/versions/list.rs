@@ -45,6 +45,7 @@ impl List {
         list
     }
 
+    /// Finds out what is noted beside the versions.
     fn survey(&mut self) {
         let is_apart = self.versions.iter().map(|it| it.alone()).is_sorted_by(|one, next| one < next);
         self.first = self.versions.first().and_then(|it| it.alone()).filter(|_| is_apart);
@@ -126,7 +127,7 @@ impl List {
         Some(old)
     }
 
-    /// Takes some out, and puts others in; returns the first.
+    /// Takes some out, and puts others in; returns those that are gone.
     pub fn exchange(&mut self, goes: &[Dot], comes: &[Arc<Version>]) -> SmallVec<[Arc<Version>; 1]> {
         let gone = goes.iter().filter_map(|dot| Some(self.versions.remove(self.position(*dot)?))).collect();
         for new in comes {

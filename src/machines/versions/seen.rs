@@ -257,8 +257,19 @@ impl Seen {
     /// With the last write of a line, which is new, and other runs for what is not in that line.
     #[inline(always)]
     fn going_on(&self, older: Option<Arc<[Run]>>, line: Line) -> Self {
-        let more = Run::of(line.request).weight().wrapping_add(Run::of(line.dot).weight());
-        Self { older, line: Some(line), hash: self.hash.wrapping_add(more) }
+        Self { older, line: Some(line), hash: self.hash_with(line.request, line.dot) }
+    }
+
+    /// The hash of these and one more write, which is new by both its names.
+    #[inline(always)]
+    fn hash_with(&self, request: Dot, dot: Dot) -> u64 {
+        self.hash.wrapping_add(Run::of(request).weight()).wrapping_add(Run::of(dot).weight())
+    }
+
+    /// Whether these are others and one more write, which is new by both its names; as sure as a hash of 64 bits is.
+    #[inline]
+    pub fn is_one_more(&self, others: &Self, request: Dot, dot: Dot) -> bool {
+        self.hash == others.hash_with(request, dot)
     }
 
     #[inline(never)]

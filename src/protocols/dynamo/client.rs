@@ -1,14 +1,14 @@
 //! A client: knows the ring, remembers what it has read, and asks another node when one does not answer.
 //!
 //! ```text
-//!  idle --[begin]--> asking --Told [on_told]--> idle
+//!  idle --[start]--> asking --Told [on_told]--> idle
 //!                     ^  |  '--it was to read before it writes: writes--'
 //!                     '--'--no answer for long: the node is passed over, another one is asked [on_timer]
 //! ```
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use smallvec::smallvec;
+use smallvec::{SmallVec, smallvec};
 
 use super::Node;
 use super::config::{Config, Coordinator};
@@ -19,7 +19,7 @@ use super::reach::Silent;
 use super::ring::Place;
 use super::shelves::Shelves;
 use crate::machines::answered::Session;
-use crate::machines::versions::{Context, Siblings, Version};
+use crate::machines::versions::{Context, Siblings};
 use crate::sim::{Aside, Cx, NodeId, OpId, Span, Status, Value};
 
 /// How much longer than servers for each other a client waits for a server, which may have to wait for others itself.
@@ -42,10 +42,10 @@ pub struct Client {
     known: Shelves<Known>,
     /// Its lanes: one operation after the other on each.
     #[serde(default)]
-    lanes: Vec<Lane>,
+    lanes: SmallVec<[Lane; 1]>,
     /// Lanes on which nothing is under way, the next to be used last.
     #[serde(default)]
-    idle: Vec<u32>,
+    idle: SmallVec<[u32; 4]>,
 }
 
 /// What it has read of a key.
@@ -82,6 +82,9 @@ struct Asking {
     then: Option<Option<Value>>,
 }
 
+/// What to write, and what that replaces: by default what the client has read of the key last.
+type Put = (Option<Value>, Option<Arc<Context>>);
+
 impl Known {
     /// The next write of the key.
     #[inline(always)]
@@ -108,14 +111,11 @@ fn about<T>(all: &mut Shelves<Known>, place: &Place, look: impl FnOnce(&mut Know
     look(known)
 }
 
-/// What to write, and what that replaces: by default what the client has read of the key last.
-type Put = (Option<Value>, Option<Arc<Context>>);
-
 impl Client {
     /// A client before its first start.
     pub fn new(config: Arc<Config>) -> Self {
         let (down, known) = (Silent::default(), Shelves::default());
-        Self { config, view: None, down, known, lanes: Vec::new(), idle: Vec::new() }
+        Self { config, view: None, down, known, lanes: SmallVec::new(), idle: SmallVec::new() }
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
@@ -194,6 +194,7 @@ impl Client {
                 What::Get
             }
             Some(put) => about(&mut self.known, &place, |known| {
+                // The timer is set while that comes from memory.
                 known.siblings.versions().first().inspect(|it| it.prefetch());
                 cx.arm(Timer::Retry(lane), patience);
                 known.write(put)
@@ -229,6 +230,7 @@ impl Client {
         }
     }
 
+    /// Whom to ask where that is not simply the first owner.
     #[inline(never)]
     fn choose(&self, cx: &mut Cx<'_, Node>, view: &View, place: &Place, skip: &[NodeId]) -> Option<NodeId> {
         let new = |node: &NodeId| !skip.contains(node);
@@ -290,9 +292,7 @@ impl Client {
             Answer::Got { siblings, fastest } => return self.on_got(cx, from, asking, &siblings, fastest),
             Answer::Put { .. } if !ask.what.writes() => return,
             Answer::Put { dot, stamp, made: Aside(made) } => {
-                let (value, request) = (ask.what.value(), ask.request());
-                let make = || Version { dot, value: value.clone(), seen: ask.what.seen(), stamp, request };
-                let new = made.unwrap_or_else(|| Arc::new(make()));
+                let new = ask.version(dot, stamp, made);
                 let context = (!manner.brief).then(|| Arc::new(new.context()));
                 about(&mut self.known, &ask.place, |known| {
                     if std::mem::take(&mut known.is_unread) {
@@ -300,7 +300,8 @@ impl Client {
                     }
                     known.siblings.add(new);
                 });
-                Reply::Put { dot, request, value, replaced: ask.what.replaced(), context, node: from }
+                let (value, replaced) = (ask.what.value().cloned(), ask.what.replaced());
+                Reply::Put { dot, request: ask.request(), value, replaced, context, node: from }
             }
             // Whoever was asked before may have done it, and be silent since.
             Answer::Unavailable { reached, spread } => {

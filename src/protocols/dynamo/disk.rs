@@ -85,7 +85,7 @@ pub enum Write {
     Hint(Place, Option<Hint>),
     /// What changes of a copy that is there.
     Change(Box<(Place, Change)>),
-    /// In the place of which version there is another one, in a copy that is there.
+    /// The same where one version goes, and one comes.
     Replace(Place, Dot, Arc<Version>),
 }
 

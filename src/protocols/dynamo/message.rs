@@ -36,16 +36,12 @@ impl Hash for Ask {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { session, place, what, quorum: Quorum { r, w, pr, pw, n }, skip, made } = self;
-        let pairs = [
-            (session.client.0, session.lane),
-            (*r, *w),
-            (*pr, *pw),
-            (*n, *made),
-            (what.number(), skip.len() as u32),
-        ];
-        pairs.into_iter().for_each(|(high, low)| state.write_u64(u64::from(high) << 32 | u64::from(low)));
-        (session.seq, place).hash(state);
-        skip.iter().for_each(|it| it.hash(state));
+        let pair = |high: u32, low: u32| u64::from(high) << 32 | u64::from(low);
+        (pair(session.client.0, session.lane), session.seq, place, pair(*r, *w), pair(*made, what.number()))
+            .hash(state);
+        if pr | pw | n > 0 || !skip.is_empty() {
+            (pr, pw, n, skip).hash(state);
+        }
         match what {
             What::Get => {}
             What::Put { value, context, .. } => (value, context).hash(state),
@@ -62,6 +58,19 @@ impl Ask {
         let number = self.what.number();
         let actor = Actor::client(self.session.client, (self.session.seq >> 32) as u32);
         (number > 0).then_some(Dot { actor, count: number })
+    }
+
+    /// What is written, under the name and with the stamp that it was given. Where `made` is just that, it is shared.
+    #[inline]
+    pub(super) fn version(&self, dot: Dot, stamp: Stamp, made: Option<Arc<Version>>) -> Arc<Version> {
+        let (what, request) = (&self.what, self.request());
+        let is_it = |it: &Arc<Version>| {
+            (it.dot, it.request, &it.stamp, it.value.as_ref()) == (dot, request, &stamp, what.value())
+                && what.is_seen(&it.seen)
+        };
+        made.filter(is_it).unwrap_or_else(|| {
+            Arc::new(Version { dot, value: what.value().cloned(), seen: what.seen(), stamp, request })
+        })
     }
 }
 
@@ -102,10 +111,10 @@ impl What {
 
     /// What is to be written; none also for a deletion.
     #[inline]
-    pub fn value(&self) -> Option<Value> {
+    pub fn value(&self) -> Option<&Value> {
         match self {
             Self::Get => None,
-            Self::Put { value, .. } | Self::Replace { value, .. } => value.clone(),
+            Self::Put { value, .. } | Self::Replace { value, .. } => value.as_ref(),
         }
     }
 
@@ -136,7 +145,19 @@ impl What {
         }
     }
 
-    /// The values in it.
+    /// Whether a set is known to be that one, without making it.
+    #[inline]
+    fn is_seen(&self, seen: &Seen) -> bool {
+        match self {
+            Self::Get => false,
+            Self::Put { context, .. } => *seen == context.seen,
+            Self::Replace { last, .. } => {
+                last.request.is_some_and(|it| seen.is_one_more(&last.seen, it, last.dot))
+            }
+        }
+    }
+
+    /// The values in that context.
     #[inline(always)]
     pub fn replaced(&self) -> SmallVec<[Value; 1]> {
         match self {
@@ -164,7 +185,8 @@ pub enum Answer {
         dot: Dot,
         /// And with which stamp.
         stamp: Stamp,
-        /// What the client would make of that, where it is at hand: so the two share it.
+        /// The version, so that the client need not make it again. Nothing may hang on it: an exploration keeps one of all
+        /// messages that are equal otherwise.
         #[serde(skip)]
         made: Aside<Option<Arc<Version>>>,
     },

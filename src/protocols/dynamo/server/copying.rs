@@ -54,10 +54,8 @@ impl Server {
         self.store(cx, &packet);
         let (own, mut waits, mut answer) = (cx.id, Nodes::new(), Some(answer));
         for &node in home.owners().iter().filter(|it| **it != own) {
-            cx.send(
-                node,
-                Msg::Store { request: self.count, packet: packet.clone(), copy: true, hints: None },
-            );
+            let packet = packet.clone();
+            cx.send(node, Msg::Store { request: self.count, packet, copy: true, hints: None });
             waits.push(node);
         }
         if let Some(answer) = answer.take_if(|_| needed(&ask) <= 1) {

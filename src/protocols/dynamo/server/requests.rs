@@ -1,7 +1,8 @@
 //! Requests: who coordinates them, and who is passed over because it does not answer.
 //!
 //! ```text
-//!  Ask [on_ask] --it is an owner, or among the first N that can be reached--> coordinated [coordinate]
+//!  Ask [on_ask] --a write to an owner that can reach all others--> copied [copy]
+//!               --it is an owner, or among the first N that can be reached--> coordinated [coordinate]
 //!               --another one is--> Pass --> Passed [on_passed] --> Told
 //!  some do not answer [look_who_is_silent] --> they are passed over, and others asked in their place
 //! ```

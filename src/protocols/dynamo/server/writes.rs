@@ -103,7 +103,7 @@ impl Server {
             }
             None => {
                 let version = self.version(cx, held, ask);
-                let made = (!self.breaks(Mutant::OneClock)).then(|| version.clone());
+                let made = Some(version.clone());
                 (version.dot, version.stamp.clone(), version.into(), made)
             }
         };
@@ -136,7 +136,13 @@ impl Server {
         if self.config.versions != Rule::Dotted || self.breaks(Mutant::OneClock) {
             return Arc::new(self.stamped(cx, held, ask, dot));
         }
-        Arc::new(Version { dot, value: ask.what.value(), seen, stamp: Stamp::Seen, request: ask.request() })
+        Arc::new(Version {
+            dot,
+            value: ask.what.value().cloned(),
+            seen,
+            stamp: Stamp::Seen,
+            request: ask.request(),
+        })
     }
 
     /// A write of which more is said than what its writer had seen.
@@ -149,7 +155,7 @@ impl Server {
         } else {
             ask.what.context()
         };
-        Version { request: ask.request(), ..rule.named(dot, &context, ask.what.value(), now) }
+        Version { request: ask.request(), ..rule.named(dot, &context, ask.what.value().cloned(), now) }
     }
 
     /// Sends what is to be written to all who are involved.
