@@ -99,7 +99,7 @@ def siblings_in_a_storm(seed):
     return shop
 
 
-SIBLINGS = {0: 0xB6752436EC899C5B, 1: 0xF945A8BE22A4B577}
+SIBLINGS = {0: 0x65879B738F61310B, 1: 0x98C561661B7AE9DB}
 
 
 @pytest.mark.parametrize("seed", SIBLINGS)

@@ -159,3 +159,13 @@ def test_soon_after_a_restart_nobody_says_that_a_write_was_not_done() -> None:
         ops.append(ann.put("x", len(ops), node=owners[0]))
         shop.run_for(pause)
     assert [op.status for op in ops] == ["info", "info", "fail"]
+
+
+@pytest.mark.parametrize("took", [True, False])
+def test_an_owner_that_had_no_room_does_not_count(took):
+    shop = dl.Dynamo(3, w=3, network=DELAY, gossip=None, anti_entropy=None).crash("n2")
+    put = shop.client("ann").put("x", 1, node="n0")
+    (number,) = shop.run_for("10ms").state("n0")["state"]["dynamo"]["server"]["requests"]
+    shop.inject("n2", "n0", {"dynamo": {"stored": {"request": number, "took": took}}})
+    shop.run_for("10ms")
+    assert put.status == ("ok" if took else "info")

@@ -14,8 +14,10 @@ use crate::sim::NodeId;
 #[derive(Clone)]
 #[repr(C)] // what is always looked at lies beside the count of its owners
 pub(super) struct List {
-    /// The first client, if each version is of another one, and [alone](Version::alone).
+    /// The first client, if all versions are [alone](Version::alone).
     first: Option<NodeId>,
+    /// How many versions are of the same client as the one before them.
+    repeated: u32,
     /// The greatest dot, if all are one actor's.
     latest: Option<Dot>,
     versions: SmallVec<[Arc<Version>; 16]>,
@@ -23,6 +25,10 @@ pub(super) struct List {
 
 fn rank(version: &Version) -> (u128, u128) {
     (version.name().rank(), version.dot.rank())
+}
+
+fn client_of(version: &Version) -> NodeId {
+    version.name().actor.node
 }
 
 /// The later one of two dots of one actor.
@@ -39,7 +45,7 @@ fn guess(first: NodeId, client: NodeId) -> usize {
 
 impl List {
     pub fn of(versions: impl Iterator<Item = Arc<Version>>) -> Self {
-        let mut list = Self { first: None, latest: None, versions: versions.collect() };
+        let mut list = Self { first: None, repeated: 0, latest: None, versions: versions.collect() };
         list.versions.sort_unstable_by_key(|it| rank(it));
         list.survey();
         list
@@ -47,9 +53,16 @@ impl List {
 
     /// Finds out what is noted beside the versions.
     fn survey(&mut self) {
-        let is_apart = self.versions.iter().map(|it| it.alone()).is_sorted_by(|one, next| one < next);
-        self.first = self.versions.first().and_then(|it| it.alone()).filter(|_| is_apart);
+        let are_alone = self.versions.iter().all(|it| it.alone().is_some());
+        self.first = self.versions.first().filter(|_| are_alone).map(|it| client_of(it));
+        self.repeated = self.repeats(0..self.versions.len());
         self.find_latest();
+    }
+
+    /// How many of some versions are of the same client as the one before them.
+    fn repeats(&self, range: Range<usize>) -> u32 {
+        let versions = &self.versions[range.start.saturating_sub(1)..range.end.min(self.versions.len())];
+        versions.windows(2).filter(|it| client_of(&it[0]) == client_of(&it[1])).count() as u32
     }
 
     #[inline(never)]
@@ -75,15 +88,15 @@ impl List {
         let Some(first) = self.first else { return 0..self.versions.len() };
         let guess = guess(first, client);
         match self.versions.get(guess).and_then(|it| it.request) {
-            Some(request) if request.actor.node == client => guess..guess + 1,
+            Some(request) if request.actor.node == client && self.repeated == 0 => guess..guess + 1,
             _ => self.search(client),
         }
     }
 
     #[inline(never)]
     fn search(&self, client: NodeId) -> Range<usize> {
-        let found = self.versions.binary_search_by_key(&client, |it| it.name().actor.node);
-        found.map_or(0..0, |at| at..at + 1)
+        let first = self.versions.partition_point(|it| client_of(it) < client);
+        first..first + self.versions[first..].iter().take_while(|it| client_of(it) == client).count()
     }
 
     /// Where at least those are that a version replaces, that replace it, or that have one of its names.
@@ -97,7 +110,11 @@ impl List {
 
     #[inline(never)]
     fn position(&self, dot: Dot) -> Option<usize> {
-        self.versions.iter().position(|it| it.dot == dot)
+        self.position_in(0..self.versions.len(), dot)
+    }
+
+    fn position_in(&self, mut range: Range<usize>, dot: Dot) -> Option<usize> {
+        range.find(|at| self.versions[*at].dot == dot)
     }
 
     /// Puts a version in the place of the only one that it [meets](Self::meeting), if it succeeds that; returns that one.
@@ -105,6 +122,7 @@ impl List {
     pub fn succeed(&mut self, new: &Arc<Version>) -> Option<Arc<Version>> {
         if let (Some(first), Some(latest), Some(request)) = (self.first, &mut self.latest, new.request)
             && let Some(old) = self.versions.get_mut(guess(first, request.actor.node))
+            && self.repeated == 0
             && new.dot.is_after(*latest)
             && new.follows(old)
         {
@@ -129,12 +147,37 @@ impl List {
 
     /// Takes some out, and puts others in; returns those that are gone.
     pub fn exchange(&mut self, goes: &[Dot], comes: &[Arc<Version>]) -> SmallVec<[Arc<Version>; 1]> {
-        let gone = goes.iter().filter_map(|dot| Some(self.versions.remove(self.position(*dot)?))).collect();
-        for new in comes {
-            let at = self.versions.partition_point(|it| rank(it) < rank(new));
-            self.versions.insert(at, new.clone());
+        let client = comes.first().and_then(|it| it.alone());
+        let gone: SmallVec<[Arc<Version>; 1]> =
+            goes.iter().filter_map(|dot| self.remove(*dot, client)).collect();
+        comes.iter().for_each(|it| self.insert(it));
+        // With a look at all only where what was noted does not tell.
+        if self.first.is_some() && comes.iter().all(|it| it.alone().is_some()) {
+            self.first = self.versions.first().map(|it| client_of(it));
+            self.latest = comes.iter().fold(self.latest, |latest, it| later(latest?, it.dot));
+            if self.latest.is_none_or(|latest| gone.iter().any(|it| it.dot == latest)) {
+                self.find_latest();
+            }
+        } else {
+            self.survey();
         }
-        self.survey();
         gone
+    }
+
+    /// Takes a version out, which may well be a client's.
+    fn remove(&mut self, dot: Dot, client: Option<NodeId>) -> Option<Arc<Version>> {
+        let own = client.and_then(|it| self.position_in(self.knowing(it), dot));
+        let at = own.or_else(|| self.position(dot))?;
+        self.repeated -= self.repeats(at..at + 2);
+        let old = self.versions.remove(at);
+        self.repeated += self.repeats(at..at + 1);
+        Some(old)
+    }
+
+    fn insert(&mut self, new: &Arc<Version>) {
+        let at = self.versions.partition_point(|it| rank(it) < rank(new));
+        self.repeated -= self.repeats(at..at + 1);
+        self.versions.insert(at, new.clone());
+        self.repeated += self.repeats(at..at + 2);
     }
 }

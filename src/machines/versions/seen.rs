@@ -10,12 +10,12 @@ use serde::Serializer;
 use triomphe::Arc;
 
 use super::{Actor, Dot};
-use crate::sim::{Fingerprint, NodeId};
+use crate::sim::{Fingerprint, Invalid, NodeId};
 
 /// A set of dots: of each actor, runs of one after the other. Mostly there is one run an actor, from 1 on: a clock. A copy
 /// shares them. It compares, prints and is saved as its runs.
 #[derive(Clone, Default, Deserialize)]
-#[serde(from = "Saved")]
+#[serde(try_from = "Saved")]
 pub struct Seen {
     /// All that the line does not have, if there are any.
     older: Option<Arc<[Run]>>,
@@ -67,9 +67,14 @@ impl Line {
 #[serde(rename = "Seen")]
 struct Saved(Vec<Run>);
 
-impl From<Saved> for Seen {
-    fn from(Saved(runs): Saved) -> Self {
-        Self::of(runs)
+impl TryFrom<Saved> for Seen {
+    type Error = Invalid;
+
+    fn try_from(Saved(runs): Saved) -> Result<Self, Invalid> {
+        match runs.iter().find(|it| !(1..=it.last).contains(&it.first)) {
+            Some(run) => Err(Invalid::new("first", run.first, "a count from 1 to the last one of its run")),
+            None => Ok(Self::of(runs)),
+        }
     }
 }
 impl Serialize for Seen {
@@ -127,7 +132,8 @@ impl Run {
     /// The hash of its end less that of its beginning: so a run weighs as much as its dots together.
     #[inline]
     fn weight(&self) -> u64 {
-        let up_to = |count| Fingerprint::of(&Dot { actor: self.actor, count });
+        // With a word after the count: what is hashed last is multiplied only once, and such differences repeat.
+        let up_to = |count| Fingerprint::of(&(Dot { actor: self.actor, count }, 0));
         up_to(self.last).wrapping_sub(up_to(self.first.wrapping_sub(1)))
     }
     #[inline]
@@ -163,7 +169,11 @@ fn shared(runs: &[Run]) -> Option<Arc<[Run]>> {
 }
 
 impl Seen {
-    fn of(runs: Vec<Run>) -> Self {
+    /// The dots of runs that may overlap, in any order.
+    fn of(mut all: Vec<Run>) -> Self {
+        all.sort(); // merges lists that are sorted in one sweep
+        let mut runs = Vec::with_capacity(all.len());
+        all.into_iter().for_each(|it| push(&mut runs, it));
         let hash = runs.iter().map(Run::weight).fold(0, u64::wrapping_add);
         Self { older: shared(&runs), line: None, hash }
     }
@@ -299,14 +309,9 @@ impl Seen {
 
     /// Adds all of another set.
     pub fn join(&mut self, other: &Self) {
-        if self.has_all(other) {
-            return;
+        if !self.has_all(other) {
+            *self = Self::of([self.runs(), other.runs()].concat());
         }
-        let mut all = [self.runs(), other.runs()].concat();
-        all.sort_unstable();
-        let mut runs = Vec::with_capacity(all.len());
-        all.into_iter().for_each(|it| push(&mut runs, it));
-        *self = Self::of(runs);
     }
 }
 

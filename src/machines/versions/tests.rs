@@ -66,7 +66,11 @@ proptest! {
             }
             let request = (what != 8).then_some(request(client, asked));
             let name = request.filter(|_| what == 9).unwrap_or(dot(node, given));
-            seen = seen.with(request, name);
+            let before = std::mem::take(&mut seen);
+            seen = before.with(request, name);
+            if let Some(request) = request.filter(|it| *it != name && !truth.contains(it) && !truth.contains(&name)) {
+                prop_assert!(seen.is_one_more(&before, request, name) && !before.is_one_more(&before, request, name));
+            }
             truth.extend(request.into_iter().chain([name]));
             let plain = truth.iter().fold(Seen::default(), |all, it| all.with(None, *it));
             for other in [&plain, &read_again(&seen)] {
@@ -128,6 +132,46 @@ proptest! {
         }
         let values: Vec<Value> = all.by_dot().iter().filter_map(|it| it.value.clone()).collect();
         prop_assert!(all.by_dot().is_sorted_by_key(|it| it.dot) && all.values() == values);
+    }
+}
+
+#[test]
+fn other_sets_hash_otherwise() {
+    let of =
+        |dots: &[Dot]| Fingerprint::of(&dots.iter().fold(Seen::default(), |all, it| all.with(None, *it)));
+    let few: Vec<Dot> = (0..2).flat_map(|node| (1..300).map(move |count| dot(node, count))).collect();
+    let pairs =
+        few.iter().enumerate().flat_map(|(at, one)| few[..at].iter().map(|other| of(&[*one, *other])));
+    let mut all: Vec<u64> = pairs.chain((1..100_000).map(|count| of(&[dot(0, count)]))).collect();
+    all.sort_unstable();
+    assert!(all.is_sorted_by(|one, next| one < next));
+}
+
+#[test]
+fn runs_are_read_in_any_order_but_not_backwards() {
+    #[derive(Serialize)]
+    #[serde(rename = "Seen")]
+    struct ByHand(Vec<Run>);
+    let read = |runs: &[(u32, u32, u32)]| {
+        let run = |&(node, first, last)| Run { actor: Actor::new(NodeId(node)), first, last };
+        distlab_data::read::<Seen>(&distlab_data::write(&ByHand(runs.iter().map(run).collect())).unwrap())
+    };
+    assert_eq!(read(&[(1, 4, 6), (0, 2, 2), (1, 1, 5)]).unwrap(), read(&[(0, 2, 2), (1, 1, 6)]).unwrap());
+    for wrong in [(0, 0, 2), (0, 3, 2)] {
+        assert!(read(&[wrong]).unwrap_err().to_string().contains("a count from 1"));
+    }
+}
+
+#[test]
+fn the_next_write_of_a_blind_writer_succeeds_its_last() {
+    let (mut all, mut last) = (Siblings::default(), [None, None, None]);
+    for count in 0..60 {
+        let (client, own): (u32, &mut Option<Arc<Version>>) = (count % 3, &mut last[count as usize % 3]);
+        let context = own.as_ref().map(|it| it.context()).unwrap_or_default();
+        let named = Rule::Dotted.named(dot(0, count + 1), &context, Some(0.into()), 0);
+        let new = Arc::new(Version { request: Some(request(9 + client * client, count / 3 + 1)), ..named });
+        assert_eq!(all.succeed(&new), own.replace(new.clone()));
+        all = all.with(new);
     }
 }
 

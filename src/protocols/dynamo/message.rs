@@ -45,8 +45,7 @@ impl Hash for Ask {
         match what {
             What::Get => {}
             What::Put { value, context, .. } => (value, context).hash(state),
-            // Its two names say which write it is.
-            What::Replace { value, last, .. } => (value, last.dot, last.name()).hash(state),
+            What::Replace { value, last, .. } => (value, last).hash(state),
         }
     }
 }

@@ -282,18 +282,29 @@ impl Server {
 
     /// Adds versions to its copy of a key.
     fn store(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) {
+        let mut count = 0;
         // Mostly one version comes, and one goes.
         let succeeds = |new: &Arc<Version>| {
             cx.write_in_place(|disk| {
                 let siblings = &mut disk.copies.get_mut(&packet.place)?.siblings;
-                let old = (siblings.versions().len() < MANY).then(|| siblings.succeed(new))??;
+                let old = siblings.succeed(new)?;
+                count = siblings.versions().len();
                 Some(move || Write::Replace(packet.place.clone(), new.dot, old))
             })
         };
         if self.only_value(packet).is_some_and(succeeds) {
-            return self.mark(&packet.place);
+            return self.changed(cx, &packet.place, count);
         }
         self.merge(cx, packet);
+    }
+
+    /// Its copy of a key has changed, and has so many versions now.
+    #[inline]
+    fn changed(&mut self, cx: &mut Cx<'_, Node>, place: &Place, count: usize) {
+        if count >= MANY {
+            cx.note("siblings", count as u64);
+        }
+        self.mark(place);
     }
 
     /// The one version of a packet, if those that it does not replace can stay as they are, and need not be copied.
@@ -338,11 +349,8 @@ impl Server {
                 (Write::Record(place.clone(), Some(record)), count)
             }
         };
-        if count >= MANY {
-            cx.note("siblings", count as u64);
-        }
         cx.write(write);
-        self.mark(place);
+        self.changed(cx, place, count);
     }
 
     /// It forgets versions, and with them which names it has given to writes of that key. Where it may have given some under
