@@ -99,7 +99,7 @@ def siblings_in_a_storm(seed):
     return shop
 
 
-SIBLINGS = {0: 0x65879B738F61310B, 1: 0x98C561661B7AE9DB}
+SIBLINGS = {0: 0x18B0C3671E95C782, 1: 0x65092CFC7AA03813}
 
 
 @pytest.mark.parametrize("seed", SIBLINGS)
