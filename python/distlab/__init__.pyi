@@ -30,7 +30,7 @@ from .errors import (
     InternalError as InternalError, InvariantViolation as InvariantViolation, LivelockError as LivelockError,
     MachineError as MachineError, ManualModeError as ManualModeError, MemoryFault as MemoryFault,
     MissingKey as MissingKey, OutOfMemory as OutOfMemory, PageFault as PageFault, ParameterError as ParameterError,
-    ProgramError as ProgramError,
+    ProgramError as ProgramError, VacuousWarning as VacuousWarning,
     ParameterTypeError as ParameterTypeError, PropertyViolation as PropertyViolation,
     ProtectionFault as ProtectionFault, SaveFileError as SaveFileError, SerializationError as SerializationError,
     SpecError as SpecError, StepImpossible as StepImpossible, TraceError as TraceError, TreeMismatch as TreeMismatch,

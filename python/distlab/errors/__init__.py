@@ -44,6 +44,7 @@ from .runs import (
     TransactionAborted,
     TransactionPending,
 )
+from .vacuous import VacuousWarning
 
 __all__ = [
     "AllocationError",
@@ -81,4 +82,5 @@ __all__ = [
     "TreeMismatch",
     "UnexplorableError",
     "UnknownNode",
+    "VacuousWarning",
 ]

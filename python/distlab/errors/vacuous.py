@@ -1,0 +1,34 @@
+"""The warning for a check that had nothing to check."""
+
+from __future__ import annotations
+
+import sys
+import warnings
+from types import FrameType
+
+__all__ = ["VacuousWarning", "warn_vacuous"]
+
+
+class VacuousWarning(RuntimeWarning):
+    """A check found no error because it had nothing to check: no fault, no request, no result or no state.
+
+    The result gives the same reason in its attribute ``vacuous``. To make such checks fail, turn the warning into an
+    error: ``warnings.simplefilter("error", dl.VacuousWarning)``.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> issubclass(dl.VacuousWarning, RuntimeWarning)
+    True
+    """
+
+    __module__ = "distlab"
+
+
+def warn_vacuous(reason: str) -> None:
+    """Issue a :class:`VacuousWarning`, attributed to the first caller outside this package."""
+    level = 1
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and str(frame.f_globals.get("__name__")).partition(".")[0] == "distlab":
+        level, frame = level + 1, frame.f_back
+    warnings.warn(reason, VacuousWarning, stacklevel=level)
