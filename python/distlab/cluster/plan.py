@@ -231,7 +231,10 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     @checked
     def shrink(self, fails: Callable[[Plan], object], *, weaken: bool = False) -> Plan:
-        """Return the smallest part of the plan for which ``fails(plan)`` is still true. Faults keep their repairs.
+        """Return the smallest part of the plan for which ``fails(plan)`` is still true.
+
+        Every plan that is tried stays within the fault model of this one. It has no more nodes down or Byzantine at
+        once, no other kind of fault, and no entry before the first or after the last one. Faults keep their repairs.
 
         Parameters
         ----------
@@ -255,14 +258,15 @@ class Plan(Savable, list[tuple[float, Any]]):
         """
         if not callable(fails):
             raise ParameterTypeError("fails", fails, "a callable that is given a plan")
+        whole = Plan(self)  # ordered by time, even after append()
         known: dict[str, Any] = {}  # the entries as they are, by what the core makes of them: it adds what is usual
 
         def original(faults: Sequence[tuple[int, Any]]) -> Plan:
             if not known:
-                known.update((repr(it), entry) for it, entry in zip(faults, self, strict=True))
+                known.update((repr(it), entry) for it, entry in zip(faults, whole, strict=True))
             return _as_is(known.get(repr(it)) or (units.seconds(it[0]), from_core(it[1])) for it in faults)
 
-        found = smallest_plan(self._core(), self.nodes, lambda it: fails(original(it)), weaken)
+        found = smallest_plan(whole._core(), self.nodes, lambda it: fails(original(it)), weaken)
         if found is None:
             raise ParameterError("fails", False, "true for the whole plan: one that does not fail cannot be shrunk")
         return original(found[0])
@@ -356,6 +360,8 @@ def renamed(fault: Fault, rename: Callable[[Any], Any]) -> Any:
         for name in ("node", "from", "to", "peer"):
             if new.get(name) is not None:
                 new[name] = rename(new[name])
+        if isinstance(new.get("how"), Mapping) and "as" in new["how"]:
+            new["how"] = {"as": rename(new["how"]["as"])}
         if isinstance(new.get("groups"), Sequence) and not isinstance(new["groups"], str):
             new["groups"] = [[rename(it) for it in group] for group in new["groups"]]
         found[kind] = new
@@ -369,6 +375,8 @@ def named(fault: Fault) -> list[str]:
         if not isinstance(fields, Mapping):
             break
         found += [fields.get(name) for name in ("node", "from", "to", "peer")]
+        if isinstance(how := fields.get("how"), Mapping):
+            found.append(how.get("as"))
         if isinstance(groups := fields.get("groups"), Sequence) and not isinstance(groups, str):
             found += [it for group in groups for it in group]
     return [it for it in found if isinstance(it, str)]

@@ -5,6 +5,7 @@
 //! whoever asks; nothing here names a protocol.
 use distlab_sim as sim;
 
+mod limits;
 mod ordeal;
 mod shrink;
 mod strikes;

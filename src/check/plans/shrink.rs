@@ -7,8 +7,11 @@
 //! In a real system every fault moves all that comes after it, and so whatever goes spoils the moment that another one
 //! needs. Where faults may change, others are therefore moved a little when one goes: luck finds in a few tries what no
 //! choice of the faults as they are would show.
+//!
+//! Every candidate stays within the fault model of the original plan (`limits.rs`). One that does not is never run.
 
 use crate::Plan;
+use crate::limits::Limits;
 use crate::sim::{Fault, Purpose, Rng, SortedMap, Time};
 use crate::strikes::{Strike, plan, strikes};
 use crate::weaker::weaker;
@@ -33,6 +36,9 @@ pub struct Smallest {
 
 /// The least of a plan for which `fails` is true; `None`: it is not true for the plan itself.
 ///
+/// `fails` sees no plan with more nodes down or Byzantine at once than `whole` has, with a kind of fault that `whole` does
+/// not have, with a fault that has lost its repair, or with an entry before the first or after the last of `whole`.
+///
 /// ```
 /// use distlab_plans::{Effort, smallest};
 /// use distlab_sim::{Fault, NodeId};
@@ -49,8 +55,10 @@ pub fn smallest<E>(
     effort: Effort,
     fails: impl FnMut(&[(Time, Fault)]) -> Result<bool, E>,
 ) -> Result<Option<Smallest>, E> {
-    let (latest, dice) = (whole.last().map_or(0, |(at, _)| *at), Rng::stream(0, Purpose::Fault, 0, 0));
-    let mut search = Search { all: strikes(whole), known: SortedMap::new(), runs: 0, latest, dice, fails };
+    let mut whole = whole.to_vec();
+    whole.sort_by_key(|(at, _)| *at);
+    let (limits, dice) = (Limits::of(&whole), Rng::stream(0, Purpose::Fault, 0, 0));
+    let mut search = Search { all: strikes(&whole), known: SortedMap::new(), runs: 0, limits, dice, fails };
     if !search.tries(&plan(&search.all))? {
         return Ok(None);
     }
@@ -73,6 +81,9 @@ const HALVES: usize = 10;
 
 /// How many ways to move the others are tried before a strike is taken to be needed.
 const SHIFTS: usize = 20;
+
+/// Number of draws, each with a quarter of the range of the last, to move strikes within the limits.
+const DRAWS: u32 = 6;
 
 /// Durations that read well, in nanoseconds.
 const ROUND: [Time; 13] = {
@@ -99,8 +110,7 @@ struct Search<F> {
     /// Which choices of strikes were tried, and whether they failed.
     known: SortedMap<Vec<usize>, bool>,
     runs: u32,
-    /// No fault may move beyond this time.
-    latest: Time,
+    limits: Limits,
     dice: Rng,
     fails: F,
 }
@@ -119,6 +129,9 @@ impl<E, F: FnMut(&[(Time, Fault)]) -> Result<bool, E>> Search<F> {
     }
 
     fn tries(&mut self, plan: &[(Time, Fault)]) -> Result<bool, E> {
+        if !self.limits.admit(plan) {
+            return Ok(false);
+        }
         self.runs += 1;
         (self.fails)(plan)
     }
@@ -165,7 +178,7 @@ impl<E, F: FnMut(&[(Time, Fault)]) -> Result<bool, E>> Search<F> {
                     half.remove(self.dice.below(half.len() as u64) as usize);
                 }
                 if turn % 2 == 1 {
-                    half = half.iter().map(|it| self.shifted(it)).collect();
+                    half = self.all_shifted(half);
                 }
                 if self.tries(&plan(&half))? {
                     found = Some(half);
@@ -187,8 +200,7 @@ impl<E, F: FnMut(&[(Time, Fault)]) -> Result<bool, E>> Search<F> {
         while place < kept.len() && kept.len() > 1 {
             let mut found = None;
             for _ in 0..SHIFTS {
-                let others = kept.iter().enumerate().filter(|(it, _)| *it != place);
-                let fewer: Vec<Strike> = others.map(|(_, it)| self.shifted(it)).collect();
+                let fewer = self.all_shifted([&kept[..place], &kept[place + 1..]].concat());
                 if self.tries(&plan(&fewer))? {
                     found = Some(fewer);
                     break;
@@ -202,12 +214,23 @@ impl<E, F: FnMut(&[(Time, Fault)]) -> Result<bool, E>> Search<F> {
         Ok(())
     }
 
-    /// The same a little earlier or later, and as long.
-    fn shifted(&mut self, strike: &Strike) -> Strike {
-        let most = [10_000_000, 100_000_000, 1_000_000_000][self.dice.below(3) as usize];
+    /// Moves each strike a little, within the limits. Returns them unmoved if no draw stays within the limits.
+    fn all_shifted(&mut self, strikes: Vec<Strike>) -> Vec<Strike> {
+        for draw in 0..DRAWS {
+            let shifted: Vec<Strike> = strikes.iter().map(|it| self.shifted(it, 4_u64.pow(draw))).collect();
+            if self.limits.admit(&plan(&shifted)) {
+                return shifted;
+            }
+        }
+        strikes
+    }
+
+    /// Returns the strike moved by at most a second divided by `divisor`, with the same duration.
+    fn shifted(&mut self, strike: &Strike, divisor: Time) -> Strike {
+        let most = [10_000_000, 100_000_000, 1_000_000_000][self.dice.below(3) as usize] / divisor;
         let lasts = strike.repair.as_ref().map_or(0, |(end, _)| end - strike.at);
         let at = (strike.at + self.dice.below(2 * most)).saturating_sub(most);
-        moved(strike, at.min(self.latest - lasts))
+        moved(strike, at.clamp(self.limits.earliest, self.limits.latest - lasts))
     }
 
     /// Makes strikes shorter and weaker, as far as they stay enough.
@@ -217,7 +240,8 @@ impl<E, F: FnMut(&[(Time, Fault)]) -> Result<bool, E>> Search<F> {
             while self.weaken(kept, place)? {}
         }
         for unit in [100_000_000, 10_000_000, 1_000_000] {
-            let rounded: Vec<Strike> = kept.iter().map(|it| rounded(it, unit)).collect();
+            let rounded: Vec<Strike> =
+                kept.iter().map(|it| rounded(it, unit, self.limits.earliest)).collect();
             if self.tries(&plan(&rounded))? {
                 kept.clone_from_slice(&rounded);
                 break;
@@ -261,9 +285,9 @@ impl<E, F: FnMut(&[(Time, Fault)]) -> Result<bool, E>> Search<F> {
     }
 }
 
-/// The same at a time that is a multiple of `unit`, and as long.
-fn rounded(strike: &Strike, unit: Time) -> Strike {
-    moved(strike, strike.at / unit * unit)
+/// Returns the strike moved back to a multiple of `unit`, or forward if that would be before `earliest`.
+fn rounded(strike: &Strike, unit: Time, earliest: Time) -> Strike {
+    moved(strike, (strike.at / unit * unit).max(earliest.next_multiple_of(unit)))
 }
 
 fn moved(strike: &Strike, at: Time) -> Strike {
@@ -352,14 +376,16 @@ mod tests {
     fn what_is_left_gets_shorter_weaker_and_rounder() {
         let node = NodeId(1);
         let torn = Fault::Crash { node, lose_unsynced: true, torn: true, corrupt: false };
-        let whole = [(1_234_567_890, torn), (9_876_543_210, Fault::Recover { node })];
+        let recover = Fault::Recover { node };
+        let later = [(9_900 * MS, Fault::crash(node)), (9_901 * MS, recover.clone())];
+        let whole = [[(1_234_567_890, torn), (9_876_543_210, recover)], later].concat();
         // It takes a loss of power that lasts for at least 30 ms.
         let fails = |plan: &[(Time, Fault)]| {
             let power = |fault: &Fault| matches!(fault, Fault::Crash { lose_unsynced: true, .. });
             Ok::<_, ()>(matches!(plan, [(at, fault), (end, _)] if power(fault) && end - at >= 30 * MS))
         };
         let found = smallest(&whole, Effort::Weaker, fails).unwrap().unwrap();
-        assert_eq!(found.plan, [(1_200 * MS, Fault::crash(node)), (1_250 * MS, Fault::Recover { node })]);
+        assert_eq!(found.plan, [(1_300 * MS, Fault::crash(node)), (1_350 * MS, Fault::Recover { node })]);
     }
 
     #[test]

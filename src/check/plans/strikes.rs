@@ -1,6 +1,8 @@
 //! Which repair belongs to which fault.
+use std::collections::{BTreeMap, BTreeSet};
+
 use crate::Plan;
-use crate::sim::{Fault, Time};
+use crate::sim::{Fault, How, Probability, Time};
 
 /// A fault with its repair: the two come and go together.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,29 +26,61 @@ impl Strike {
 
 /// Whether `later` ends what `fault` began.
 pub fn ends(later: &Fault, fault: &Fault) -> bool {
-    match (fault, later) {
-        (Fault::Cut { .. }, Fault::Heal) => true,
-        (&Fault::Cut { from, to, oneway: false }, &Fault::Mend { from: a, to: b, oneway: false }) => {
-            (from, to) == (a, b) || (from, to) == (b, a)
-        }
-        _ => fault.repair().as_ref() == Some(later),
-    }
+    repair_keys(fault).contains(&repair_key(later))
 }
 
-/// The faults of a plan, each with the first repair after it that no other has taken. A network that heals does so for
-/// all cuts at once, which share that repair if there are not enough.
+/// Returns a key that is equal for repairs with the same effect. Faults hold floats, so they cannot be keys themselves.
+pub(crate) fn repair_key(repair: &Fault) -> String {
+    let canonical = match repair.clone() {
+        Fault::Mend { from, to, oneway: false } => {
+            Fault::Mend { from: from.min(to), to: from.max(to), oneway: false }
+        }
+        Fault::Lie { node, how: How::Truth, peer, kind, .. } => {
+            Fault::Lie { node, how: How::Truth, peer, kind, rate: Probability::ALWAYS }
+        }
+        Fault::ClockWander { node, step_ppb: 0, .. } => {
+            Fault::ClockWander { node, every: 0, step_ppb: 0, most_ppb: 0 }
+        }
+        other => other,
+    };
+    format!("{canonical:?}")
+}
+
+/// Returns the keys of all repairs that end `fault`.
+fn repair_keys(fault: &Fault) -> Vec<String> {
+    let mut repairs = Vec::from_iter(fault.repair());
+    if let Fault::Cut { from, to, .. } = *fault {
+        repairs.extend([Fault::Mend { from, to, oneway: false }, Fault::Heal]);
+    }
+    repairs.iter().map(repair_key).collect()
+}
+
+/// Returns the faults of a plan, each with the first repair after it that no other fault has taken.
+///
+/// If none is left, a fault shares the next repair that ends it: one `Heal` ends all cuts, and one `Recover` ends two
+/// crashes of a node. Clock jumps add up and a role may move to another node, so their repairs are not shared.
 pub fn strikes(plan: &[(Time, Fault)]) -> Vec<Strike> {
+    let keys: Vec<String> = plan.iter().map(|(_, fault)| repair_key(fault)).collect();
+    let mut all: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
+    for (place, key) in keys.iter().enumerate() {
+        all.entry(key).or_default().insert(place);
+    }
+    let mut free = all.clone();
     let mut taken = vec![false; plan.len()];
     let mut found: Vec<Strike> = Vec::new();
     for (place, (at, fault)) in plan.iter().enumerate() {
         if taken[place] {
             continue;
         }
-        let later = || (place + 1..plan.len()).filter(|&it| ends(&plan[it].1, fault));
-        let shared = || later().find(|&it| plan[it].1 == Fault::Heal);
-        let repair = later().find(|&it| !taken[it]).or_else(shared);
+        let wanted = repair_keys(fault);
+        let next = |index: &BTreeMap<&str, BTreeSet<usize>>| {
+            wanted.iter().filter_map(|key| index.get(key.as_str())?.range(place + 1..).next().copied()).min()
+        };
+        let is_shared = |it: &usize| !matches!(plan[*it].1, Fault::ClockJump { .. } | Fault::Whoever { .. });
+        let repair = next(&free).or_else(|| next(&all).filter(is_shared));
         if let Some(repair) = repair {
             taken[repair] = true;
+            free.entry(&keys[repair]).or_default().remove(&repair);
         }
         found.push(Strike {
             at: *at,

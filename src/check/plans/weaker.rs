@@ -10,6 +10,8 @@ pub fn weaker(strike: &Strike) -> Vec<Strike> {
             (Fault::ClockJump { node, by }, Fault::ClockJump { .. }) => {
                 (at, Fault::ClockJump { node: *node, by: -by })
             }
+            // The repair of a role's fault is recognized only if its rate is the fault's.
+            (Fault::Lie { .. }, repair) => (at, fault.repair().unwrap_or(repair)),
             (_, repair) => (at, repair),
         });
         Strike { fault, repair, ..strike.clone() }
