@@ -15,6 +15,7 @@ from .._setting import Setting
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
+from ._durations import in_nanoseconds
 from .lying import said
 
 if TYPE_CHECKING:
@@ -69,7 +70,8 @@ class Hazard(Setting):
         ``"isolate"``, ``"partition"``, ``"cut"``, ``"oneway_cut"``, ``"lossy"``, ``"duplicates"``, ``"corrupt"``,
         ``"clock_jump"``, ``"clock_drift"``, ``"clock_freeze"``, ``"disk_lies"``, ``"disk_slow"``, ``"disk_full"``,
         ``"ring"`` (each node reaches only its neighbours in a ring), ``"bridge"`` (two halves that only one node
-        connects); or data with another strength, such as ``{"storm": {"loss": 0.5}}``.
+        connects); or data with another strength, such as ``{"storm": {"loss": 0.5}}`` or
+        ``{"slow": {"factor": 1.0, "extra": "50ms"}}``.
     every : Distribution, duration, or pair of durations
         The time from one fault to the next; with ``scope="each"`` or ``"each_zone"``, from a repair to the next fault.
     lasts : Distribution, duration, or pair of durations
@@ -111,7 +113,7 @@ class Hazard(Setting):
             strike = STRIKES[units.choice(strike, "strike", tuple(STRIKES))]
         whom = {} if self.role is None else {"role": units.name(self.role, "role", "a role such as 'leader'")}
         return {
-            "strike": strike,
+            "strike": in_nanoseconds(strike, "strike"),
             "scope": units.choice(self.scope, "scope", ("any", "each", "zone", "each_zone", "third")),
             "every": distribution(self.every, "every"),
             "lasts": distribution(self.lasts, "lasts"),

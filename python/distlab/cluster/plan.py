@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import json
 import os
+from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import wraps
+from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, TypeVar, overload
 
@@ -16,6 +19,7 @@ from .._saved import Savable, write_whole
 from ..errors import DistlabError, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
 from ..judging.records import table
 from ..units import Duration
+from ._durations import in_nanoseconds
 from .faults import FaultVerbs
 from .watching import planned
 
@@ -50,6 +54,22 @@ USUAL: Mapping[str, Any] = {
 }
 """Default values of a fault's fields. Saved plans leave them out, so a change here would change those plans."""
 
+_TIME = itemgetter(0)
+
+_FEW = 16
+"""Up to this many new entries are inserted one by one; more are merged by sorting."""
+
+
+def _unchecked(method: Callable[..., Any]) -> Any:
+    """Wrap a method of ``list`` that can leave a plan unordered, or with entries that were not validated."""
+
+    @wraps(method)
+    def wrapper(self: Plan, /, *arguments: Any, **options: Any) -> Any:
+        self._is_normal = False
+        return method(self, *arguments, **options)
+
+    return wrapper
+
 
 class Plan(Savable, list[tuple[float, Any]]):
     """A fault plan: a list of ``(seconds, fault)``, ordered by time.
@@ -61,7 +81,8 @@ class Plan(Savable, list[tuple[float, Any]]):
     Parameters
     ----------
     faults : iterable of (duration, fault)
-        The faults, as data: ``("1.5s", {"crash": {"node": "n0"}}), (3, "heal")``.
+        The faults, as data: ``("1.5s", {"crash": {"node": "n0"}}), (3, "heal")``. A duration inside a fault, such as
+        ``extra``, is text with a unit (``"10ms"``) or an integer of nanoseconds.
 
     Examples
     --------
@@ -76,11 +97,39 @@ class Plan(Savable, list[tuple[float, Any]]):
     """
 
     def __init__(self, faults: Iterable[tuple[Duration, Fault]] = ()) -> None:
-        super().__init__(_entries(faults))
-        self._order()
+        super().__init__()
+        self._add(faults)
 
-    def _order(self) -> None:
-        list.sort(self, key=lambda it: it[0])  # stable: at one instant as they were given
+    _is_normal = False
+    """Whether the entries are known to be validated and ordered, so that adding to them need not visit them."""
+
+    if not TYPE_CHECKING:
+        append = _unchecked(list.append)
+        extend = _unchecked(list.extend)
+        insert = _unchecked(list.insert)
+        reverse = _unchecked(list.reverse)
+        sort = _unchecked(list.sort)
+        __setitem__ = _unchecked(list.__setitem__)
+        __imul__ = _unchecked(list.__imul__)
+
+    def _add(self, faults: Iterable[Any]) -> None:
+        """Add entries by their times. At one instant they stay in the order in which they were given."""
+        is_normal = isinstance(faults, Plan) and faults._is_normal
+        new = list(faults if is_normal else _entries(faults))
+        if not self._is_normal:
+            list.__setitem__(self, slice(None), sorted(_entries(self), key=_TIME))
+            self._is_normal = True
+        if is_normal and not self:
+            list.extend(self, new)
+        elif len(new) <= _FEW:
+            for entry in new:
+                list.insert(self, bisect_right(self, entry[0], key=_TIME), entry)
+        else:
+            list.extend(self, new)
+            list.sort(self, key=_TIME)
+
+    def _parts(self) -> dict[str, Any]:
+        return {name: it for name, it in super()._parts().items() if name != "_is_normal"}
 
     # -- making ---------------------------------------------------------------------------------------
 
@@ -106,14 +155,15 @@ class Plan(Savable, list[tuple[float, Any]]):
         """Return a plan with the faults of both, ordered by time."""
         if not isinstance(other, list):
             return NotImplemented
-        return Plan([*self, *other])
+        both = Plan(self)
+        both._add(other)
+        return both
 
     def __radd__(self, other: Any) -> Plan:
-        return Plan([*other, *self]) if isinstance(other, list) else NotImplemented
+        return Plan(other) + self if isinstance(other, list) else NotImplemented
 
     def __iadd__(self, other: Iterable[Any]) -> Self:  # type: ignore[override,misc]
-        self.extend(_entries(other))
-        self._order()
+        self._add(other)
         return self
 
     @overload
@@ -139,7 +189,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         return _as_is(self[it] for it in places)
 
     def copy(self) -> Plan:
-        return _as_is(self)
+        return Plan(self) if self._is_normal else _as_is(self)
 
     # -- using ----------------------------------------------------------------------------------------
 
@@ -216,12 +266,15 @@ class Plan(Savable, list[tuple[float, Any]]):
         0.0
         """
         try:
-            saved = json.loads(Path(path).read_bytes())
-            found = saved["format"]
+            saved = json.loads(Path(path).read_bytes(), parse_constant=_refuse_constant)
+            if not isinstance(saved, dict):
+                raise ValueError('expected an object with "format" and "faults"')
+            found = saved.get("format")
             if found != FORMAT:
-                newer = isinstance(found, str) and found.startswith(FORMAT[:-1])
-                raise SaveFileError(f"{path}: " + ("written by a newer version" if newer else "not a saved plan"))
-            plan = cls(saved["faults"])
+                if isinstance(found, str) and found.startswith(FORMAT[:-1]) and found[len(FORMAT) - 1 :].isdigit():
+                    raise SaveFileError(f"{path}: written by a newer version")
+                raise ParameterError("format", found, repr(FORMAT))
+            plan = cls(saved.get("faults"))  # type: ignore[arg-type]
             plan._pairs()  # every fault is read once, so that nonsense is found here
         except SaveFileError:
             raise
@@ -335,7 +388,8 @@ class Draft(FaultVerbs):
             fields = {} if isinstance(fault, str) else next(iter(fault.values()))
             if isinstance(fields, Mapping) and fields.get(name) is not None:
                 units.name(fields[name], name, "the name of a node, or a role")
-        self.plan += [(units.seconds(self._time_ns), fault)]
+        with units.called("fault", "faults[0]"):
+            self.plan += [(units.seconds(self._time_ns), fault)]
 
     def at(self, time: Duration) -> Draft:
         """Add the next faults at another time."""
@@ -427,13 +481,17 @@ def _entries(faults: Iterable[Any]) -> Iterator[tuple[float, Any]]:
         at, fault = entry
         if not isinstance(fault, str | Mapping):
             raise ParameterTypeError(f"faults[{place}]", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
-        yield units.seconds(nanoseconds(at, f"faults[{place}]")), fault
+        yield units.seconds(nanoseconds(at, f"faults[{place}]")), in_nanoseconds(fault, f"faults[{place}]")
+
+
+def _refuse_constant(name: str) -> None:
+    raise ValueError(f"expected finite numbers, got {name}")
 
 
 def _as_is(entries: Iterable[tuple[float, Any]]) -> Plan:
     """A plan of entries that are right, in the order in which they come."""
     plan = Plan()
-    list.extend(plan, entries)
+    plan.extend(entries)
     return plan
 
 
