@@ -382,7 +382,7 @@ mod tests {
         // It takes a loss of power that lasts for at least 30 ms.
         let fails = |plan: &[(Time, Fault)]| {
             let power = |fault: &Fault| matches!(fault, Fault::Crash { lose_unsynced: true, .. });
-            Ok::<_, ()>(matches!(plan, [(at, fault), (end, _)] if power(fault) && end - at >= 30 * MS))
+            Ok::<_, ()>(matches!(plan, [(at, fault), (end, _), ..] if power(fault) && end - at >= 30 * MS))
         };
         let found = smallest(&whole, Effort::Weaker, fails).unwrap().unwrap();
         assert_eq!(found.plan, [(1_300 * MS, Fault::crash(node)), (1_350 * MS, Fault::Recover { node })]);
