@@ -94,6 +94,7 @@ FIGURES = {
 
 
 @pytest.mark.parametrize("figure", FIGURES)
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_figures_of_the_notes(figure):
     text, holds, fails = FIGURES[figure]
     history = dl.History.parse(text)
@@ -179,6 +180,7 @@ def test_values_from_nowhere_are_a_verdict():
 
 
 @pytest.mark.parametrize("model", dl.MODELS)
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_nothing_is_fine_with_every_model(model):
     assert dl.History.from_ops([]).check(model).ok is True
 
@@ -302,6 +304,7 @@ def test_unknown_kinds_are_named():
         dl.History.parse("[W(x,1)]").check("linearizable")
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_known_versions_decide_without_a_search():
     history = dl.History.parse("T1: [W(x,1)] | T2: [W(x,2)] | T3: [R(x,1)]")
     assert history.check("serializable", versions={"x": [2, 1]}).ok
@@ -393,6 +396,7 @@ def test_every_verdict_has_a_picture_and_a_page(figure):
         mpl.pyplot.close("all")
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_counterexamples_cannot_be_made_smaller():
     text = """a: W(x,1)@[0,1] W(y,1)@[2,3] W(x,2)@[4,5] W(z,1)@[6,7]
               b: R(z,0)@[0,1] R(x,2)@[6,8] R(y,1)@[9,10]

@@ -99,6 +99,7 @@ def test_histories_say_what_transactions_did():
 
 
 @pytest.mark.parametrize("seed", range(5))
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_interleaved_trades_lose_an_update_without_control_and_none_with_it(control, seed):
     def play(**options):
         stock = dl.Transactions(2, seed=seed, **options)

@@ -22,6 +22,7 @@ def described(history):
 WANTED = ["a: write(x, 1)", "b: read(x) -> 1", "a: cas(x, [1, 2]) unknown", "b: write(y, 5) failed"]
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_from_operations_in_every_form():
     assert described(dl.History.from_ops(ROWS)) == WANTED
     tuples = [("a", "write", "x", 1), ("b", "read", "x", None, 1, "ok", 1, 3)]

@@ -68,6 +68,7 @@ def test_keys_in_a_field_of_their_own():
     assert dl.History.from_edn(text, initial="").check().ok
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_events_without_a_process_are_one_transaction():
     aborted = "{:type :invoke, :value [[:w :x 1]]} {:type :fail, :value [[:w :x 1]]}"
     read = "{:type :invoke, :value [[:r :x nil]]} {:type :ok, :value [[:r :x 1]]}"
@@ -111,6 +112,7 @@ def test_what_registers_begin_with():
     assert dl.History.from_jsonl('{"kind": "read", "result": 7}', initial=7).check().ok
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_a_read_of_nil_says_what_one_wants():
     text = events("0 invoke write 1", "0 ok write 1", "0 invoke read nil", "0 ok read nil")
     assert dl.History.from_edn(text).check().ok is False
@@ -249,6 +251,7 @@ def test_no_text_makes_a_reader_panic():
                 pass
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_an_operation_a_line_is_read_alike_in_columns_and_one_by_one(monkeypatch):
     rng = random.Random(5)
     columns, quick = texts.columns, 0

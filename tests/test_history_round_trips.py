@@ -173,6 +173,7 @@ def verdicts(history, spec):
 
 
 @pytest.mark.parametrize("spec", SPECS)
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_every_verdict_survives_every_way(spec):
     judged = set()
     for seed in range(SEEDS):
@@ -214,6 +215,7 @@ def random_transactions(rng):
     return dl.History.from_ops(rows)
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_transactions_survive_every_way():
     judged = set()
     for seed in range(SEEDS):
@@ -225,6 +227,7 @@ def test_transactions_survive_every_way():
     assert {True, False} <= judged
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_reads_of_the_past_stay_in_the_past():
     rows = [
         ("a", "txn", None, [["w", "x", 1]], None, "ok", 0, 1),

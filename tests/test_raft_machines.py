@@ -95,8 +95,8 @@ def found(histories):
 def test_commands_that_are_carried_out_twice_are_found_with_every_machine(machine):
     verdict = found(chaos(machine, seed, mutant="no_dedup").history for seed in range(10))
     assert verdict is not None
-    assert 1 <= len(verdict.counterexample) <= 12
-    assert verdict.counterexample.check("linearizable").ok is False
+    assert 1 <= len(verdict.counterexample) < len(verdict.history)
+    assert verdict.counterexample.check("linearizable", shrink=False).reason == verdict.reason
     assert verdict.counterexample.spec == verdict.history.spec
 
 
@@ -209,7 +209,7 @@ def test_a_class_is_the_specification_of_its_histories():
     verdict = wrong.check()
     assert verdict.ok is False
     assert "balance" in verdict.reason and '{"a": 3, "b": 3}' in verdict.reason
-    assert len(verdict.counterexample) <= 3
+    assert verdict.counterexample.check(shrink=False).reason == verdict.reason
 
 
 def test_words_of_ones_own_mean_what_the_machine_says():
@@ -275,6 +275,7 @@ def test_what_is_no_specification_is_refused(wrong):
         ("list", {"append": 1}, {"append"}),
     ],
 )
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_loads_ask_for_what_the_machine_knows(machine, mix, kinds):
     raft = dl.Raft(3, seed=3, machine=machine)
     load = raft.workload(3, mix=mix, think="1ms", limit=150)

@@ -27,6 +27,7 @@ def test_who_was_left_out_is_given_no_new_lease_when_it_is_heard_again(system) -
     assert (read.result, cluster.history.check("linearizable").ok) == (2, True)
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_a_service_that_is_cut_off_gives_no_leases_for_ever() -> None:
     cluster, ann, bob = begun(reads="lease", detector=PATIENCE, cfg=3)
     cluster.run(until="2s")

@@ -231,6 +231,7 @@ def test_a_clock_beyond_its_bound_is_found() -> None:
 # -- what else the page promises --------------------------------------------------------------------------------
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_the_past_is_read_anywhere_and_judged_apart() -> None:
     bank = bank_of_two(keep="20s").run_for("1s")
     ann, bob = bank.client("ann"), bank.client("bob")

@@ -84,6 +84,7 @@ def op(process, kind, key=None, argument=None, result=None, status="ok"):
         ([op("a", "transfer", None, ["ann", "bob", 5], False, "fail")], None, True),
     ],
 )  # fmt: skip
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_every_answer_is_looked_at(ops, spec, ok):
     verdict = dl.History.from_ops(ops).check(spec=spec)
     assert verdict.ok is ok, verdict
@@ -131,6 +132,7 @@ def test_objects_that_cannot_begin_so_are_named(ops, initial, named):
         dl.History.from_ops(ops).check(initial=initial)
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_other_levels_know_what_registers_hold_at_first():
     history = dl.History.parse("C1: R(x,5) W(x,1) | C2: R(x,5)@[0,1]")
     for model in history.classify(initial=5):

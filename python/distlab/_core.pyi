@@ -145,6 +145,10 @@ class History:
         otherwise it is empty."""
     def describe(self, row: int) -> str | None:
         """Return an operation in words; None if there is no such row."""
+    def name(self, row: int) -> str | None:
+        """Return the name by which reasons refer to a transaction; None if there is no such row."""
+    def evidence(self) -> tuple[bool, bool]:
+        """Return whether any operation succeeded, and whether any observed an object."""
     def select(self, rows: list[int]) -> History:
         """Return the operations in these rows as a new history."""
     def check(
@@ -611,7 +615,10 @@ class View:
         """Return whether a node is running."""
 
     def state(self, node: _Node) -> dict[str, Any]:
-        """Return a node's ``state`` (None while it is down) and ``disk``, as data."""
+        """Return a node's ``state`` (None while it is down) and ``disk``, as data.
+
+        The attributes of a node written in Python are keys too: ``view.state("a")["decided"]``.
+        """
 
     def status(self, node: _Node) -> dict[str, Any]:
         """Return a few named facts about a node, which is fast; if it is down, those that are on its disk."""

@@ -6,7 +6,7 @@ import html
 import io
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from .. import units
@@ -15,6 +15,7 @@ from .._checked import checked
 from .._core import state_machine
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, ParameterError, ParameterTypeError
+from ..errors.vacuous import quietly, warn_vacuous
 from .history import History, Operation
 from .records import table
 from .stamps import SERIAL, in_order
@@ -73,7 +74,10 @@ class Verdict(Savable):
     ----------
     ok : bool or None
         Whether the history satisfies the model. None: a limit of time, memory or states was reached before that was
-        known, or the times are too coarse to tell.
+        known, or the times are too coarse to tell. The result is then unknown, which is no violation.
+    vacuous : str or None
+        If ``ok`` is True only because there was nothing to check, the reason: the history is empty, no operation
+        succeeded, or nothing was read. :func:`check` then issues a :class:`VacuousWarning`.
     model, algorithm : str
         The consistency model, and the algorithm that checked it.
     states : int
@@ -81,7 +85,8 @@ class Verdict(Savable):
     seconds : float
         How long the check took, in real time.
     reason : str
-        If not ok, what is wrong, in words.
+        If not ok, what is wrong with ``counterexample``, in words; without one, with the history. A transaction has the
+        name of its process, and ``c3#2`` is the second of several transactions of ``c3`` there.
     anomaly : str
         If not ok, the name of the anomaly: ``"stale read"``, ``"G1a"``, ``"lost update"``, ...
     witness : list of Operation, dict of str to list of Operation, or None
@@ -91,7 +96,8 @@ class Verdict(Savable):
         The witness as rows of the history, if it is a single order.
     counterexample : History or None
         If not ok, a minimal part of the history that still fails: without any one of its operations (and the reads of
-        what that wrote) it would pass.
+        what that wrote) it would pass. Where leaving out updates could create another violation, as with the increments
+        of a counter, it is the smallest part found that fails for the same reason as the whole history.
     rows : tuple of int
         The operations of the counterexample, as rows of the history.
     culprits : tuple of int
@@ -123,6 +129,7 @@ class Verdict(Savable):
     rows: tuple[int, ...] = ()
     culprits: tuple[int, ...] = ()
     edges: tuple[tuple[int, int, str, str], ...] = ()
+    vacuous: str | None = None
 
     @property
     def witness(self) -> list[Operation] | dict[str, list[Operation]] | None:
@@ -162,19 +169,29 @@ class Verdict(Savable):
         """Plot the witness or the counterexample: :func:`distlab.plot.verdict`."""
         return above("plot.verdict")(self, ax, **options)
 
+    @property
+    def _outcome(self) -> str:
+        """The result in one word."""
+        return "vacuous" if self.vacuous else {True: "holds", False: "fails", None: "unknown"}[self.ok]
+
+    @property
+    def _headline(self) -> str:
+        """The model and the result; for a result that is neither a pass nor a violation, also the cause."""
+        if self.ok is None:
+            return f"{self.model} unknown: the checker gave up"
+        return f"{self.model} {self._outcome}" + (f": {self.vacuous}" if self.vacuous else "")
+
     def __repr__(self) -> str:
-        said = {True: "holds", False: "fails", None: "not known"}[self.ok]
         why = f": {self.reason}" if self.reason else ""
-        return f"<Verdict: {self.model} {said}{why} ({self.algorithm}, {self.states} states)>"
+        return f"<Verdict: {self._headline}{why} ({self.algorithm}, {self.states} states)>"
 
     def _repr_html_(self) -> str:
-        said = {True: "holds", False: "fails", None: "is not decided"}[self.ok]
         rows = [["algorithm", self.algorithm], ["states", self.states], ["time", f"{self.seconds:.3g} s"]]
         if self.anomaly:
             rows.append(["anomaly", self.anomaly])
         if self.reason:
             rows.append(["reason", self.reason])
-        text = table(["model", f"{self.model} {said}"], rows)
+        text = table(["model", self._headline], rows)
         shown = self.counterexample if self.ok is False else self.history
         small = shown is not None and len(shown) <= 60
         return text + (_picture(self) if small else "")
@@ -258,6 +275,11 @@ def check(
         If there is no such model or specification, or the specification does not know an operation of the history or
         does not allow this initial state.
 
+    Warns
+    -----
+    VacuousWarning
+        If there was nothing to check: see :attr:`Verdict.vacuous`.
+
     Notes
     -----
     The result of an operation is checked wherever it is given. That includes the result of a ``delete`` (the value
@@ -315,7 +337,7 @@ def check(
         order = in_order(history)
         if order is not None:
             passed = time.perf_counter() - began
-            return Verdict(True, model, "order of timestamps", len(order), passed, history, order=order)
+            return _reported(Verdict(True, model, "order of timestamps", len(order), passed, history, order=order))
     spec = _chosen(spec, history, _name(model))
     if initial is not None and not (spec is None or isinstance(spec, str)):
         raise ParameterError(
@@ -327,7 +349,30 @@ def check(
     own = _specification(spec, read)
     asked = own if initial is None else {"spec": own, "initial": initial}
     raw = read.native.check(model, asked, versions, limit, states, bytes_, shrink)
-    return _verdict(history, read, raw, time.perf_counter() - began)
+    verdict = _verdict(history, read, raw, time.perf_counter() - began)
+    return _reported(verdict, own_spec=not (spec is None or isinstance(spec, str)))
+
+
+def _reported(verdict: Verdict, *, own_spec: bool = False) -> Verdict:
+    """Return the verdict, marked as vacuous and with a warning if it is a pass that nothing could have prevented."""
+    reason = _vacuity(verdict, own_spec) if verdict.ok else None
+    if reason is None:
+        return verdict
+    warn_vacuous(f"the check of {verdict.model} is vacuous: {reason}")
+    return replace(verdict, vacuous=reason)
+
+
+def _vacuity(verdict: Verdict, own_spec: bool) -> str | None:
+    if not len(verdict.history):
+        return "the history is empty"
+    succeeded, observed = verdict.history.native.evidence()
+    if not succeeded:
+        return f"no operation succeeded, of {len(verdict.history):,} invoked"
+    if not observed and not own_spec:  # a user's specification may reject writes too
+        return "only writes succeeded, and no read"
+    if verdict.model == "eventual" and not verdict.states:
+        return "no key was read after its last write had completed"
+    return None
 
 
 def _budget(time_limit: Any, states: Any, memory: Any) -> tuple[float | None, int | None, int]:
@@ -456,6 +501,10 @@ class Classification(Savable, Mapping[str, Verdict]):
         The strongest models that hold: no other model that holds implies them.
     weakest : tuple of str
         The weakest models that fail: they imply no other model that fails.
+    unknown : tuple of str
+        The models whose checkers gave up.
+    vacuous : str or None
+        If no model had anything to check, the reason: see :attr:`Verdict.vacuous`.
 
     Examples
     --------
@@ -490,18 +539,30 @@ class Classification(Savable, Mapping[str, Verdict]):
         failing = [model for model, it in self.items() if it.ok is False]
         return tuple(it for it in failing if not any(other in failing for other in self.implies[it]))
 
+    @property
+    def unknown(self) -> tuple[str, ...]:
+        """The models whose checkers gave up."""
+        return tuple(model for model, it in self.items() if it.ok is None)
+
+    @property
+    def vacuous(self) -> str | None:
+        """If no model had anything to check, the reason."""
+        reasons = [it.vacuous for it in self.values()]
+        return reasons[0] if reasons and all(reasons) else None
+
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which models hold and which fail: :func:`distlab.plot.ladder`."""
         return above("plot.ladder")(self, ax, **options)
 
     def __repr__(self) -> str:
-        return f"<Classification: strongest {', '.join(self.strongest) or 'none'}; weakest failing " + (
-            f"{', '.join(self.weakest) or 'none'}>"
-        )
+        if self.vacuous:
+            return f"<Classification: vacuous: {self.vacuous}>"
+        strongest = ", ".join(it + (" (vacuous)" if self[it].vacuous else "") for it in self.strongest) or "none"
+        unknown = f"; unknown {', '.join(self.unknown)}" if self.unknown else ""
+        return f"<Classification: strongest {strongest}; weakest failing {', '.join(self.weakest) or 'none'}{unknown}>"
 
     def _repr_html_(self) -> str:
-        signs = {True: "holds", False: "fails", None: "not known"}
-        rows = [[model, signs[it.ok], it.reason or it.algorithm] for model, it in self.items()]
+        rows = [[model, it._outcome, it.reason or it.vacuous or it.algorithm] for model, it in self.items()]
         return table(["model", "", "why"], rows, html.unescape(repr(self)))
 
 
@@ -535,7 +596,8 @@ def classify(history: History, spec: Any = None, *, shrink: bool = False, **opti
     verdicts, siblings = {}, _has_siblings(spec, history)
     for model in _OF_SIBLINGS if siblings else models:
         chosen = spec if siblings or model in _WITH_SPEC else None
-        verdicts[model] = check(history, model, chosen, shrink=shrink, **options)
+        with quietly():
+            verdicts[model] = check(history, model, chosen, shrink=shrink, **options)
     for model, verdict in verdicts.items():
         for weaker in implies[model]:
             if verdict.ok and weaker in verdicts and verdicts[weaker].ok is False:
@@ -543,4 +605,7 @@ def classify(history: History, spec: Any = None, *, shrink: bool = False, **opti
 
                 text = f"{model} holds, but {weaker}, which it implies, does not: {verdicts[weaker].reason}"
                 raise InternalError(text, None)
-    return Classification(verdicts, implies)
+    found = Classification(verdicts, implies)
+    if found.vacuous:
+        warn_vacuous(f"the classification is vacuous: {found.vacuous}")
+    return found

@@ -14,6 +14,7 @@ from . import _style as style
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from matplotlib.text import Text
 
     from ..judging.history import History, Operation
     from ..judging.verdict import Classification, Verdict
@@ -21,9 +22,18 @@ if TYPE_CHECKING:
 LIMIT = 400
 """How many operations a picture shows before it asks for a window."""
 
+_NEAR = 40
+"""Number of operations drawn around a violation if there are more than ``LIMIT``."""
+
+_PER_LINE = 3
+"""Number of transactions side by side below a cycle."""
+
 _COLOUR = {"read": style.SKY, "txn": style.PURPLE, "acquire": style.ORANGE, "release": style.ORANGE}
 _WRITE = "#9CD3BE"
 _LETTER = {"read": "R", "r": "R", "write": "W", "w": "W", "acquire": "L", "release": "U"}
+_RETURNING = ("read", "r", "dequeue", "pop")
+"""Kinds whose label has the result in place of the argument."""
+
 _EDGE = {
     "wr": style.GREEN,
     "ww": style.BLUE,
@@ -42,6 +52,7 @@ def history_intervals(
     numbers: Mapping[int, int] | None = None,
     stuck: Collection[int] = (),
     window: tuple[float, float] | None = None,
+    names: Mapping[int, str] | None = None,
 ) -> Axes:
     """Plot the operations of a history as bars, a lane for each process.
 
@@ -62,6 +73,8 @@ def history_intervals(
         Rows of the operations to draw in red.
     window : pair of float, optional
         Draw only operations that overlap this time, in seconds; all by default.
+    names : mapping of int to str, optional
+        A name for each operation, by row; written before it.
 
     Returns
     -------
@@ -99,8 +112,10 @@ def history_intervals(
         stop = end[row] if math.isfinite(end[row]) else high + 2 * margin
         _bar(ax, history[row], lane, (float(begin[row]), float(stop)), row in stuck)
         number = f"{numbers[row]} " if numbers and row in numbers else ""
+        name = f"{names[row]}: " if names and row in names else ""
+        text = number + name + short(history[row])
         pointed = points is not None and row in points
-        _label(ax, number + short(history[row]), lane, (float(begin[row]), float(stop)), row in stuck, pointed)
+        _label(ax, text, lane, (float(begin[row]), float(stop)), row in stuck, pointed)
         if points is not None and row in points:
             ax.plot([points[row]] * 2, [lane - 0.25, lane + 0.25], color=style.BLACK, linewidth=1.2)
             ax.plot([points[row]], [lane], "o", color=style.BLACK, markersize=4)
@@ -130,10 +145,13 @@ def short(op: Operation) -> str:
     if op.kind == "txn":
         return " ".join(_access(*access) for access in op.argument or ())
     word = _LETTER.get(op.kind, op.kind)
-    value = op.result if op.kind in ("read", "r", "dequeue", "pop") else op.argument
+    value = op.result if op.kind in _RETURNING else op.argument
     if op.kind in ("read", "r") and value is None:
         value = "nil" if op.status == "ok" else "?"
-    return _written(word, op.key, value)
+    has_result = op.result is not None and op.status != "info" and op.kind not in _RETURNING
+    is_echo = word == "W" and op.result == op.argument  # logs repeat the written value
+    result = f"\N{RIGHTWARDS ARROW}{op.result}" if has_result and not is_echo else ""
+    return _written(word, op.key, value) + result
 
 
 def _access(function: str, key: Any, value: Any) -> str:
@@ -178,6 +196,12 @@ def _label(ax: Axes, text: str, lane: int, span: tuple[float, float], stuck: boo
     at = (begin + (end - begin) / 2, lane) if inside else (begin, lane - 0.27)
     colour = "white" if stuck and inside else style.VERMILLION if stuck else style.BLACK
     place = {"ha": "center", "va": "center"} if inside else {"ha": "left", "va": "bottom"}
+    if (
+        not inside
+        and len(text) > (right - begin) / (right - left) * style.characters(ax)
+        and begin > (left + right) / 2
+    ):
+        at, place = (right, lane - 0.27), {"ha": "right", "va": "bottom"}  # it would be clipped at the right edge
     style.write(ax, text, at, (0, 0), color=colour, clip_on=True, **place)
 
 
@@ -187,7 +211,7 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
 
     For a linearizable history, this is a point at which each operation took effect; for other models, the position of
     each operation in the order found; for a violation, the counterexample, with the operation that breaks the model in
-    red, or a cycle of transactions.
+    red, or a cycle of transactions. Of a counterexample with more than 400 operations, only those near the violation.
 
     Parameters
     ----------
@@ -210,10 +234,20 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     """
     if verdict.edges and any(verdict.history[a].kind == "txn" for a, *_ in verdict.edges):
         return transaction_cycle(verdict, ax)
-    said = {True: "holds", False: "fails", None: "is not known"}[verdict.ok]
-    if verdict.ok is False and verdict.counterexample is not None:
-        stuck = [i for i, row in enumerate(verdict.rows) if row in verdict.culprits[:1]]
-        ax = history_intervals(verdict.counterexample, ax, stuck=stuck)
+    if verdict.ok is False:
+        shown, rows = _evidence(verdict)
+        stuck = [rows.index(row) for row in verdict.culprits[:1] if row in rows]
+        if len(shown) > LIMIT:
+            kept = _nearest(shown, [rows.index(row) for row in verdict.culprits[:LIMIT] if row in rows])
+        else:
+            kept = list(range(len(shown)))
+        names = _numbered(verdict, shown, kept)
+        ax = history_intervals(
+            shown if len(kept) == len(shown) else shown.select(kept),
+            ax,
+            stuck=[kept.index(it) for it in stuck],
+            names=names,
+        )
     elif verdict.order is not None and verdict.model in ("linearizable", "strict-serializable"):
         ax = history_intervals(verdict.history, ax, points=_points(verdict.history, verdict.order))
     elif verdict.order is not None:
@@ -221,10 +255,33 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
         ax = history_intervals(verdict.history, ax, numbers=places)
     else:
         ax = history_intervals(verdict.history, ax)
-    ax.set_title(f"{verdict.model} {said}", fontsize=10, loc="left")
+    ax.set_title(verdict._headline, fontsize=10, loc="left")
     if verdict.reason:
         style.caption(ax, _wrapped(verdict.reason))
     return ax
+
+
+def _evidence(verdict: Verdict) -> tuple[History, Sequence[int]]:
+    """Return the history that the reason refers to, and the row of each of its operations in the whole history."""
+    if verdict.counterexample is None:
+        return verdict.history, range(len(verdict.history))
+    return verdict.counterexample, verdict.rows
+
+
+def _nearest(history: History, culprits: Sequence[int]) -> list[int]:
+    """Return the rows to draw of a history that is too long: the culprits, and those closest in time to the first."""
+    begin = np.asarray(history.columns["invoked"], dtype=np.float64)
+    near = np.argsort(np.abs(begin - begin[culprits[0] if culprits else -1]), kind="stable")[:_NEAR]
+    return sorted(list(dict.fromkeys([*culprits, *near.tolist()]))[:LIMIT])
+
+
+def _numbered(verdict: Verdict, shown: History, rows: Sequence[int]) -> dict[int, str]:
+    """Return the names such as ``c3#2`` by index into ``rows``, if the reason has any: lanes do not identify them."""
+    if "#" not in verdict.reason:
+        return {}
+    names = {index: str(shown.native.name(row)) for index, row in enumerate(rows)}
+    numbered = {index: name for index, name in names.items() if name != shown[rows[index]].process}
+    return numbered if any(name in verdict.reason for name in numbered.values()) else {}
 
 
 def _wrapped(text: str, width: int = 95) -> str:
@@ -285,18 +342,21 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     """
     if not verdict.edges:
         raise ParameterError("verdict", verdict, "a verdict with a cycle")
-    ax = style.axes(ax, (6.4, 3.4))
-    rows = list(dict.fromkeys(row for a, b, *_ in verdict.edges for row in (a, b)))
-    angle = {row: math.pi / 2 - 2 * math.pi * i / len(rows) for i, row in enumerate(rows)}
-    place = {row: (1.5 * math.cos(angle[row]), math.sin(angle[row])) for row in rows}
+    shown, rows = _evidence(verdict)
+    cycle = list(dict.fromkeys(row for a, b, *_ in verdict.edges for row in (a, b)))
+    cited = verdict.culprits if verdict.counterexample is None else rows
+    others = [row for row in cited if row not in cycle]
+    lines = math.ceil(len(others) / _PER_LINE)
+    ax = style.axes(ax, (6.4, 3.4 + 0.9 * lines))
+    angle = {row: math.pi / 2 - 2 * math.pi * i / len(cycle) for i, row in enumerate(cycle)}
+    place = {row: (1.5 * math.cos(angle[row]), math.sin(angle[row])) for row in cycle}
+    for i, row in enumerate(others):  # below the cycle, which rests on what they wrote or read
+        line, column = divmod(i, _PER_LINE)
+        place[row] = (1.5 * (column - (min(len(others) - line * _PER_LINE, _PER_LINE) - 1) / 2), -1.8 - 0.8 * line)
+    boxes = {row: _box(ax, shown, rows.index(row), at, row in cycle) for row, at in place.items()}
     for a, b, kind, _ in verdict.edges:
-        _edge(ax, place[a], place[b], kind, bend=0.28 if len(rows) == 2 else 0.12)
-    for row in rows:
-        op = verdict.history[row]
-        text = f"{op.process}\n" + "\n".join(_wrapped(short(op), 26).splitlines()[:4])
-        box = {"boxstyle": "round,pad=0.4", "facecolor": "white", "edgecolor": style.BLACK}
-        ax.text(*place[row], text, ha="center", va="center", fontsize=style.SMALL, bbox=box, zorder=3)
-    ax.set(xlim=(-2.3, 2.3), ylim=(-1.35, 1.35))
+        _edge(ax, boxes[a], boxes[b], kind, bend=0.28 if len(cycle) == 2 else 0.12)
+    ax.set(xlim=(-2.3, 2.3), ylim=(-1.35 - 0.8 * lines, 1.35))
     ax.set_axis_off()
     name = f": {verdict.anomaly}" if verdict.anomaly else ""
     ax.set_title(f"{verdict.model} fails{name}", fontsize=10, loc="left")
@@ -304,10 +364,21 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     return ax
 
 
-def _edge(ax: Axes, start: tuple[float, float], stop: tuple[float, float], kind: str, bend: float) -> None:
+def _box(ax: Axes, history: History, row: int, at: tuple[float, float], on_cycle: bool) -> Text:
+    op = history[row]
+    status = {"ok": "", "fail": " (aborted)", "info": " (unknown)"}[op.status]
+    text = f"{history.native.name(row)}{status}\n" + _wrapped(short(op), 26)
+    box = {"boxstyle": "round,pad=0.4", "facecolor": "white", "edgecolor": style.BLACK if on_cycle else style.GREY}
+    return ax.text(*at, text, ha="center", va="center", fontsize=style.SMALL, bbox=box, zorder=3)
+
+
+def _edge(ax: Axes, source: Text, target: Text, kind: str, bend: float) -> None:
+    """Draw an arrow between the borders of two boxes. It is drawn after them, when their sizes are known."""
     colour = _EDGE.get(kind, style.BLACK)
-    arrow = {"arrowstyle": "-|>", "color": colour, "linewidth": 1.4, "shrinkA": 26, "shrinkB": 26}
-    ax.annotate("", stop, start, arrowprops=arrow | {"connectionstyle": f"arc3,rad={bend}"}, zorder=1)
+    start, stop = source.get_position(), target.get_position()
+    ends = {"patchA": source.get_bbox_patch(), "patchB": target.get_bbox_patch(), "shrinkA": 2, "shrinkB": 2}
+    arrow = {"arrowstyle": "-|>", "color": colour, "linewidth": 1.4, "connectionstyle": f"arc3,rad={bend}"}
+    ax.annotate("", stop, start, arrowprops=arrow | ends, zorder=3.5)
     (x0, y0), (x1, y1) = start, stop
     middle = ((x0 + x1) / 2 + bend * (y1 - y0) / 2, (y0 + y1) / 2 - bend * (x1 - x0) / 2)
     box = {"facecolor": "white", "edgecolor": "none", "pad": 1.5}
@@ -351,6 +422,8 @@ _PLACES = {
 def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
     """Plot which consistency models hold (green) and which fail (red). Each is below the models that imply it.
 
+    A model is grey if its result is unknown (a question mark) or vacuous (the sign of the empty set).
+
     Parameters
     ----------
     classification : Classification
@@ -375,15 +448,18 @@ def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
             if other in classification and _direct(classification, model, other):
                 arrow = {"arrowstyle": "-|>", "color": style.GREY, "linewidth": 0.8, "shrinkA": 9, "shrinkB": 9}
                 ax.annotate("", _at(other), _at(model), arrowprops=arrow, zorder=1)
-    colours = {True: style.GREEN, False: style.VERMILLION, None: style.GREY}
-    signs = {True: "\N{CHECK MARK} ", False: "\N{BALLOT X} ", None: "? "}
+    colours = {"holds": style.GREEN, "fails": style.VERMILLION}
+    signs = {"holds": "\N{CHECK MARK} ", "fails": "\N{BALLOT X} ", "unknown": "? ", "vacuous": "\N{EMPTY SET} "}
     for model, it in classification.items():
-        box = {"boxstyle": "round,pad=0.3", "facecolor": colours[it.ok], "edgecolor": "none", "alpha": 0.95}
-        text = signs[it.ok] + model
+        colour = colours.get(it._outcome, style.GREY)
+        box = {"boxstyle": "round,pad=0.3", "facecolor": colour, "edgecolor": "none", "alpha": 0.95}
+        text = signs[it._outcome] + model
         ax.text(*_at(model), text, color="white", fontsize=style.SMALL, ha="center", va="center", bbox=box, zorder=2)
     xs = [_PLACES[model][0] for model in classification] or [0]
     ax.set(xlim=(min(xs) - 0.6, max(xs) + 0.6), ylim=(-rows - 0.5, 0.5))
     ax.set_axis_off()
+    if classification.vacuous:
+        ax.set_title(f"vacuous: {classification.vacuous}", fontsize=10, loc="left")
     return ax
 
 

@@ -3,12 +3,13 @@ use super::budget::Budget;
 use super::error::Error;
 use super::history::{History, Kind};
 use super::model::Model;
-use super::shrink::{Counterexample, smallest};
+use super::shrink::{Counterexample, EFFORT, smallest_within};
 use super::spec::{Broken, Machine, Spec};
-use super::verdict::Verdict;
+use super::verdict::{Flaw, Verdict};
 use super::{
     causal, eventual, linearizable, release, sequential, sessions, siblings, touching, transactions, views,
 };
+use crate::sim::Outcome;
 
 /// What the objects of a history are.
 pub enum Objects<'a> {
@@ -84,6 +85,8 @@ pub fn judge(
 }
 
 /// As [`judge`]; a bad verdict comes with a minimal counterexample, which the verdict also names by row.
+/// The reason, the anomaly, the culprits and the cycle are those of the counterexample. Where leaving out updates could
+/// create another violation, as with counters, it is the smallest part found that fails for the same reason as the whole.
 ///
 /// # Errors
 /// As [`judge`].
@@ -95,7 +98,8 @@ pub fn judge_and_shrink(
 ) -> Result<Judgement, Error> {
     let mut verdict = judge(history, model, objects, budget)?;
     let Some(flaw) = &mut verdict.flaw else { return Ok(Judgement { verdict, counterexample: None }) };
-    let found = smallest(history, flaw, &mut |rows, part| {
+    let is_own = matches!(objects, Objects::Own(_));
+    let mut flaw_of = |rows: &[u32], part: &History| {
         let judged = match &mut *objects {
             Objects::Own(machine) => {
                 let mut machine = Renumbered { machine: &mut **machine, rows };
@@ -103,10 +107,62 @@ pub fn judge_and_shrink(
             }
             spec => judge(part, model, spec, budget),
         };
-        judged.is_ok_and(|verdict| verdict.ok == Some(false))
-    });
-    flaw.counterexample.clone_from(&found.rows);
+        judged.ok()?.flaw
+    };
+    let (mut found, mut shown) = shrunk(history, flaw, EFFORT, &mut flaw_of);
+    let has_state = matches!(model, Model::Linearizable | Model::Sequential);
+    if has_state && shown.reason != flaw.reason && lacks_an_update(history, &found.rows, is_own) {
+        let effort = EFFORT_FOR_SAME_REASON + 4 * history.len() as u64;
+        let mut same =
+            |rows: &[u32], part: &History| flaw_of(rows, part).filter(|it| it.reason == flaw.reason);
+        (found, shown) = shrunk(history, flaw, effort, &mut same);
+    }
+    *flaw = Flaw { counterexample: found.rows.clone(), ..shown };
     Ok(Judgement { verdict, counterexample: Some(found) })
+}
+
+/// Rows that may be checked in all while the reason must stay the same. Few operations can be left out then, and proving
+/// that of each takes quadratic time.
+const EFFORT_FOR_SAME_REASON: u64 = 300_000;
+
+/// Returns the smallest part for which `flaw_of` finds a flaw, and that flaw.
+fn shrunk(
+    history: &History,
+    flaw: &Flaw,
+    effort: u64,
+    flaw_of: &mut dyn FnMut(&[u32], &History) -> Option<Flaw>,
+) -> (Counterexample, Flaw) {
+    // The shrinker keeps every part that fails, so the last flaw is that of the counterexample.
+    let mut last = None;
+    let mut fails = |rows: &[u32], part: &History| flaw_of(rows, part).map(|it| last = Some(it)).is_some();
+    let found = smallest_within(history, flaw, effort, &mut fails);
+    let flaw = last.map_or_else(|| flaw.clone(), |it| in_whole(it, &found.rows));
+    (found, flaw)
+}
+
+/// Returns `true` if the part with these rows may fail only because an earlier update was left out.
+///
+/// A write is kept with the reads of its value, but no such link keeps an increment or a removal: without its
+/// increments, any correct read of a counter fails. The effect of a user's operations is not known at all.
+fn lacks_an_update(history: &History, rows: &[u32], is_own: bool) -> bool {
+    const OBSERVERS: [Kind; 5] = [Kind::READ, Kind::SCAN, Kind::CONTAINS, Kind::PEEK, Kind::HOLDER];
+    const LINKED: [Kind; 6] = [Kind::WRITE, Kind::CAS, Kind::SWAP, Kind::ENQUEUE, Kind::PUSH, Kind::ACQUIRE];
+    let end = rows.iter().map(|row| history.completed[*row as usize]).max().unwrap_or(0);
+    (0..history.len()).filter(|row| rows.binary_search(&(*row as u32)).is_err()).any(|row| {
+        let kind = &history.kind[row];
+        let is_update = !OBSERVERS.contains(kind) && (is_own || !LINKED.contains(kind));
+        is_update && history.invoked[row] < end && history.status[row] != Outcome::Fail
+    })
+}
+
+/// Returns the flaw of a part with the row numbers of the whole history, in which the part has `rows`.
+fn in_whole(mut flaw: Flaw, rows: &[u32]) -> Flaw {
+    let ends = flaw.cycle.iter_mut().flat_map(|edge| [&mut edge.from, &mut edge.to]);
+    for row in flaw.culprits.iter_mut().chain(ends) {
+        *row = rows[*row as usize];
+    }
+    flaw.accesses.clear(); // they index the part, all of whose accesses matter
+    flaw
 }
 
 /// A machine that knows operations by their rows in a whole history, for a part of it.
@@ -216,8 +272,12 @@ mod tests {
                             == Some(false)
                     };
                     let judged = judge_and_shrink(history, model, &mut SPEC(), &Budget::default());
-                    let Some(found) = judged.expect("defined").counterexample else { continue };
-                    assert!(fails(&found.history), "seed {seed}, {model}");
+                    let Judgement { verdict, counterexample } = judged.expect("defined");
+                    let (Some(flaw), Some(found)) = (verdict.flaw, counterexample) else { continue };
+                    let alone =
+                        judge(&found.history, model, &mut SPEC(), &Budget::default()).expect("defined");
+                    assert_eq!(alone.flaw.map(|it| it.reason), Some(flaw.reason), "seed {seed}, {model}");
+                    assert!(flaw.culprits.iter().all(|row| found.rows.contains(row)), "seed {seed}, {model}");
                     assert_eq!(found.rows.len(), found.history.len());
                     for smaller in without_each(&found.history) {
                         assert!(!fails(&smaller), "seed {seed}, {model}: {:?}", found.history);

@@ -77,11 +77,15 @@ impl History {
         }
     }
 
-    /// What a transaction is called: as its process if that has no other operation, else by its row, `T7`.
+    /// Returns the name of a transaction: that of its process, and `c3#2` for the second of several of process `c3`.
     pub fn who(&self, row: u32) -> String {
-        let process = self.process[row as usize];
-        let alone = self.process.iter().filter(|it| **it == process).nth(1).is_none();
-        if alone { self.names.processes[process as usize].to_string() } else { format!("T{row}") }
+        let (process, invoked) = (self.process[row as usize], self.invoked[row as usize]);
+        let name = &self.names.processes[process as usize];
+        let own = || (0..self.len()).filter(|it| self.process[*it] == process);
+        if own().nth(1).is_none() {
+            return name.to_string();
+        }
+        format!("{name}#{}", own().filter(|it| self.invoked[*it] <= invoked).count())
     }
 
     /// A value in words: texts without quotes, as `x` in `read(x)`.

@@ -173,6 +173,23 @@ impl History {
         self.kind.contains(&Kind::TXN)
     }
 
+    /// Returns `true` if the response of the operation tells something about the state of an object.
+    pub fn observes(&self, row: usize) -> bool {
+        let is_read = |(_, access)| matches!(access, Access::Read(_) | Access::ReadList(_));
+        match (self.status[row], self.kind[row]) {
+            (Outcome::Ok, Kind::TXN) => self.accesses.of(row).any(is_read),
+            (Outcome::Ok, Kind::WRITE | Kind::APPEND | Kind::ENQUEUE | Kind::PUSH) => {
+                self.result[row] != NULL
+            }
+            (Outcome::Ok, _) => true,
+            // A refusal is checked like any other result.
+            (Outcome::Fail, Kind::CAS | Kind::ACQUIRE | Kind::TRANSFER | Kind::WITHDRAW) => {
+                *self.names.values.value(self.result[row]) == Value::Bool(false)
+            }
+            _ => false,
+        }
+    }
+
     /// The rows of each process, in its order.
     pub fn sessions(&self) -> Vec<Vec<u32>> {
         let mut sessions = vec![Vec::new(); self.names.processes.len()];

@@ -184,7 +184,8 @@ fn unwritten_there(history: &History, row: u32, value: &str, place: &str, failed
     let (anomaly, why) = match failed {
         None => ("read from nowhere", String::from("which nobody wrote")),
         Some(write) => {
-            ("aborted read", format!("which only {} wrote", history.describe_short(write as usize)))
+            let write = history.describe_short(write as usize);
+            ("aborted read", format!("which only the failed {} wrote", write.trim_end_matches(" failed")))
         }
     };
     Flaw {

@@ -144,11 +144,11 @@ fn out_of_order(history: &History, elements: &[Element]) -> Option<Flaw> {
         let rows = [second.take, first.take, first.put, second.put];
         let culprits: Vec<u32> = rows.into_iter().filter(|row| *row != NOBODY).collect();
         let then = match first.take {
-            NOBODY => String::from("nobody took out the first"),
-            row => format!("{} began", with_process(history, row)),
+            NOBODY => String::from("although the first element was never dequeued"),
+            row => format!("before {} began", with_process(history, row)),
         };
         let reason = format!(
-            "{} returned before {} began, but {} returned before {then}.",
+            "{} returned before {} began, but {} returned {then}.",
             with_process(history, first.put),
             with_process(history, second.put),
             with_process(history, second.take)

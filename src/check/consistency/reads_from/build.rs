@@ -242,8 +242,8 @@ pub(crate) fn out_of_thin_air(history: &History, read: u32) -> Flaw {
         Some(write) => Flaw {
             anomaly: "aborted read".to_owned(),
             reason: format!(
-                "{who} reads {value_name} from {key_name}, which only {} wrote.",
-                history.describe(write)
+                "{who} reads {value_name} from {key_name}, which only the failed {} wrote.",
+                history.describe(write).trim_end_matches(" failed")
             ),
             culprits: vec![read, write as u32],
             ..Flaw::default()

@@ -23,20 +23,29 @@ pub struct Counterexample {
 }
 
 /// How many rows may be checked in all before shrinking contents itself with what it has.
-const EFFORT: u64 = 30_000_000;
+pub(super) const EFFORT: u64 = 30_000_000;
 
 /// Whether a part (its rows in the whole history, and itself) fails. A check that ran out of budget does not.
 pub type Fails<'a> = dyn FnMut(&[u32], &History) -> bool + 'a;
 
 /// The smallest part that still fails, starting from what the flaw blames.
 pub fn smallest(history: &History, flaw: &Flaw, fails: &mut Fails<'_>) -> Counterexample {
-    let mut effort = EFFORT;
+    smallest_within(history, flaw, EFFORT, fails)
+}
+
+/// As [`smallest`], but stops after checking `effort` rows in all.
+pub(super) fn smallest_within(
+    history: &History,
+    flaw: &Flaw,
+    mut effort: u64,
+    fails: &mut Fails<'_>,
+) -> Counterexample {
     let mut try_part = |cut: &Cut<'_>| {
         let (rows, part) = (cut.rows(), cut.part());
         effort = effort.saturating_sub(rows.len() as u64 + 10);
-        effort > 0 && fails(&rows, &part)
+        (effort > 0).then(|| fails(&rows, &part))
     };
-    let start = starts(history, flaw).into_iter().find(&mut try_part);
+    let start = starts(history, flaw).into_iter().find(|it| try_part(it) == Some(true));
     let mut cut = start.unwrap_or_else(|| Cut::of(history, (0..history.len() as u32).collect()));
     let operations: Vec<Vec<u32>> = cut.operations();
     minimise(&mut cut, operations, &mut try_part);
@@ -67,8 +76,9 @@ fn starts<'a>(history: &'a History, flaw: &Flaw) -> Vec<Cut<'a>> {
     starts
 }
 
-/// Leaves out units (an operation, an access) while the rest still fails.
-fn minimise(cut: &mut Cut<'_>, mut units: Vec<Vec<u32>>, fails: &mut dyn FnMut(&Cut<'_>) -> bool) {
+/// Leaves out units (an operation, an access) while the rest still fails. Stops when `fails` has no effort left and returns
+/// `None`.
+fn minimise(cut: &mut Cut<'_>, mut units: Vec<Vec<u32>>, fails: &mut dyn FnMut(&Cut<'_>) -> Option<bool>) {
     let mut size = units.len().div_ceil(2).max(1);
     loop {
         let mut smaller = false;
@@ -76,7 +86,8 @@ fn minimise(cut: &mut Cut<'_>, mut units: Vec<Vec<u32>>, fails: &mut dyn FnMut(&
         while at < units.len() {
             let end = (at + size).min(units.len());
             let rest = cut.without(units[at..end].iter().flatten().copied());
-            if !rest.is_empty() && fails(&rest) {
+            let Some(is_enough) = (if rest.is_empty() { Some(false) } else { fails(&rest) }) else { return };
+            if is_enough {
                 *cut = rest;
                 units.retain(|unit| unit.iter().any(|atom| cut.keeps(*atom)));
                 smaller = true;

@@ -61,12 +61,16 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
         Some(Err(flaw)) => return Ok(Verdict::fails(model, ALGORITHM, *flaw)),
         Some(Ok(objects)) => objects,
     };
+    let mut final_reads = 0;
     let found = match model {
         Model::Linearizable => linearizable(&objects, budget),
-        Model::Eventual => Some(objects.all.iter().find_map(|it| eventual(history, it))),
+        Model::Eventual => Some(objects.all.iter().find_map(|it| eventual(history, it, &mut final_reads))),
         _ => past::check(&objects, model, budget),
     };
-    let states = objects.all.iter().map(|it| it.reads.len() as u64).sum();
+    let states = match model {
+        Model::Eventual => final_reads,
+        _ => objects.all.iter().map(|it| it.reads.len() as u64).sum(),
+    };
     Ok(match found {
         None => Verdict::unknown(model, ALGORITHM),
         Some(None) => Verdict::holds(model, ALGORITHM, Witness::Absence),
@@ -119,7 +123,7 @@ fn misses(history: &History, read: u32, write: u32, anomaly: &str, why: &str, mo
 
 /// After the last write all last reads cover the same, but for writes of which nobody knows whether they took effect: these may
 /// come at any time. Who has read one of them that does not say what it replaced may have read anything.
-fn eventual(history: &History, object: &Object) -> Option<Flaw> {
+fn eventual(history: &History, object: &Object, final_reads: &mut u64) -> Option<Flaw> {
     let mut sure = Bits::none(object.writes.len());
     let mut vague = sure.clone();
     let mut end = None;
@@ -139,6 +143,7 @@ fn eventual(history: &History, object: &Object) -> Option<Flaw> {
     }
     last.retain(|it| end.is_none_or(|end| history.invoked[it.row as usize] > end));
     last.retain(|it| it.covers.common(&vague).count() == 0);
+    *final_reads += last.len() as u64;
     // What somebody surely covers, all others must be able to.
     let nothing = Bits::none(object.writes.len());
     let seen: Vec<Bits> = last.iter().map(|it| object.surely(it, &nothing).common(&sure)).collect();

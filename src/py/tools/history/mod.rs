@@ -21,6 +21,7 @@ use crate::check::consistency::history::formats::{self, Timed, Times};
 use crate::check::consistency::history::{History, Kind};
 use crate::check::consistency::judge::ladder;
 use crate::check::consistency::{Budget, Model, siblings};
+use crate::sim::Outcome;
 
 /// A history that is well formed, with its times.
 #[pyclass(frozen, module = "distlab._core", name = "History")]
@@ -131,6 +132,17 @@ impl PyHistory {
     /// An operation in words.
     fn describe(&self, row: usize) -> Option<String> {
         (row < self.core.len()).then(|| self.core.describe_short(row))
+    }
+
+    /// Returns the name by which reasons refer to a transaction.
+    fn name(&self, row: u32) -> Option<String> {
+        ((row as usize) < self.core.len()).then(|| self.core.who(row))
+    }
+
+    /// Returns whether any operation succeeded, and whether any observed an object.
+    fn evidence(&self) -> (bool, bool) {
+        let core = &self.core;
+        (core.status.contains(&Outcome::Ok), (0..core.len()).any(|row| core.observes(row)))
     }
 
     /// Some of the operations, as a history of their own.

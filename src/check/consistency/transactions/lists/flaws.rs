@@ -54,25 +54,25 @@ pub(super) fn torn(cell: &Cell<'_>, previous: usize, at: usize) -> Flaw {
     evidence.writes(history, other.row, cell.key);
     appenders(cell, &mut evidence, cell.longest_access);
     let between = format!(
-        "{reads}, where after T{}'s {} comes T{}'s {}",
-        one.row,
+        "{reads}, where after {}'s {} comes {}'s {}",
+        history.who(one.row),
         show(one.element),
-        other.row,
+        history.who(other.row),
         show(other.element)
     );
     if cell.longest.contains(&next.element) {
         let reason = format!(
-            "{between} and only later T{}'s {}: each has overwritten the other (dirty write).",
-            one.row,
+            "{between} and only later {}'s {}: each has overwritten the other (dirty write).",
+            history.who(one.row),
             show(next.element)
         );
         evidence.into_flaw("G0", reason)
     } else {
         let reason = format!(
-            "{between}, but not {}, which T{} also appends to {key}: an intermediate state was seen (intermediate \
+            "{between}, but not {}, which {} also appends to {key}: an intermediate state was seen (intermediate \
              read).",
             show(next.element),
-            one.row
+            history.who(one.row)
         );
         evidence.into_flaw("G1b", reason)
     }
@@ -86,9 +86,9 @@ pub(super) fn reversed(cell: &Cell<'_>, at: usize) -> Flaw {
     evidence.writes(cell.history, append.row, cell.key);
     appenders(cell, &mut evidence, cell.longest_access);
     let reason = format!(
-        "{reads}, where {} is not in its place among all that T{} appends to {}.",
+        "{reads}, where {} is not in its place among all that {} appends to {}.",
         cell.history.show(append.element),
-        append.row,
+        cell.history.who(append.row),
         cell.history.show(cell.key)
     );
     evidence.into_flaw("incompatible order", reason)

@@ -171,12 +171,13 @@ impl ReadsFrom {
             return flaw("thin-air read", reason, vec![row], vec![read as u32]);
         };
         let writer = self.row[write];
+        let name = history.who(writer);
         let (anomaly, reason) = if writer == row {
             ("internal", format!("{what} before it writes that itself, and nobody else wrote it."))
         } else if history.status[writer as usize] == Outcome::Fail {
-            ("G1a", format!("{what}, which only T{writer} wrote, and T{writer} aborted (aborted read)."))
+            ("G1a", format!("{what}, which only {name} wrote, and {name} aborted (aborted read)."))
         } else {
-            ("G1b", format!("{what}, which T{writer} wrote and then overwrote itself (intermediate read)."))
+            ("G1b", format!("{what}, which {name} wrote and then overwrote itself (intermediate read)."))
         };
         let rows = if writer == row { vec![row] } else { vec![row, writer] };
         let mut accesses = vec![read as u32, write as u32];
