@@ -54,6 +54,7 @@ def races(body):
 
 
 @pytest.mark.parametrize("edge", EDGES)
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_an_edge_puts_accesses_in_order_and_without_it_they_race(edge):
     ordered, unordered = EDGES[edge]
     assert races(ordered) == set()

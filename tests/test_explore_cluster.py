@@ -95,6 +95,7 @@ def test_the_result_is_the_same_on_any_number_of_threads():
     assert all(it.coverage == reports[0].coverage for it in reports)
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_nodes_written_in_python():
     found = locked().explore(calls=BOTH, always=one_holder, sometimes={"in": lambda it: it.node("a").inside})
     assert found.ok and found.complete
@@ -144,6 +145,7 @@ class Answerer(dl.Node):
         cx.send(sender, "answer")
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_liveness_needs_what_is_fair():
     answered = {"answered": lambda it: it.node("a").answered}
 
@@ -159,6 +161,7 @@ def test_liveness_needs_what_is_fair():
     assert ever.closes and ever.replay() is not None
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_choices_are_made_every_way():
     class Dice(dl.Node):
         def __init__(self):
@@ -178,6 +181,7 @@ def test_choices_are_made_every_way():
     assert violation.replay().node("d").sum == 110
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_lost_writes_and_the_order_of_effects():
     class Saver(dl.Node):
         def on_message(self, cx, sender, msg):
@@ -209,6 +213,7 @@ def test_lost_writes_and_the_order_of_effects():
     assert lost.property == "kept" and any("crash" in it for it in lost.actions)
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_what_cannot_be_branched_on_is_refused():
     class Clock(dl.Node):
         def on_call(self, cx, op, call):
@@ -264,6 +269,7 @@ def test_wrong_calls():
             wrong()
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_what_a_property_or_a_handler_raises_comes_out():
     with pytest.raises(ZeroDivisionError) as caught:
         echoes().explore(always={"odd": lambda it: 1 / 0})

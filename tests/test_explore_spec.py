@@ -130,6 +130,7 @@ def test_limits_are_said():
     assert dl.explore(Count(), time_limit="50ms").stopped == "time"
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_what_was_cut_off_holds_only_if_it_has_seen_all_that_was_asked():
     class Count(dl.Spec):
         def init(self):
@@ -157,6 +158,7 @@ def test_walks_are_the_same_again():
     assert [it.states for it in one.violations] == [it.states for it in two.violations]
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_symmetry_by_a_representative():
     class Sorted(dl.Spec):
         def init(self):
@@ -201,6 +203,7 @@ def spec_of(state, actions):
     return Made()
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_every_kind_of_state():
     for first in [0, "a", (1, "x"), Pair(1, 2), frozenset({1, 2}), True, None, b"x", 1.5]:
         found = dl.explore(spec_of(first, lambda it: []), graph=True)

@@ -9,6 +9,7 @@ import numpy as np
 
 from .._core import World
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.vacuous import warn_vacuous
 from ..judging.causality import Causality
 
 if TYPE_CHECKING:
@@ -65,6 +66,9 @@ class Snapshot:
         Whether on every channel, each message sent was either received or recorded as under way.
     problem : str or None
         Describes the first channel on which this is not so; None if there is none.
+    vacuous : str or None
+        If it is consistent only because there were no messages, that reason. Reading ``consistent`` then issues a
+        :class:`distlab.VacuousWarning`.
 
     Examples
     --------
@@ -83,6 +87,10 @@ class Snapshot:
         self.cluster, self.initiator, self.number, self.algorithm = cluster, initiator, number, algorithm
         self._found: dict[str, Any] | None = None
         self._world: World | None = None
+        self._began_idle = not cluster._world.metrics()["sent"]
+
+    _began_idle = False
+    """Whether no message had been sent when the snapshot began."""
 
     @property
     def complete(self) -> bool:
@@ -141,7 +149,15 @@ class Snapshot:
 
     @property
     def consistent(self) -> bool:
-        return self.complete and not self._parts()["flaws"]
+        if self.vacuous:
+            warn_vacuous(f"the check of the snapshot is vacuous: {self.vacuous}")
+        return self.problem is None
+
+    @property
+    def vacuous(self) -> str | None:
+        if self._began_idle and self.problem is None and not self.messages:
+            return "no message was sent before it began, and none is in flight"
+        return None
 
     @property
     def problem(self) -> str | None:
@@ -239,5 +255,5 @@ class Snapshot:
         if not self.complete:
             found = f"{len(self._parts()['nodes'])} of {len(self.cluster.nodes)} nodes so far"
             return f"<Snapshot {self.number} of {self.initiator} by {how}: {found}>"
-        judged = "" if self.consistent else ", not consistent"
+        judged = f", vacuous: {self.vacuous}" if self.vacuous else "" if self.consistent else ", not consistent"
         return f"<Snapshot {self.number} of {self.initiator} by {how}: {len(self.messages)} messages under way{judged}>"

@@ -12,6 +12,7 @@ from .._checked import checked
 from .._core import Go, GoRun, nanoseconds
 from .._saved import savable, sealed, unsealed, write_whole
 from ..errors import BudgetExceeded, ConcurrencyError, ParameterError, ParameterTypeError
+from ..errors.vacuous import warn_vacuous
 from ..units import Duration, choice, count, flag, positive, seconds, size, text
 from ..units import path as path_of
 from ..units import seed as seed_of
@@ -300,7 +301,14 @@ class Goroutines:
         bad += [str(problem) for problems in found for problem in problems]
         if bad:
             raise ConcurrencyError(bad[0], "\n".join(f"  {it}" for it in self.goroutines), bad)
+        if self.vacuous:
+            warn_vacuous(f"the check of the run is vacuous: {self.vacuous}")
         return self
+
+    @property
+    def vacuous(self) -> str | None:
+        """Why :meth:`raise_if_bad` has nothing to check; None once the program has begun to run."""
+        return "the program has not been run" if self.ended is None and not len(self.timeline) else None
 
     # -- time travel ----------------------------------------------------------------------------------
 
@@ -427,7 +435,7 @@ class Goroutines:
         }
         found = base._run.explore(options, progress)
         more = {name: found[name] for name in ("distinct", "generated", "depth", "stopped")}
-        return Interleavings(**_Found._read(base, found, synchronous), **more)
+        return Interleavings(**_Found._read(base, found, synchronous), **more)._reported()
 
     def sample(
         self,
@@ -478,7 +486,8 @@ class Goroutines:
         found = base._run.sample(options)
         parts = _Found._read(base, found, synchronous)
         counts = dict(zip(parts["outcomes"], found["counts"], strict=True))
-        return Samples(**parts, counts=counts, **{it: found[it] for it in ("orders", "unfinished", "longest")})
+        more = {it: found[it] for it in ("orders", "unfinished", "longest")}
+        return Samples(**parts, counts=counts, **more)._reported()
 
     def _after(self, steps: bytes, synchronous: bool, first: int | None) -> Self:
         """One that has made these steps, or the first of them."""

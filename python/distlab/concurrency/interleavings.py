@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from .._above import above
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConcurrencyError, ParameterError
+from ..errors.vacuous import warn_vacuous
 from ..units import count
 from . import findings
 from .findings import Deadlock, Leak, Race
@@ -21,6 +22,9 @@ __all__ = ["Interleaving", "Interleavings", "Samples", "Step"]
 
 _SHOWN = 40
 """How many steps of an interleaving are written out."""
+
+_WITHOUT_STEPS = {0: "the program has already ended", 1: "the only step is the return of the main function"}
+"""Why a program with so few steps has nothing to check, by their number."""
 
 
 @savable
@@ -118,6 +122,9 @@ class _Found(Savable):
         Goroutines that wait for each other's locks, even if other goroutines continue.
     leaks : dict of Leak to Interleaving
         Goroutines that are still blocked when the program ends.
+    vacuous : str or None
+        If no bug was found only because there was nothing to check, the reason: the program has ended or does nothing,
+        or every sampled order was given up. A :class:`distlab.VacuousWarning` is issued then.
     """
 
     outcomes: dict[tuple[str, str], Interleaving]
@@ -147,6 +154,20 @@ class _Found(Savable):
                 yield f"{ended} (after it has printed {printed!r})", order
         for problems in (self.deadlocks, self.leaks, self.races if races else {}):
             yield from ((str(problem), order) for problem, order in problems.items())
+
+    @property
+    def vacuous(self) -> str | None:
+        """If no bug was found only because there was nothing to check, the reason."""
+        return None if any(self._bad(races=True)) else self._vacuity()
+
+    def _vacuity(self) -> str | None:
+        raise NotImplementedError
+
+    def _reported(self) -> Self:
+        """Return the result, after a warning if it is vacuous."""
+        if reason := self.vacuous:
+            warn_vacuous(f"the search for concurrency bugs is vacuous: {reason}")
+        return self
 
     def raise_if_bad(self, *, races: bool = True) -> Self:
         """Return the result if nothing is wrong in any order, and raise an error otherwise. For tests.
@@ -204,8 +225,11 @@ class Interleavings(_Found):
             allow = "max_depth=, max_states=, memory= or time_limit=, or try sample()"
             raise BudgetExceeded(self.stopped, f"{self!r}: allow more with {allow}")
 
+    def _vacuity(self) -> str | None:
+        return _WITHOUT_STEPS.get(self.distinct - 1) if self.complete else None
+
     def __repr__(self) -> str:
-        end = "all orders" if self.complete else f"stopped by {self.stopped}"
+        end = "all orders" if self.complete else f"stopped by {self.stopped}, the rest is unknown"
         return f"<Interleavings: {_counted(self)}; {self.distinct:,} states, {end}>"
 
 
@@ -230,11 +254,18 @@ class Samples(_Found):
     unfinished: int
     longest: int
 
+    def _vacuity(self) -> str | None:
+        if self.unfinished == self.orders:
+            return "no order reached the end of the program within max_steps"
+        return _WITHOUT_STEPS.get(self.longest)
+
     def __repr__(self) -> str:
         return f"<Samples: {_counted(self)}; {self.orders:,} orders>"
 
 
 def _counted(found: _Found) -> str:
+    if found.vacuous:
+        return f"vacuous: {found.vacuous}"
     names = ("outcomes", "races", "deadlocks", "leaks")
     counts = ((len(getattr(found, name)), name) for name in names)
     return ", ".join(f"{count:,} {name.removesuffix('s') if count == 1 else name}" for count, name in counts)

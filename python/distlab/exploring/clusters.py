@@ -8,6 +8,7 @@ from typing import Any
 from .. import units
 from .._core import View
 from ..errors import ParameterTypeError, PropertyViolation, StepImpossible
+from ..errors.vacuous import quietly
 from .counterexample import Counterexample
 from .explorable import Explorable
 
@@ -102,11 +103,13 @@ def replay(
                 break
         fork._steps.append(len(fork._world.trace()["kind"]))
         for name, predicate in always.items():
-            if not predicate(fork):
+            with quietly():
+                holds = predicate(fork)
+            if not holds:
                 raise PropertyViolation(name, _so_far(cluster, name, steps[: index + 1], calls))
     return fork
 
 
 def _so_far(cluster: Explorable, name: str, steps: list[Any], calls: Any) -> Any:
     kinds = [next(iter(it)) if isinstance(it, Mapping) else str(it) for it in steps]
-    return Counterexample(cluster.fork(), name, "always", steps, kinds, [], calls=calls)
+    return Counterexample(cluster.fork(), name, "always", steps, kinds, [], calls=calls, replies=[])

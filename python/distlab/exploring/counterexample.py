@@ -7,13 +7,10 @@ import html
 import inspect
 import json
 import os
-import sys
-import textwrap
 import zlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from types import FunctionType
 from typing import Any
 
 import numpy as np
@@ -25,8 +22,9 @@ from .._core import decode, load_data, save_data
 from .._saved import sealed, unsealed, write_whole
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, StepImpossible
 from ..judging.records import table
-from ._definitions import Definitions
-from .explorable import Explorable, is_cluster
+from ._regression_test import source
+from ._step_text import StepText
+from .explorable import is_cluster, python_nodes
 from .specification import Spec
 from .specs import BuiltIn
 
@@ -62,6 +60,9 @@ class Counterexample:
         What is wrong, in words; empty if the property does not say.
     before : list
         For a cluster whose nodes had not started yet: the steps by which they start, before the first state.
+    replies : list of (int, str, object, object), or None
+        For a cluster, the replies to calls: the number of the step (from 1), the node, the call and the reply. None
+        for a file of a version that did not record them, which is printed as that version did: only its steps.
     system : object
         The explored system; for a cluster, a fork in the state in which the exploration began.
 
@@ -96,6 +97,7 @@ class Counterexample:
         predicate: Callable[[Any], object] | None = None,
         before: Sequence[Any] = (),
         calls: Mapping[str, Sequence[Any]] | Sequence[tuple[str, Sequence[Any]]] | None = None,
+        replies: Sequence[tuple[int, str, Any, Any]] | None = None,
     ) -> None:
         self.system = system
         self.property = name
@@ -107,7 +109,9 @@ class Counterexample:
         self.detail = detail
         self.before = list(before)
         self.calls = {node: list(asked) for node, asked in dict(calls or {}).items()}
+        self.replies = None if replies is None else list(replies)
         self._predicate = predicate
+        self._options: Mapping[str, Any] | None = None  # of explore(), if it was found in this process
 
     @classmethod
     def _of(
@@ -116,6 +120,7 @@ class Counterexample:
         found: Mapping[str, Any],
         predicates: Mapping[str, Callable[[Any], object]] | None = None,
         calls: Sequence[tuple[str, Sequence[Any]]] = (),
+        options: Mapping[str, Any] | None = None,
     ) -> Counterexample:
         """From what the core found."""
         name = found["property"]
@@ -130,7 +135,9 @@ class Counterexample:
             predicate=(predicates or {}).get(name),
             before=found["before"],
             calls=calls,
+            replies=found["replies"],
         )
+        made._options = options
         if made._is_cluster and made._predicate is None and made.claim == "always":
             with suppress(StepImpossible):
                 try:
@@ -154,7 +161,10 @@ class Counterexample:
         width = len(str(len(self.actions)))
         lines = [self._headline()]
         if self._is_cluster:
-            lines += [f" {i:>{width}}  {_step(it)}" for i, it in enumerate(self.actions, 1)]
+            steps, final = self._rows()
+            lines += [f" {number:>{width}}  {it}" for number, it in steps]
+            if final:
+                lines += ["final state:", *(f" {'':>{width}}  {name}: {it}" for name, it in final)]
         else:
             lines.append(f" {'':>{width}}  {_shown(self.states[0])}")
             for i, action in enumerate(self.actions, 1):
@@ -177,14 +187,22 @@ class Counterexample:
 
     def _repr_html_(self) -> str:
         if self._is_cluster:
-            rows = [[i, _step(it)] for i, it in enumerate(self.actions, 1)]
-            return table(["", "step"], rows, self._headline())
+            steps, final = self._rows()
+            return table(["", "step"], steps, self._headline()) + (table(["", "final state"], final) if final else "")
         first: list[list[Any]] = [[0, "", _shown(self.states[0])]]
         rows = [
             [i, _shown(action), _shown(self.states[i]) if i < len(self.states) else f"back to {self.lasso}"]
             for i, action in enumerate(self.actions, 1)
         ]
         return table(["", "action", "state"], first + rows, html.escape(self._headline()))
+
+    def _rows(self) -> tuple[list[list[Any]], list[list[str]]]:
+        """Return the steps of a cluster with their replies, and its state after the last one, as rows of text."""
+        if self.replies is None:
+            return StepText(()).rows(self.actions, ()), []
+        text = StepText(python_nodes(self.system).keys())
+        last = self.lasso if self.closes and self.lasso is not None else -1
+        return text.rows(self.actions, self.replies), text.state(self.states[last]) if self.states else []
 
     @property
     def _is_cluster(self) -> bool:
@@ -252,7 +270,7 @@ class Counterexample:
 
     def _data(self) -> dict[str, Any]:
         """All of it as data, but a specification."""
-        names = ("property", "claim", "kinds", "lasso", "detail", "actions", "before", "calls", "states")
+        names = ("property", "claim", "kinds", "lasso", "detail", "actions", "before", "calls", "states", "replies")
         cluster = self.system.save() if self._is_cluster else None
         return {**{name: getattr(self, name) for name in names}, "cluster": cluster}
 
@@ -286,7 +304,11 @@ class Counterexample:
         """Return the source code of a pytest test that fails as long as the bug exists.
 
         The test imports your own predicates and classes from where they are defined. It contains those that cannot be
-        imported, such as the classes of a notebook, with what they use.
+        imported, such as the classes of a notebook, with what they use. If something cannot be written as code, the
+        test names it and raises ``NotImplementedError`` until you have filled it in.
+
+        The test repeats the steps if they alone show the violation, and otherwise repeats the exploration: for a
+        deadlock or an ``eventually`` property of a cluster, or a predicate that needs a :class:`View`.
 
         Parameters
         ----------
@@ -297,18 +319,14 @@ class Counterexample:
         name = name or f"test_{words or 'property'}_holds"
         if not name.isidentifier():
             raise ParameterError("name", name, "an identifier")
-        of_spec = _built_in_test if isinstance(self.system, BuiltIn) else _spec_test
-        write, needed = _cluster_test if self._is_cluster else of_spec, Definitions()
-        body = write(self, needed)
-        if needed.written:  # where they were: outside of a function
-            return "\n".join(needed.lines).strip() + "\n\n\n" + "\n".join([f"def {name}():", *_indented(body)])
-        return "\n".join([f"def {name}():", *_indented([*needed.lines, "", *body])])
+        return source(self, name)
 
     def __reduce__(self) -> tuple[Any, ...]:
         if self._is_cluster:
-            own = dict.fromkeys(type(it) for it in _own_nodes(self.system))
+            own = dict.fromkeys(type(it) for it in python_nodes(self.system).values() if it is not None)
             return _opened, (save_data(_KIND, self._data()), None, [it for it in own if _importable(it)])
-        known = {name: it for name, it in vars(self).items() if name not in ("system", "property", "_predicate")}
+        left_out = ("system", "property", "replies", "_predicate", "_options")
+        known = {name: it for name, it in vars(self).items() if name not in left_out}
         return _pickled, (sealed("Counterexample", (self.system, {**known, "name": self.property})),)
 
 
@@ -349,12 +367,8 @@ def _restored(saved: bytes, known: Mapping[str, Any]) -> Counterexample:
     return _made(above("cluster.load")(saved), known)
 
 
-def _text(data: bytes) -> str:
-    return base64.b85encode(zlib.compress(data, 9)).decode("ascii")
-
-
 def unpacked(text: str) -> bytes:
-    """Return the bytes that :func:`_text` encoded as text."""
+    """Return the bytes that :meth:`Counterexample.to_pytest` encoded as text."""
     try:
         return zlib.decompress(base64.b85decode(units.text(text, "text")))
     except (ValueError, zlib.error):
@@ -383,166 +397,6 @@ def _shown(value: Any) -> str:
     return repr(value)
 
 
-def _step(step: Any) -> str:
-    """A step of a cluster in words."""
-    if isinstance(step, str):
-        return step
-    ((kind, facts),) = step.items()
-    words = {
-        "deliver": "{to} gets {msg} from {from}",
-        "fire": "timer {timer} of {node} goes off",
-        "start": "{node} comes up",
-        "call": "{node} is asked {call}",
-        "sync": "the disk of {node} has synced",
-        "notice": "{node} is told that {of} has crashed",
-        "crash": "{node} crashes",
-        "recover": "{node} recovers",
-        "drop": "{msg} from {from} to {to} is lost",
-        "duplicate": "{to} gets {msg} from {from}, and will once more",
-        "lie": "{from} lies to {to}: {instead}, not {msg}",
-        "cut": "the network falls apart: {groups}",
-        "heal": "the network heals",
-    }
-    text: str = words.get(kind, kind).format(**{name: _brief(it) for name, it in facts.items()})
-    if facts.get("lost"):
-        lost = ", ".join(f"{_brief(row[-1])} to {row[-2]}" for row in facts["lost"])
-        text += f", and with it is lost {lost}"
-    return text + (f" (choices {facts['choices']})" if facts.get("choices") else "")
-
-
-def _brief(value: Any) -> str:
-    """Data without the names around it: ``{"raft": {"vote": {"term": 2}}}`` is ``vote(term=2)``."""
-    if isinstance(value, Mapping) and len(value) == 1:
-        ((name, inner),) = value.items()
-        if isinstance(inner, str):
-            return f"{inner}"
-        if isinstance(inner, Mapping) and len(inner) == 1:
-            ((name, inner),) = inner.items()
-        if isinstance(inner, Mapping):
-            parts = ", ".join(f"{key}={_inside(it)}" for key, it in inner.items())
-            return f"{name}({parts})"
-        return f"{name}({_inside(inner)})"
-    return _inside(value)
-
-
-def _inside(value: Any) -> str:
-    """A part of a message: of a dict, what it holds."""
-    if isinstance(value, Mapping):
-        return "(" + ", ".join(_inside(it) for it in value.values()) + ")"
-    if isinstance(value, list | tuple):
-        return "[" + ", ".join(_inside(it) for it in value) + "]"
-    return str(value)
-
-
-def _indented(lines: Sequence[str]) -> list[str]:
-    return textwrap.indent("\n".join(lines) + "\n", "    ").split("\n")
-
-
-def _cluster_test(found: Counterexample, needed: Definitions) -> list[str]:
-    needed.use(sys.modules["distlab"], "dl")
-    classes = sorted({type(it) for it in _nodes(found.system)}, key=lambda it: it.__qualname__)
-    names = [needed.use(it) for it in classes]
-    claim = f"invariants=[{found.property!r}]"
-    if found._predicate is not None:
-        claim = f"always={{{found.property!r}: {_holds(found._predicate, needed)}}}"
-    for name, it in needed.written.items():
-        if isinstance(it, type):  # of the nodes or of their data, which the saved cluster knows by this name
-            names += [name] if name not in names else []
-            needed.lines += [f"{name}.__qualname__ = {it.__qualname__!r}"] if name != it.__qualname__ else []
-    nodes = f", nodes=[{', '.join(names)}]" if names else ""
-    return [
-        f"saved = {_literal(_text(found.system.save()))}",
-        f"steps = {_pretty(map(repr, [*found.before, *found.actions]))}",
-        f"calls = {found.calls!r}",
-        f"cluster = dl.Cluster.unpack(saved{nodes})",
-        f"# {found._headline()}",
-        f"cluster.replay(steps, calls=calls, strict=False, {claim})",
-    ]
-
-
-def _built_in_test(found: Counterexample, needed: Definitions) -> list[str]:
-    """Its states are not for Python to follow: the test looks for the counterexample again."""
-    needed.use(sys.modules["distlab"], "dl")
-    options = "all_violations=True" + (", deadlock=True" if found.claim == "deadlock" else "")
-    return [
-        f"# {found._headline()}",
-        f"found = dl.explore(dl.specs.{found.system!r}, {options})",
-        f"assert {found.property!r} not in [it.property for it in found.violations]",
-    ]
-
-
-def _spec_test(found: Counterexample, needed: Definitions) -> list[str]:
-    spec = _made_again(found.system, needed)
-    actions = _pretty(map(needed.code, found.actions))
-    holds = f"spec.holds({found.property!r}, "
-    if found.claim != "deadlock" and found.property not in [name for name, _, _ in found.system.claims()]:
-        holds = f"{_holds(found._predicate, needed)}("
-    reached = f"len(states) <= {len(found.actions)}"
-    if found.claim == "deadlock":
-        claim = "list(spec.actions(states[-1]))"
-    elif found.claim == "eventually":
-        claim = f"any({holds}state) for state in states)"
-    else:
-        claim = f"{holds}states[-1])"
-    return [
-        *spec,
-        f"actions = {actions}",
-        f"# {found._headline()}",
-        "states = spec.follow(actions, strict=False)",
-        f"assert {reached} or {claim}",
-    ]
-
-
-def _made_again(spec: Spec, needed: Definitions) -> list[str]:
-    """The code that makes a specification again: by its class, if that takes the attributes as arguments."""
-    kind = needed.use(type(spec))
-    public = {name: it for name, it in vars(spec).items() if not name.startswith("_")}
-    try:
-        inspect.signature(type(spec)).bind(**public)
-    except TypeError:
-        listed = ", ".join(f"{name}={needed.code(it)}" for name, it in vars(spec).items())
-        return [f"spec = {kind}.__new__({kind})", f"vars(spec).update({listed})"]
-    return [f"spec = {kind}({', '.join(f'{name}={needed.code(it)}' for name, it in public.items())})"]
-
-
-def _holds(predicate: Callable[[Any], object] | None, needed: Definitions) -> str:
-    """The name of a property that was given to ``explore()``."""
-    if isinstance(predicate, FunctionType):
-        return needed.use(predicate, "holds" if predicate.__name__ == "<lambda>" else "")
-    needed.lines += ["", "def holds(state):", "    ...  # the property, as it was given to explore()", ""]
-    return "holds"
-
-
-def _nodes(cluster: Explorable) -> list[Any]:
-    """The live objects of nodes written in Python."""
-    found = []
-    for name in cluster._world.names:
-        try:
-            node = cluster.node(name)
-        except (ParameterError, ParameterTypeError):
-            continue
-        if node is not None:
-            found.append(node)
-    return found
-
-
-def _own_nodes(cluster: Any) -> Iterator[Any]:
-    """Its nodes that are written in Python, and up."""
-    for name in cluster.nodes:
-        with suppress(ParameterError):  # a built-in one
-            if (node := cluster.node(name)) is not None:
-                yield node
-
-
 def _importable(predicate: Callable[[Any], object]) -> bool:
     name = getattr(predicate, "__qualname__", "")
     return name.isidentifier() and inspect.getmodule(predicate) is not None
-
-
-def _literal(text: str) -> str:
-    lines = textwrap.wrap(text, 96, break_on_hyphens=False)
-    return "(\n" + "".join(f"    {it!r}\n" for it in lines) + ")"
-
-
-def _pretty(items: Iterable[str]) -> str:
-    return "[\n" + "".join(f"    {it},\n" for it in items) + "]"

@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from typing import Any, NamedTuple, cast
 
 import numpy as np
@@ -17,11 +17,13 @@ from .._above import above
 from .._checked import checked
 from .._extras import optional
 from .._saved import Savable, savable
+from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation
+from ..errors.vacuous import quietly, warn_vacuous
 from ..judging.records import table
 from .clusters import setup
 from .counterexample import Counterexample
-from .explorable import Explorable, is_cluster
+from .explorable import Explorable, is_cluster, python_nodes
 from .specification import Spec, parts
 from .specs import BuiltIn
 
@@ -198,6 +200,9 @@ class Exploration(Savable):
         The states and edges, if ``graph=True``.
     deadlock : bool
         Whether states in which no action is possible were looked for.
+    vacuous : str or None
+        If ``ok`` is True only because there was nothing to check, the reason: there is one state or no property, only
+        faults happen, or no call ever succeeds. :func:`explore` then issues a :class:`VacuousWarning`.
     """
 
     distinct: int
@@ -217,6 +222,7 @@ class Exploration(Savable):
     reduction: bool = False
     graph: StateGraph | None = field(default=None)
     deadlock: bool = False
+    vacuous: str | None = None
 
     @property
     def complete(self) -> bool:
@@ -266,7 +272,9 @@ class Exploration(Savable):
         return above("plot.exploration")(self, ax, **options)
 
     def __repr__(self) -> str:
-        said = {True: "all holds", False: "fails", None: "nothing found yet"}[self.ok]
+        said = {True: "all holds", False: "fails", None: "unknown, nothing found yet"}[self.ok]
+        if self.vacuous:
+            said = f"vacuous: {self.vacuous}"
         if self.violation is not None:
             said = f"{self.violation.property} fails after {len(self.violation)} steps"
         size = f"{self.distinct:,} distinct states of {self.generated:,} generated, depth {self.depth}"
@@ -274,7 +282,7 @@ class Exploration(Savable):
         return f"<Exploration: {said}; {size}; {end}>"
 
     def _repr_html_(self) -> str:
-        rows = [[it.name, it.claim, it.outcome] for it in self.properties]
+        rows = [[it.name, it.claim, "vacuous" if self.vacuous else it.outcome] for it in self.properties]
         taken = [[kind, f"{all_:,}", f"{new:,}"] for kind, (all_, new) in self.coverage.items()]
         text = table(["property", "claim", "outcome"], rows, repr(self))
         text += table(["action", "taken", "to new states"], taken)
@@ -370,6 +378,11 @@ def explore(
     UnexplorableError
         If a cluster depends on something that cannot be explored: a clock, a running workload, planned faults.
 
+    Warns
+    -----
+    VacuousWarning
+        If there was nothing to check: see :attr:`Exploration.vacuous`.
+
     Notes
     -----
     A visited state takes about 11 bytes; states whose successors are not known yet take more. Lecture notes 2.14;
@@ -389,6 +402,7 @@ def explore(
     symmetry = bool(symmetry) if isinstance(symmetry, np.bool_) else symmetry
     settings["symmetry"] = bool(symmetry if isinstance(symmetry, bool) else _groups(symmetry))
     settings["threads"] = units.count(threads, "threads") if threads is not None else (os.cpu_count() or 1)
+    again = _repeatable(locals())
     claims = [
         *_claims("invariants", "always", _predicates(invariants)),
         *_claims("always", "always", always),
@@ -400,7 +414,7 @@ def explore(
         if symmetry is True:
             raise ParameterError("symmetry", symmetry, "the groups of nodes that are alike, such as [['db0', 'db1']]")
         names = _named(invariants, system)
-        return _of_cluster(system, settings, claims, names, faults or Budget(), groups, progress, of_cluster)
+        return _of_cluster(system, settings, claims, names, faults or Budget(), groups, progress, of_cluster, again)
     if isinstance(invariants, str) or (
         isinstance(invariants, list | tuple | Set) and set(map(type, invariants)) & {str}
     ):
@@ -425,8 +439,30 @@ def explore(
             )
         settings["threads"] = 1
         own, given = parts(system, claims), {name: predicate for name, _, predicate in claims}
-        return _explored(system, lambda it: _core.explore_spec(own, settings, it), settings, progress, predicates=given)
+        more = {"predicates": given, "options": again}
+        return _explored(system, lambda it: _core.explore_spec(own, settings, it), settings, progress, **more)
     raise ParameterTypeError("system", system, "a Spec, a Cluster, or a specification of distlab.specs (not its class)")
+
+
+_REPEATED = (
+    "faults",
+    "max_depth",
+    "max_states",
+    "strategy",
+    "walks",
+    "seed",
+    "symmetry",
+    "reduction",
+    "all_violations",
+)
+"""The options of :func:`explore` that decide which states are visited."""
+
+
+def _repeatable(arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments of :func:`explore` with which the same states are visited again, without the defaults."""
+    defaults = explore.__kwdefaults__ or {}
+    given = {name: plain_numbers(arguments[name]) for name in _REPEATED}
+    return {name: it for name, it in given.items() if it != defaults[name]} | dict(arguments["of_cluster"])
 
 
 def _settings(
@@ -515,16 +551,17 @@ def _explored(
 ) -> Exploration:
     """Runs an exploration, and makes what it found an :class:`Exploration`."""
     begin = time.perf_counter()
-    with _bar(progress) as report:
+    with _bar(progress) as report, quietly():
         found = run(report)
     seconds = time.perf_counter() - begin
+    operations = found.pop("operations", None)
     violations = tuple(Counterexample._of(system, it, **more) for it in found.pop("counterexamples"))
     results = tuple(
         PropertyResult(name, claim, outcome, None if index is None else violations[index])
         for name, claim, outcome, index in found.pop("properties")
     )
     graph = found.pop("graph")
-    return Exploration(
+    result = Exploration(
         properties=results,
         violations=violations,
         coverage={kind: (taken, new) for kind, taken, new in found.pop("coverage")},
@@ -533,6 +570,39 @@ def _explored(
         deadlock=settings["deadlock"],
         **found,
     )
+    reason = _vacuity(result, system, more, operations) if result.ok else None
+    if reason is None:
+        return result
+    warn_vacuous(f"the exploration is vacuous: {reason}")
+    return replace(result, vacuous=reason)
+
+
+_WITHOUT_WORK = frozenset(("start", "crash", "recover", "cut", "heal"))
+"""Kinds of actions that a cluster has even if its nodes do nothing."""
+
+
+def _vacuity(
+    found: Exploration, system: Any, given: Mapping[str, Any], operations: tuple[int, bool, bool] | None
+) -> str | None:
+    """Return why an exploration without a violation shows nothing; None if it is evidence.
+
+    ``given`` has the user's ``predicates`` and ``calls``. ``operations`` is None except for a cluster: the number of
+    calls, whether any is answered, and whether any succeeds.
+    """
+    if found.complete and found.distinct <= 1:
+        return "there is only one state"
+    has_property = bool(found.properties)
+    if operations is not None:
+        calls, answered, succeeded = operations
+        in_python = len(python_nodes(system))
+        # An open request to a built-in system may be meant to abort: its invariants are checked all the same.
+        if found.complete and calls and not succeeded and (given["calls"] or in_python):
+            return "no call ever succeeds" if answered else "no call is ever answered"
+        if found.complete and found.coverage.keys() <= _WITHOUT_WORK:
+            return "no message, timer or call is ever handled"
+        if not given["predicates"] and in_python == len(system._world.names):
+            has_property = False  # the invariants of the built-in protocols say nothing about these nodes
+    return None if has_property or found.deadlock else "there is no property to check"
 
 
 @contextmanager
@@ -559,6 +629,7 @@ def _of_cluster(
     groups: Sequence[Sequence[str]] | None,
     progress: bool,
     given: Mapping[str, Any],
+    again: Mapping[str, Any],
 ) -> Exploration:
     """Explores a cluster from where it is; its counterexamples hold a fork that stands there."""
     if not isinstance(budget, Budget):
@@ -566,5 +637,5 @@ def _of_cluster(
     asked = setup(cluster, budget, invariants, groups, given)
     base = cluster.fork()
     predicates = {name: predicate for name, _, predicate in claims}
-    more = {"predicates": predicates, "calls": asked["calls"]}
+    more = {"predicates": predicates, "calls": asked["calls"], "options": again}
     return _explored(base, lambda it: base._world.explore(asked, claims, settings, it), settings, progress, **more)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Any, TypeAlias, cast, overload
 
 import numpy as np
@@ -14,6 +14,7 @@ from .. import _core, units
 from .._saved import Savable
 from ..clocks import Relation, Vector
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ..errors.vacuous import warn_vacuous
 from .records import Trace
 
 __all__ = ["Causality", "Cut", "causality"]
@@ -91,6 +92,9 @@ class Cut(Savable):
         snapshot must record.
     problem : str or None
         The first reason why the cut is inconsistent, in words; None if it is consistent.
+    vacuous : str or None
+        If the cut is consistent only because the trace has no delivered message, that reason. :meth:`Causality.cut`
+        then issues a :class:`distlab.VacuousWarning`.
     """
 
     consistent: bool
@@ -98,9 +102,16 @@ class Cut(Savable):
     skipped: list[tuple[int, int]]
     in_transit: list[tuple[int, int]]
     problem: str | None = None
+    vacuous: str | None = None
 
     def __bool__(self) -> bool:
         return self.consistent
+
+    def __repr__(self) -> str:
+        if self.vacuous:
+            return f"<Cut: vacuous: {self.vacuous}>"
+        shown = (f"{it.name}={getattr(self, it.name)!r}" for it in fields(self) if it.name != "vacuous")
+        return f"Cut({', '.join(shown)})"
 
 
 class Causality(Savable):
@@ -276,7 +287,11 @@ class Causality(Savable):
         else:
             messages, skipped, transit = self._core.cut_at(self._frontier(cut, given))
         problem = self._problem(messages, skipped)
-        return Cut(problem is None, messages, skipped, transit, problem)
+        vacuous = None
+        if problem is None and not (self.send >= 0).any():
+            vacuous = "the trace has no delivered message that could cross a cut"
+            warn_vacuous(f"the check of the cut is vacuous: {vacuous}")
+        return Cut(problem is None, messages, skipped, transit, problem, vacuous)
 
     def describe(self, event: int) -> str:
         """Describe an event in words: what happened, at which node, when, and its row."""

@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.vacuous import quietly
 from ..judging import records
 from ..judging.causality import Causality
 from ..judging.causality import Cut as Judged
@@ -85,7 +86,8 @@ def _cut(order: Causality, name: str, cut: Any, parameter: str) -> DrawnCut:
     elif isinstance(cut, str) or cut is None:
         allowed = "a count for each node, by name or in order, a mask of rows, or a set of rows"
         raise ParameterTypeError(parameter, cut, allowed)
-    judged = order.cut(cut)
+    with quietly():
+        judged = order.cut(cut)
     mask = np.asarray(cut) if not isinstance(cut, Mapping) else None
     if mask is None or mask.dtype != np.bool_:
         counts = order._frontier(cut, mask).astype(np.int64)

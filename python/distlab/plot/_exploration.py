@@ -89,6 +89,8 @@ def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None)
 
     ax.xaxis.set_major_locator(MaxNLocator(integer=True))
     style.legend(ax)
+    if vacuous := getattr(found, "vacuous", None):
+        ax.set_title(f"vacuous: {vacuous}", fontsize=10, loc="left")
     if alone:
         style.caption(ax, f"{found.distinct:,} distinct states", f"{found.generated:,} generated")
     return ax

@@ -145,6 +145,16 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         View::new(self, state)
     }
 
+    /// Returns the number of operations that are open at the start or will be invoked.
+    pub fn operation_count(&self) -> usize {
+        self.ops.len()
+    }
+
+    /// Returns the distinct replies that those operations got in the states seen so far.
+    pub fn replies(&self) -> impl Iterator<Item = &P::Reply> {
+        (0..self.tables.replies.len()).map(|it| &self.tables.replies.get(it).value)
+    }
+
     /// How many different situations of nodes have been seen, and how many different messages.
     pub fn remembered(&self) -> (u32, u32) {
         (self.tables.locals.len(), self.tables.messages.len())

@@ -1,7 +1,7 @@
 //! What an exploration found, as Python sees it.
 use numpy::PyArray1;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyList};
+use pyo3::types::{PyDict, PyList, PyTuple};
 
 use crate::check::explore::{Claim, Counterexample, Graph, Model, Outcome, Report, Stopped};
 
@@ -18,6 +18,14 @@ pub trait Show<M: Model> {
     ) -> PyResult<Bound<'py, PyAny>>;
     /// What happened before the first state of a counterexample, as actions.
     fn before<'py>(&self, _py: Python<'py>, _found: &Counterexample<M>) -> PyResult<Vec<Bound<'py, PyAny>>> {
+        Ok(Vec::new())
+    }
+    /// The replies along a counterexample, each as (number of the step, node, call, reply).
+    fn replies<'py>(
+        &self,
+        _py: Python<'py>,
+        _found: &Counterexample<M>,
+    ) -> PyResult<Vec<Bound<'py, PyTuple>>> {
         Ok(Vec::new())
     }
 }
@@ -107,6 +115,7 @@ fn path<'py, M: Model>(
     shown.set_item("actions", actions)?;
     shown.set_item("kinds", kinds)?;
     shown.set_item("before", show.before(py, found)?)?;
+    shown.set_item("replies", show.replies(py, found)?)?;
     shown.set_item("lasso", found.lasso)?;
     Ok(shown)
 }

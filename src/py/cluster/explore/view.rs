@@ -24,6 +24,8 @@ struct Seen<'a> {
     scene: &'a Scene,
 }
 
+static NODE_STATE: pyo3::sync::PyOnceLock<Py<PyAny>> = pyo3::sync::PyOnceLock::new();
+
 scoped_thread_local!(static SEEN: for<'a> Seen<'a>);
 
 /// Runs `body` with an object that stands for `view` until it returns.
@@ -63,12 +65,18 @@ impl PyView {
         with(|seen| Ok(seen.view.state(seen.scene.names.find(node)?).is_some()))
     }
 
-    /// A node's live state (None while it is down) and what is on its disk, as data.
+    /// A node's live state (None while it is down) and what is on its disk, as data. The attributes of a node written in
+    /// Python are keys too.
     fn state<'py>(&self, node: &Object<'py>) -> PyResult<Bound<'py, PyDict>> {
         let py = node.py();
         with(|seen| {
             let id = seen.scene.names.find(node)?;
-            let shown = PyDict::new(py);
+            let shown = if matches!(seen.view.spawned(id), Actor::Theirs(_)) {
+                let class = NODE_STATE.import(py, "distlab.exploring._node_state", "NodeState")?;
+                class.call1((node,))?.cast_into()?
+            } else {
+                PyDict::new(py)
+            };
             shown.set_item("state", shown::state(py, &seen.scene.names, seen.view.state(id))?)?;
             shown.set_item("disk", shown::disk(py, &seen.scene.names, seen.view.disk(id))?)?;
             Ok(shown)

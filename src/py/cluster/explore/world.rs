@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use distlab_data::Deserialize;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyString};
+use pyo3::types::{PyDict, PyString, PyTuple};
 
 use super::run::{Lock, run};
 use super::settings::Settings;
@@ -17,9 +17,9 @@ use crate::py::bridge::from_python;
 use crate::py::context::{Scene, in_scene};
 use crate::py::errors::class::UnexplorableError;
 use crate::py::errors::from_engine;
-use crate::py::fault;
 use crate::py::world::{Inner, PyWorld};
-use crate::sim::{Error, Invariants, NodeId};
+use crate::py::{fault, shown};
+use crate::sim::{Error, Invariants, NodeId, Outcome, Protocol};
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -135,6 +135,24 @@ impl Show<Worlds<Actor, PyJudge>> for Shown<'_> {
         let steps = self.worlds.steps(&found.states, &[]).map_err(|it| failure(&it))?;
         steps.iter().map(|it| self.inner.show_step(py, it)).collect()
     }
+
+    fn replies<'py>(
+        &self,
+        py: Python<'py>,
+        found: &Counterexample<Worlds<Actor, PyJudge>>,
+    ) -> PyResult<Vec<Bound<'py, PyTuple>>> {
+        let scene = &self.inner.scene;
+        let (mut answered, mut replies) = (BTreeSet::new(), Vec::new());
+        for (step, state) in found.states.iter().enumerate() {
+            for op in self.worlds.view(state).operations() {
+                let Some(reply) = op.reply.filter(|_| answered.insert(op.id.0)) else { continue };
+                let call = shown::call(py, &scene.names, op.call)?;
+                let reply = shown::reply(py, &scene.names, reply)?;
+                replies.push((step, name(py, scene, op.node), call, reply).into_pyobject(py)?);
+            }
+        }
+        Ok(replies)
+    }
 }
 
 /// Explores a world from where it is; see `distlab.exploring`.
@@ -186,6 +204,9 @@ pub fn explore<'py>(
     }
     let shown = Shown { worlds: &worlds, inner: &inner };
     let report = in_scene(&inner.scene, || show::report(py, &worlds, &shown, &found, ran.timed_out))?;
+    let succeeded = in_scene(&inner.scene, || worlds.replies().any(|it| Actor::outcome(it) == Outcome::Ok));
+    report
+        .set_item("operations", (worlds.operation_count(), worlds.replies().next().is_some(), succeeded))?;
     Ok(report)
 }
 
