@@ -432,11 +432,7 @@ def explore(
         if symmetry is not False and getattr(system, "representative", None) is None:
             raise ParameterError("symmetry", symmetry, "False, or a specification with a method representative(state)")
         if reduction:
-            raise ParameterError(
-                "reduction",
-                reduction,
-                "False: for specifications written in Python there is no reduction",
-            )
+            raise ParameterError("reduction", reduction, "False: for specifications written in Python there is none")
         settings["threads"] = 1
         own, given = parts(system, claims), {name: predicate for name, _, predicate in claims}
         more = {"predicates": given, "options": again}
