@@ -709,7 +709,7 @@ pub struct Step<'a, P: Protocol> {
 pub struct Broken {
     /// Its name.
     pub invariant: Label,
-    /// What was seen, in words.
+    /// The violation in words. Write a node as `{id:?}`: the world replaces that by the name of the node.
     pub detail: String,
 }
 

@@ -278,6 +278,14 @@ impl Generator {
         self.admit(Arrival { at, client })
     }
 
+    /// Returns `true` if this is a closed loop of `client` that has begun and has more to request.
+    pub(crate) fn waits_for_replies(&self, client: NodeId, now: Time) -> bool {
+        let Workload { clients, from, until, limit, .. } = &self.workload;
+        let has_more =
+            until.is_none_or(|until| now < until) && limit.is_none_or(|limit| self.arrivals < limit);
+        !self.is_open() && *from <= now && has_more && clients.contains(&client)
+    }
+
     fn is_open(&self) -> bool {
         !matches!(self.workload.arrivals, Arrivals::Closed { .. })
     }

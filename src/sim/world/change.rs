@@ -233,6 +233,7 @@ impl<P: Protocol> World<P> {
         if !std::mem::take(&mut node.machine.down) {
             return Ok(());
         }
+        self.resume_closed_loops(id);
         self.start(id).map(drop)
     }
 

@@ -81,11 +81,25 @@ impl<P: Protocol> World<P> {
         };
         let broken = watch.report.drain(..).find(counts);
         let Some(Broken { invariant, detail }) = broken else { return Ok(()) };
+        let detail = with_names(&detail, nodes);
         let (seed, step, time) = (self.seed, self.core.metrics.events, self.core.now);
         let violation = Violation { invariant, detail, seed, step, time, node };
         self.violation = Some(violation.clone());
         Err(Error::Invariant(Box::new(violation)))
     }
+}
+
+/// Replaces each `NodeId(4)` in the detail of a violation by the name of that node, which monitors do not know.
+fn with_names<P: Protocol>(detail: &str, nodes: &[Node<P>]) -> String {
+    const MARK: &str = "NodeId(";
+    let mut parts = detail.split(MARK);
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        let named = part
+            .split_once(')')
+            .and_then(|(index, rest)| Some([nodes.get(index.parse::<usize>().ok()?)?.name(), rest]));
+        text + &named.unwrap_or([MARK, part]).concat()
+    })
 }
 
 fn see<P: Protocol>(node: &Node<P>, now: Time) -> NodeView<'_, P> {

@@ -2,7 +2,7 @@
 use crate::sim::error::Error;
 use crate::sim::history::Op;
 use crate::sim::operation::{Access, Request, Verb};
-use crate::sim::protocol::{NodeId, Protocol};
+use crate::sim::protocol::{NodeId, OpId, Protocol};
 use crate::sim::workload::{Arrival, Generator, Workload};
 
 use super::{Event, World};
@@ -34,6 +34,34 @@ impl<P: Protocol> World<P> {
         }
         self.core.loads.push(generator);
         Ok(number)
+    }
+
+    /// Returns the workloads that were started, in the order of their numbers.
+    pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
+        self.core.loads.iter().map(Generator::workload)
+    }
+
+    /// Lets the closed loops of a restarting node go on. The operation that each was waiting for stays unanswered, so
+    /// its outcome is unknown.
+    pub(super) fn resume_closed_loops(&mut self, client: NodeId) {
+        let core = &mut self.core;
+        let is_active = |load: &u32| core.loads[*load as usize].waits_for_replies(client, core.now);
+        let mut loads: Vec<u32> = (0..core.loads.len() as u32).filter(is_active).collect();
+        let mut index = core.history.ops().len() as u64;
+        while index > 0 && !loads.is_empty() {
+            index -= 1;
+            let op = core.history.op(OpId(index)).expect("the index is within the history");
+            let Some(place) = loads.iter().position(|&it| (it, client) == (op.load, op.node)) else {
+                continue;
+            };
+            let load = loads.remove(place); // this is the client's latest operation in that workload
+            if op.answer.is_none()
+                && core.abandoned.insert(OpId(index))
+                && let Some(Arrival { at, client }) = core.loads[load as usize].after_reply(client, core.now)
+            {
+                core.queue.push(at, Event::Next { load, client });
+            }
+        }
     }
 
     /// A workload asks the next thing.

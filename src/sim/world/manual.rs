@@ -326,16 +326,23 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// As [`World::step`]; [`Error::Budget`] after more than `most` events.
     pub fn settle(&mut self, most: u64) -> Result<u64, Error> {
-        let mut events = 0;
+        self.settle_from(0, most)
+    }
+
+    /// Returns the event that [`settle`](Self::settle) would deliver next.
+    #[doc(hidden)]
+    pub fn next_to_settle(&self) -> Option<u64> {
+        let is_quiet = |event: &Event<P>| {
+            matches!(event, Event::Timer { .. } | Event::Fault(_) | Event::Next { .. } | Event::Wander { .. })
+        };
+        self.core.queue.in_order().into_iter().find(|(_, _, event)| !is_quiet(event)).map(|(_, id, _)| id)
+    }
+
+    /// As [`settle`](Self::settle), when the caller has already delivered `events` of the `most`.
+    #[doc(hidden)]
+    pub fn settle_from(&mut self, mut events: u64, most: u64) -> Result<u64, Error> {
         loop {
-            let is_quiet = |event: &Event<P>| {
-                matches!(
-                    event,
-                    Event::Timer { .. } | Event::Fault(_) | Event::Next { .. } | Event::Wander { .. }
-                )
-            };
-            let next = self.core.queue.in_order().into_iter().find(|(_, _, event)| !is_quiet(event));
-            let Some(id) = next.map(|(_, id, _)| id) else { return Ok(events) };
+            let Some(id) = self.next_to_settle() else { return Ok(events) };
             if events == most {
                 let (what, name) = ("events to settle".into(), "(any)".into());
                 return Err(Error::Budget {

@@ -37,7 +37,7 @@ use super::protocol::{Input, NodeId, OpId, Protocol, Storage, Time};
 use super::queue::{MOST_PENDING, Queue};
 use super::trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
 use super::workload::Generator;
-use crate::sim::SortedMap;
+use crate::sim::{SortedMap, SortedSet};
 
 pub use invariants::Invariants;
 use invariants::Watch;
@@ -180,6 +180,9 @@ struct Core<P: Protocol> {
     lasted: Time,
     #[serde(default)]
     watchers: Watchers,
+    /// Operations of closed loops that were open when their node restarted. Their clients no longer wait for them.
+    #[serde(default)]
+    abandoned: SortedSet<OpId>,
 }
 
 /// A deterministic world of nodes.
@@ -230,6 +233,7 @@ impl<P: Protocol> World<P> {
             transits: Transits::default(),
             lasted: 0,
             watchers: Watchers::default(),
+            abandoned: SortedSet::new(),
         };
         Self {
             seed,

@@ -287,6 +287,9 @@ impl<P: Protocol> Core<P> {
         let Some(answered) = self.history.answer(op, self.now, reply) else { return };
         let (load, client) = (answered.load, answered.node);
         self.metrics.replies += 1;
+        if !self.abandoned.is_empty() && self.abandoned.remove(&op) {
+            return; // the client has already gone on
+        }
         let Some(generator) = self.loads.get_mut(load as usize) else { return };
         if let Some(Arrival { at, client }) = generator.after_reply(client, self.now) {
             self.queue.push(at, Event::Next { load, client });
