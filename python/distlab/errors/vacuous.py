@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import sys
 import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from types import FrameType
 
-__all__ = ["VacuousWarning", "warn_vacuous"]
+__all__ = ["VacuousWarning", "quietly", "warn_vacuous"]
+
+_QUIET = ContextVar("quiet", default=False)
 
 
 class VacuousWarning(RuntimeWarning):
@@ -25,8 +30,23 @@ class VacuousWarning(RuntimeWarning):
     __module__ = "distlab"
 
 
+@contextmanager
+def quietly() -> Iterator[None]:
+    """Issue no :class:`VacuousWarning` inside the block. Results still have their ``vacuous``.
+
+    For callers that report vacuity themselves, and around predicates, which also see the empty history of early states.
+    """
+    token = _QUIET.set(True)
+    try:
+        yield
+    finally:
+        _QUIET.reset(token)
+
+
 def warn_vacuous(reason: str) -> None:
     """Issue a :class:`VacuousWarning`, attributed to the first caller outside this package."""
+    if _QUIET.get():
+        return
     level = 1
     frame: FrameType | None = sys._getframe()
     while frame is not None and str(frame.f_globals.get("__name__")).partition(".")[0] == "distlab":

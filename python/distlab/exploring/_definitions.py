@@ -6,16 +6,20 @@ import ast
 import builtins
 import inspect
 import linecache
+import math
 import symtable
 import sys
 import textwrap
-from collections import namedtuple
+from collections import Counter, OrderedDict, defaultdict, deque, namedtuple
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from enum import Enum
-from types import BuiltinFunctionType, FunctionType, ModuleType
+from functools import partial
+from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
+
+import numpy as np
 
 from .._shared_lists import functions_of
 
@@ -32,18 +36,34 @@ class Definitions:
         The code.
     written : dict of str to type or function
         By their names, what is written out, since no test can import it.
+    missing : list of str
+        Descriptions of what could not be written as code. The code has ``...`` there, and must not be run as it is.
     """
 
     def __init__(self) -> None:
         self.lines: list[str] = []
         self.written: dict[str, Any] = {}
-        self._known: set[str] = set()
+        self.missing: list[str] = []
+        self._known: dict[str, Any] = {}
 
     def use(self, thing: Any, name: str = "") -> str:
         """Define a class or function under its own name or another one. Return the name."""
         name = name or str(thing.__name__)
         self._define(name, thing)
         return name
+
+    def use_classes_in(self, value: Any) -> None:
+        """Define the classes of the dataclasses, named tuples and Enum members that a value contains."""
+        is_record = is_dataclass(value) and not isinstance(value, type)
+        if is_record or isinstance(value, Enum) or (isinstance(value, tuple) and hasattr(value, "_fields")):
+            self.use(type(value))
+        if is_record:
+            value = [getattr(value, it.name) for it in fields(value)]
+        if isinstance(value, Mapping):
+            value = list(value.items())
+        if isinstance(value, list | tuple | set | frozenset | deque):
+            for it in value:
+                self.use_classes_in(it)
 
     def code(self, value: Any) -> str:
         """Return a value, such as a state of a specification, as code; define the classes that it names."""
@@ -62,15 +82,47 @@ class Definitions:
             kind = "frozenset" if isinstance(value, frozenset) else "set"
             return f"{kind}([{', '.join(sorted(map(self.code, value)))}])"
         if isinstance(value, Mapping):
-            return f"{{{', '.join(f'{self.code(key)}: {self.code(it)}' for key, it in value.items())}}}"
-        if isinstance(value, type | FunctionType | BuiltinFunctionType) and value.__name__.isidentifier():
+            return self._mapping(value)
+        if isinstance(value, deque):
+            return f"{self.use(deque)}({self.code(list(value))}, {value.maxlen})"
+        if callable(value):
+            return self._callable(value)
+        return self._scalar(value.item() if isinstance(value, np.generic) else value)
+
+    def _mapping(self, value: Mapping[Any, Any]) -> str:
+        plain = f"{{{', '.join(f'{self.code(key)}: {self.code(it)}' for key, it in value.items())}}}"
+        if isinstance(value, defaultdict):
+            return f"{self.use(defaultdict)}({self.code(value.default_factory)}, {plain})"
+        return f"{self.use(type(value))}({plain})" if isinstance(value, Counter | OrderedDict) else plain
+
+    def _callable(self, value: Any) -> str:
+        if isinstance(value, partial):
+            named = (f"{name}={self.code(it)}" for name, it in value.keywords.items())
+            return f"{self.use(partial)}({', '.join([*map(self.code, (value.func, *value.args)), *named])})"
+        if isinstance(value, MethodType):
+            return f"{self.code(value.__self__)}.{value.__name__}"
+        if not isinstance(value, type | FunctionType | BuiltinFunctionType):
+            return self._lacking(value)
+        if value.__name__.isidentifier():
             return self.use(value)
-        return repr(value) if _is_code(repr(value)) else "..."
+        names = ("holds" if number == 1 else f"holds_{number}" for number in range(1, len(self._known) + 2))
+        return self.use(value, next(it for it in names if self._known.get(it, value) is value))
+
+    def _scalar(self, value: Any) -> str:
+        if isinstance(value, float) and not math.isfinite(value):
+            return f"float('{value}')"
+        return repr(value) if isinstance(value, range) or _is_literal(repr(value), value) else self._lacking(value)
+
+    def _lacking(self, value: Any) -> str:
+        self.missing.append(f"an object of the class {type(value).__qualname__}")
+        return "..."
 
     def _define(self, name: str, value: Any) -> None:
+        if name in self._known and not _is_same(self._known[name], value):
+            self.missing.append(f"another name for one of the two different values called {name}")
         if name in self._known or getattr(builtins, name, None) is value:
             return
-        self._known.add(name)  # before what it names, which may name it
+        self._known[name] = value  # before what it names, which may name it
         if isinstance(value, ModuleType):
             self.lines.append(f"import {value.__name__}" + (f" as {name}" if name != value.__name__ else ""))
         elif (place := _place(name, value)) is not None:
@@ -81,12 +133,14 @@ class Definitions:
         elif isinstance(value, type | FunctionType):
             self._write_out(name, value)
         else:
+            before = len(self.missing)
             self.lines.append(f"{name} = {self.code(value)}")
+            self.missing[before:] = [f"{it}, in {name}" for it in self.missing[before:]]
 
     def _write_out(self, name: str, value: Any) -> None:
         self.written[name] = value
         try:
-            text = _text(name, value)
+            text = self._text(name, value)
             named = set(_named(symtable.symtable(text, name, "exec")))
         except (OSError, TypeError, SyntaxError):
             self.lines.append(self._short_form(name, value))
@@ -100,23 +154,68 @@ class Definitions:
     def _short_form(self, name: str, value: Any) -> str:
         """A named tuple, which needs no class statement; of anything else without source code, a place to fill in."""
         if not hasattr(value, "_field_defaults"):
+            self.missing.append(f"{name}, whose source code is not available")
             return f"{name} = ...  # as you have defined it"
         defaults = tuple(value._field_defaults.values())
         given = f"{value.__name__!r}, {value._fields!r}" + (f", defaults={self.code(defaults)}" if defaults else "")
         return f"{name} = {self.use(namedtuple)}({given})"
 
-
-def _text(name: str, value: Any) -> str:
-    """The source code that defines a class or function under a name."""
-    if value.__name__ != "<lambda>":
+    def _text(self, name: str, value: Any) -> str:
+        """Return the source code that defines a class or function under a name, with the values that it has now."""
+        if value.__name__ == "<lambda>":
+            found = _lambda_of(value.__code__, ast.parse("".join(inspect.findsource(value)[0])))
+            self._pin_defaults(found.args, value)
+            return f"{name} = {ast.unparse(found)}\n"
         own = textwrap.dedent(_text_of_class(value) if isinstance(value, type) else inspect.getsource(value))
+        tree = ast.parse(own).body[0]
+        if isinstance(tree, ast.ClassDef):
+            own += "".join(f"{tree.name}.{key} = {self.code(it)}\n" for key, it in _set_later(value, tree))
+        elif isinstance(tree, ast.FunctionDef) and self._pin_defaults(tree.args, inspect.unwrap(value)):
+            own = ast.unparse(tree) + "\n"
         return own if value.__name__ == name else f"{own}{name} = {value.__name__}\n"
-    line = value.__code__.co_firstlineno
-    tree = ast.parse("".join(inspect.findsource(value)[0]))
-    found = [it for it in ast.walk(tree) if isinstance(it, ast.Lambda) and it.lineno == line]
+
+    def _pin_defaults(self, arguments: ast.arguments, function: FunctionType) -> bool:
+        """Replace defaults such as ``n=n`` by their values, and return whether there are any that are not constants."""
+        if all(it is None or isinstance(it, ast.Constant) for it in (*arguments.defaults, *arguments.kw_defaults)):
+            return False
+
+        def pinned(value: Any) -> ast.expr:
+            return ast.parse(self.code(value), mode="eval").body
+
+        named = function.__kwdefaults__ or {}
+        arguments.defaults = [pinned(it) for it in function.__defaults__ or ()]
+        arguments.kw_defaults = [pinned(named[it.arg]) if it.arg in named else None for it in arguments.kwonlyargs]
+        return True
+
+
+def _lambda_of(code: CodeType, tree: ast.Module) -> ast.Lambda:
+    """Return the lambda that was compiled to this code: of those on its line, the innermost that contains all of it."""
+    spans = [(line, column) for line, _, column, end in code.co_positions() if line and column is not None and end]
+
+    def contains(it: ast.expr) -> bool:
+        return all((it.lineno, it.col_offset) <= at < (it.end_lineno or 0, it.end_col_offset or 0) for at in spans)
+
+    found = [it for it in ast.walk(tree) if isinstance(it, ast.Lambda) and it.lineno == code.co_firstlineno]
+    if len(found) > 1 and spans:
+        found = [it for it in found if contains(it)][-1:]
     if len(found) != 1:
-        raise OSError("several on one line")
-    return f"{name} = {ast.unparse(found[0])}\n"
+        raise OSError("several lambdas on one line")
+    return found[0]
+
+
+def _set_later(kind: type, tree: ast.ClassDef) -> Iterator[tuple[str, Any]]:
+    """Yield the constants of a class that its source code does not have, or has with another literal value."""
+    written: dict[str, ast.expr | None] = {}
+    for it in tree.body:
+        if isinstance(it, ast.Assign | ast.AnnAssign):
+            targets = it.targets if isinstance(it, ast.Assign) else [it.target]
+            written |= {ast.unparse(target): it.value for target in targets}
+    for key, value in vars(kind).items():
+        if key.startswith("_") or not isinstance(value, bool | int | float | str | None) or isinstance(value, Enum):
+            continue
+        node = written.get(key)
+        if node is None or (isinstance(node, ast.Constant) and node.value != value):
+            yield key, value
 
 
 def _text_of_class(value: type) -> str:
@@ -165,9 +264,13 @@ def _around(value: Any) -> dict[str, Any]:
     return found
 
 
-def _is_code(text: str) -> bool:
+def _is_literal(text: str, value: Any) -> bool:
+    """Return whether ``text`` is a Python literal that is equal to ``value``."""
     try:
-        ast.parse(text, mode="eval")
-    except SyntaxError:
+        return _is_same(ast.literal_eval(text), value)
+    except (SyntaxError, ValueError):
         return False
-    return True
+
+
+def _is_same(one: Any, other: Any) -> bool:
+    return one is other or (type(one) is type(other) and (one == other) is True)
