@@ -279,7 +279,7 @@ def test_every_flipped_byte_is_noticed():
         (lambda c: c.skew("n0"), dl.ParameterError, "offset"),
         (lambda c: c.pending(colour="red"), dl.ParameterError, "filter"),
         (lambda c: c.set_trace("loud"), dl.ParameterError, "level"),
-        (lambda c: c.watch(["Luck"]), dl.ParameterError, "ElectionSafety"),
+        (lambda c: c.watch(["Luck"]), dl.ParameterError, "declare no @dl.invariant"),
         (lambda c: c.inject("n0", "n1", object()), dl.SerializationError, "object"),
     ],
 )

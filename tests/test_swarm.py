@@ -199,7 +199,8 @@ def test_rules_that_matter_in_rare_situations_are_provoked(protocol, mutants):
 
 def test_what_breaks_where_the_rule_is_kept_is_not_counted():
     """A master whose clock jumps is wrong, whatever its daemons make of it."""
-    card = dl.scorecard(dl.TrueTime, mutants=["no_wait"], runs=3, until="2s", offsets={"dc0.gps0": "1s"})
+    with pytest.warns(dl.VacuousWarning, match="fails without the mutant too"):
+        card = dl.scorecard(dl.TrueTime, mutants=["no_wait"], runs=3, until="2s", offsets={"dc0.gps0": "1s"})
     assert card.missed == ["no_wait"]
 
 

@@ -25,7 +25,7 @@ const PACKAGE: [&[&str]; 14] = [
     &["_above", "_core", "_lazy", "_moved", "_shared_lists", "notebooks"],
     &["errors"],
     &["_extras", "_saved", "_set_warnings", "_sorted_sets", "units"],
-    &["_checked", "_setting"],
+    &["_checked", "_setting", "_watchdog"],
     &["_arguments", "distributions", "frames"],
     &["arrow", "clocks"],
     &["concurrency", "hashing", "judging", "mapreduce", "memory"],

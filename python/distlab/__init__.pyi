@@ -4,6 +4,7 @@ from ._core import Context as Context, View as View, __version__ as __version__
 from .cluster import Cluster as Cluster, Op as Op, load as load
 from .cluster.contents import Content as Content, Generated as Generated, Zeros as Zeros
 from .cluster.faults import FaultVerbs as FaultVerbs, Hazard as Hazard, Schedule as Schedule
+from .cluster.invariants import invariant as invariant
 from .cluster.network import Disk as Disk, Network as Network
 from .cluster.node import Node as Node
 from .cluster.plan import Plan as Plan
@@ -38,10 +39,11 @@ from .errors import (
     TransactionAborted as TransactionAborted, TransactionPending as TransactionPending,
 )
 from .experiments.elections import election_times as election_times
+from .experiments.failure import Failure as Failure
 from .experiments.ordeal import endure as endure
 from .experiments.promises import Promises as Promises, promises as promises
 from .experiments.scorecard import Scorecard as Scorecard, scorecard as scorecard
-from .experiments.swarm import Failure as Failure, Swarm as Swarm, swarm as swarm
+from .experiments.swarm import Swarm as Swarm, swarm as swarm
 from .experiments.sweep import Sweep as Sweep, sweep as sweep
 from .experiments.volumes import (
     Throughput as Throughput, chain_throughput as chain_throughput, unavailability_times as unavailability_times,

@@ -269,6 +269,19 @@ class World:
     def status(self, node: _Node) -> dict[str, Any]:
         """Return a few named facts about a node; if it is down, those with which it will restart."""
 
+    def python_nodes(self) -> dict[str, Any]:
+        """Return the nodes written in Python by name, as they were when they joined. Do not change them."""
+
+    @property
+    def last_node(self) -> str | None:
+        """The name of the node that handled the last event."""
+
+    def observe(self, observer: Callable[[], Any] | None) -> None:
+        """Call a function after every event and every other change of the world. None removes it."""
+
+    def workloads(self) -> list[dict[str, Any]]:
+        """Return the workloads that were started, in the form that ``add_load`` takes."""
+
     def object(self, node: _Node) -> Any:
         """Return the object of a node written in Python (None while it is down). Do not change it."""
 
@@ -554,13 +567,13 @@ class Context:
     def relay(self, to: str, msg: Any) -> None:
         """Forward ``msg`` while the message that is being handled still arrives, from its first byte (cut-through)."""
 
-    def arm(self, name: str, span: _Duration | tuple[_Duration, _Duration]) -> None:
-        """Set the timer ``name`` to fire after ``span`` on this node's clock, replacing an earlier setting."""
+    def arm(self, name: Any, span: _Duration | tuple[_Duration, _Duration]) -> None:
+        """Set the timer ``name`` (any data) to fire after ``span`` on this node's clock, replacing an earlier setting."""
 
-    def work(self, name: str, *, disk: int | str) -> None:
+    def work(self, name: Any, *, disk: int | str) -> None:
         """Set the timer ``name`` to fire when the disk has read or written ``disk`` bytes, after earlier requests."""
 
-    def disarm(self, name: str) -> None:
+    def disarm(self, name: Any) -> None:
         """Cancel the timer ``name`` if it is set."""
 
     def watch(self, node: str, after: _Duration | None = None) -> None:
@@ -647,6 +660,12 @@ def explore_named(
     named: Any, settings: Mapping[str, Any], progress: Callable[[int, int, int, int, int], Any] | None = None
 ) -> dict[str, Any]:
     """Explore a built-in specification, given by name."""
+
+def running_handlers() -> list[tuple[int, int, Any]] | None:
+    """Return the running handler calls as ``(serial, thread, object)``; None if the watchdog thread is to end."""
+
+def reset_watchdog() -> None:
+    """Forget the watchdog thread and the calls of other threads, after a fork of the process."""
 
 def nanoseconds(value: _Duration, parameter: str = "duration") -> int:
     """Convert a duration to nanoseconds: float seconds, text such as ``"150ms"``, or a ``timedelta``."""

@@ -16,11 +16,13 @@ from ..judging.records import table
 from ..units import Duration
 from .by_hand import ByHand
 from .faults import Call, FaultVerbs, Hazard
+from .invariants import Invariants, Monitored
 from .journal import journaled
 from .network import Disk, Network
 from .observed import Observed
 from .operation import Op
 from .options import ClusterOptions, TraceLevel, as_data, closed, hand_on, spell_out
+from .own_nodes import OwnNodes
 from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
 from .provocation import Limit, Provocation
@@ -40,7 +42,7 @@ __all__ = ["Cluster", "Op"]
 _ZONES = "lists of names of nodes"
 
 
-class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
+class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable):
     """A simulated cluster: nodes, their network and disks, and a clock. The same seed gives the same run.
 
     Create one with a protocol's class, such as :class:`distlab.Raft`, or with :meth:`of` from your own nodes.
@@ -61,9 +63,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
     trace : {"summary", "off", "full"}
         What to record: ``"summary"`` is faults and notes, ``"off"`` nothing, ``"full"`` also every message, timer,
         call, write and commit.
-    check_invariants : bool or list of str
-        Whether to check the protocols' invariants after every step: all (True), or those named. If one does not hold,
-        :class:`InvariantViolation` is raised, and the cluster cannot run any further.
+    check_invariants : bool, list of str, or mapping of str to callable
+        The invariants to check after every step, as for :meth:`watch`: all (True), those named, or all and further
+        predicates. If one does not hold, :class:`InvariantViolation` is raised, and the cluster cannot run any further.
     manual : bool
         Whether events happen only when you trigger them (``deliver``, ``fire``, ``settle`` ...).
     limits : mapping, optional
@@ -88,7 +90,6 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
     _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # what one may do to a node of it in a player
     tolerance: Tolerance = Tolerance()
     """The faults that the protocol tolerates."""
-    _roles: ClassVar[tuple[str, ...]] = ()  # what of a node's status["role"] a fault may name in its place
     _provoked: ClassVar[Mapping[str, Provocation]] = {}  # where a mutant is looked for, if not in any run
     _limit: ClassVar[Limit | None] = None  # what breaks its promise
     _loaded: int = 0  # how many workloads there are
@@ -105,7 +106,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
         disk: Disk | None = None,
         service: Any = None,
         trace: TraceLevel = "summary",
-        check_invariants: bool | Iterable[str] = False,
+        check_invariants: Invariants = False,
         manual: bool = False,
         limits: Mapping[str, int] | None = None,
     ) -> None:
@@ -119,6 +120,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
         if check_invariants is not False:
             self.watch(check_invariants)
         self._deeds.clear()  # all that was part of making it
+        if type(self) is Cluster and self._made is not None:  # the caller may change its node objects later
+            options = {name: it for name, it in self._made[1].items() if name != "nodes"}
+            self._made = ({**nodes, **self._world.python_nodes()},), options
 
     def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         """Makes the world, as settings for the simulator say, and starts its nodes."""
@@ -314,6 +318,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
         copy._world = self._world.fork(None if seed is None else units.seed(seed))
         copy._agenda = list(self._agenda)
         copy._forget_others()
+        copy._connect()
+        if seed is not None:
+            copy._record("fork", {"seed": seed})
         return copy
 
     @journaled
@@ -399,6 +406,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
         if cls._protocol and not is_one:
             raise ParameterError("source", world.names, f"a saved {cls.__name__}")
         cluster._restore()
+        cluster._watch_again(notes.get(_PREDICATES, ()))
         return cluster
 
     @classmethod
@@ -409,6 +417,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
     def _notes(self) -> dict[str, Any]:
         """What is saved beside the world, as data."""
         own: dict[str, Any] = {"tolerance": self.tolerance} if "tolerance" in vars(self) else {}
+        if self._checked:
+            own[_PREDICATES] = list(self._checked)
         if self._agenda:
             own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._agenda if isinstance(it, Call)]
         return {_SYSTEM: self._protocol, **own} | {name: getattr(self, name) for name in self._all_kept()}
@@ -430,7 +440,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
     @classmethod
     def _refuse_later(cls, notes: Mapping[str, Any]) -> None:
         """Refuse the file of a later version if that has saved more than this one knows."""
-        known = {_SYSTEM, _AGENDA, LATER, PROGRAMS, "tolerance", *cls._all_kept()}
+        known = {_SYSTEM, _AGENDA, _PREDICATES, LATER, PROGRAMS, "tolerance", *cls._all_kept()}
         refuse_later(cls.__name__, notes.get(LATER), set(notes) - known)
 
     @classmethod
@@ -454,7 +464,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Repeatable):
     def _put_clients(self, start: float, until: float) -> None:
         """Start the workload during which the cluster must tolerate faults."""
         if self.tolerance.load is not None:
-            self.workload(**self.tolerance.load, start=start, until=until)  # type: ignore[attr-defined]
+            self.workload(**self.tolerance.load, start=start, until=until)
 
     # -- exploring ------------------------------------------------------------------------------------
 
@@ -622,12 +632,12 @@ def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> 
     plain = Cluster._of(world, notes)
     facade = _guessed(plain) if _SYSTEM not in notes else _named(notes[_SYSTEM])
     facade._refuse_later(notes)
-    if facade is Cluster:
-        return plain
-    cluster = facade._of(world, notes)
+    cluster = plain if facade is Cluster else facade._of(world, notes)
     cluster._restore()
-    # What only looks like one lacks what that keeps.
-    return cluster if all(hasattr(cluster, name) for name in facade._all_kept()) else plain
+    if not all(hasattr(cluster, name) for name in facade._all_kept()):  # it only resembles that system
+        cluster = plain
+    cluster._watch_again(notes.get(_PREDICATES, ()))
+    return cluster
 
 
 _SYSTEM = "system"
@@ -635,6 +645,9 @@ _SYSTEM = "system"
 
 _AGENDA = "agenda"
 """Among them: the calls that are planned."""
+
+_PREDICATES = "predicates"
+"""Key of the saved names of the watched invariants that are written in Python."""
 
 _facades: dict[str, type[Cluster]] = {}
 """By protocol, of those systems that were imported."""

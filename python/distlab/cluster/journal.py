@@ -5,17 +5,15 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import fields, is_dataclass
 from functools import wraps
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self, TypeVar, cast
-
-import numpy as np
 
 from .. import units
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
 from . import watching
 from .plan import Plan, brief, from_core
+from .source import Source, refusal
 
 if TYPE_CHECKING:
     from . import Cluster
@@ -43,7 +41,8 @@ class Deed(NamedTuple):
     events : int or None
         How many events had happened, if other events of the same time were still to come; or :data:`BY_HAND`.
     name : str
-        The method of the cluster; or, if ``again`` is given, the function of the package.
+        The method of the cluster; or, if ``again`` is given, the function of the package. Empty for a part of an
+        earlier call that ``again`` of that call does not repeat.
     arguments, options
         The positional and keyword arguments.
     again : callable, optional
@@ -69,6 +68,9 @@ class Deed(NamedTuple):
             self.again(cluster)
         elif self.name == "manual":
             cluster.manual = self.arguments[0]
+        elif self.name == "fork":
+            cluster._world = cluster._world.fork(self.options["seed"])
+            cluster._connect()
         else:
             options = {name: _in(cluster, it) for name, it in self.options.items()}
             getattr(cluster, self.name)(*(_in(cluster, it) for it in self.arguments), **options)
@@ -80,14 +82,16 @@ class Deed(NamedTuple):
             return Plan([(units.seconds(self.now_ns), from_core(self.arguments[0]))])
         return next((it for it in self.arguments if isinstance(it, Plan)), Plan())
 
-    def code(self) -> str:
+    def code(self, source: Source) -> str:
         """Return Python code that repeats the call."""
         if self.name == "_plan_faults":
             return f"{self.faults.to_code()}.apply(cluster)"
         if self.name == "manual":
             return f"cluster.manual = {self.arguments[0]}"
         arguments = (brief(self.faults[0][1]),) if self.name == "strike" else self.arguments
-        listed = _listed(arguments, self.options)
+        listed = source.arguments(arguments, self.options)
+        if self.name == "fork":
+            return f"cluster = cluster.fork({listed})"
         return f"cluster.{self.name}({listed})" if self.again is None else f"dl.{self.name}(cluster, {listed})"
 
 
@@ -151,13 +155,21 @@ class Journal:
             yield
         except BaseException as error:
             after = world.fingerprint, world.events, world.now, len(world.names)
-            if after == before or isinstance(error, (ParameterError, ParameterTypeError, UnknownNode)):
+            # In a call that runs the cluster, a handler may be the one whose argument was refused.
+            is_refused = isinstance(error, (ParameterError, ParameterTypeError, UnknownNode))
+            has_no_effect = after == before and not isinstance(error, InvariantViolation)
+            if has_no_effect or (is_refused and world.events == before[1]):
                 del self._deeds[count:]  # it was refused, or has come to nothing
             raise
         finally:
             self._is_writing = False
         if again is not None and count < MOST:
             self._deeds[count] = self._deeds[count]._replace(ended_ns=world.now)
+
+    def _record(self, name: str, options: Mapping[str, Any]) -> None:
+        """Record a call that has already been made."""
+        with self._written(name, (), options):
+            pass
 
     @contextmanager
     def _on_its_own(self) -> Iterator[None]:
@@ -176,7 +188,9 @@ class Journal:
     def _diary(self) -> Diary:
         """What is known of the run so far, to be asked later."""
         cluster = cast("Cluster", self)
-        is_there = cluster.manual or self._is_writing or self._is_inside
+        last = next((it for it in reversed(self._deeds) if it.name and not it.inside), None)
+        has_run = last is not None and last.again is not None and last.ended_ns in (0, cluster._world.now)
+        is_there = cluster.manual or self._is_writing or self._is_inside or has_run
         run = (cluster.seed, cluster._world.now, is_there, type(cluster), vars(self).get("tolerance"))
         return Diary(*run, self._made, tuple(self._deeds), self._left_out)
 
@@ -209,14 +223,20 @@ class Diary(NamedTuple):
         """All faults that were applied or planned."""
         return Plan(fault for deed in self.deeds for fault in deed.faults)
 
-    def code(self) -> str:
-        """Return Python code that creates the cluster again, as ``cluster``, and repeats the calls."""
+    def code(self, source: Source | None = None) -> str:
+        """Return Python code that creates the cluster again, as ``cluster``, and repeats the calls.
+
+        The definitions that the code needs are added to ``source``.
+        """
+        source, lines, now = source or Source(), [], 0
         if self.made is None:
-            return "cluster = ...  # it was read from a file: dl.load(path)"
-        lines, now = [f"cluster = dl.{self.kind.__name__}({_listed(*self.made)})"], 0
+            source.require("cluster", "it was loaded from a file: cluster = dl.load(path)")
+        else:
+            lines.append(f"cluster = {source.code(self.kind)}({source.arguments(*self.made)})")
         if self.tolerance is not None:
-            lines.append(f"cluster.tolerance = {source(self.tolerance)}")
-        for place, deed in enumerate(self.deeds):
+            lines.append(f"cluster.tolerance = {source.code(self.tolerance)}")
+        deeds = [it for it in self.deeds if it.name]
+        for place, deed in enumerate(deeds):
             if deed.inside:
                 continue
             if deed.events == BY_HAND:
@@ -229,11 +249,12 @@ class Diary(NamedTuple):
             elif deed.now_ns > now:
                 lines.append(f"cluster.run(until={units.seconds(deed.now_ns)!r})")
             now = max(deed.now_ns, deed.ended_ns)
-            for inner in takewhile(lambda it: it.inside, self.deeds[place + 1 :]):
-                lines.append(f"cluster.at({units.seconds(inner.now_ns)!r}).do(lambda cluster: {inner.code()})")
-            lines.append(deed.code())
+            for inner in takewhile(lambda it: it.inside, deeds[place + 1 :]):
+                lines.append(f"cluster.at({units.seconds(inner.now_ns)!r}).do(lambda cluster: {inner.code(source)})")
+            lines.append(deed.code(source))
         if self.left_out:
-            lines.append(f"...  # and {self.left_out:,} more calls")
+            problem = f"only the first {MOST:,} calls on the cluster were recorded, and {self.left_out:,} are missing"
+            lines.insert(0, refusal(problem))
         return "\n".join(lines)
 
     def again(self, events: int) -> Cluster:
@@ -244,10 +265,10 @@ class Diary(NamedTuple):
         cluster = self.kind(*arguments, **options)
         if self.tolerance is not None:
             cluster.tolerance = self.tolerance
-        world = cluster._world
 
         def go_on(until_ns: int, most: int | None) -> None:
             """Runs up to a time, or a place within that instant, if so many events do not come first."""
+            world = cluster._world
 
             def goes_on() -> bool:
                 is_there = most is not None and world.now >= until_ns and world.events >= most
@@ -259,63 +280,31 @@ class Diary(NamedTuple):
         for deed in self.deeds:
             if deed.events != BY_HAND:
                 go_on(deed.now_ns, deed.events)
-            if world.events < events:
+            if cluster._world.events < events:
                 deed.do(cluster)
             else:
-                cluster._plan(max(deed.now_ns, world.now), deed.do)
-        if not world.manual:
+                cluster._plan(max(deed.now_ns, cluster._world.now), deed.do)
+        if not cluster.manual:
             go_on(self.now_ns, None)
         return cluster
 
     @property
     def replay(self) -> str:
         """Python code that repeats the run up to that time."""
-        last = "" if self.is_there else f"cluster.run(until={self.time!r})\n"
-        return f"import distlab as dl\n\n{self.code()}\n{last}"
+        return self.replay_then("")
+
+    def replay_then(self, statement: str, *values: Any) -> str:
+        """Return the code of :attr:`replay`, followed by a statement in which each ``{}`` is one of the values."""
+        source = Source()
+        try:
+            lines = [self.code(source), *([] if self.is_there else [f"cluster.run(until={self.time!r})"])]
+            lines += [statement.format(*map(source.code, values))] if statement else []
+        except RecursionError:
+            return refusal("an argument contains itself, or is nested too deeply to be written as code") + "\n"
+        return source.program(lines)
 
 
 def _in(cluster: Cluster, argument: Any) -> Any:
     """An argument of a call that is repeated on another cluster: what belongs to the old one is found again there."""
     find = getattr(type(argument), "_in", None)
     return argument if find is None else find(argument, cluster)
-
-
-def _listed(arguments: tuple[Any, ...], options: Mapping[str, Any]) -> str:
-    return ", ".join([*map(source, arguments), *(f"{name}={source(it)}" for name, it in options.items())])
-
-
-def source(value: Any) -> str:
-    """Return a value as Python code, in which ``dl`` is distlab; if it has none, such as a lambda, its name or repr."""
-    if isinstance(value, np.generic):
-        return repr(value.item())
-    if (own := getattr(type(value), "_as_code", None)) is not None:
-        return str(own(value, _listed))
-    if is_dataclass(value) and not isinstance(value, type):
-        given = [it for it in fields(value) if it.init and not _same(getattr(value, it.name), it.default)]
-        inner = ", ".join(f"{it.name}={source(getattr(value, it.name))}" for it in given)
-        return f"{_named(type(value))}({inner})"
-    if isinstance(value, Plan):
-        return value.to_code()
-    if isinstance(value, list):
-        return f"[{', '.join(map(source, value))}]"
-    if isinstance(value, tuple) and type(value) is tuple:
-        return f"({', '.join(map(source, value))}{',' if len(value) == 1 else ''})"
-    if type(value) is dict:
-        return f"{{{', '.join(f'{source(key)}: {source(it)}' for key, it in value.items())}}}"
-    if isinstance(value, type) or inspect.isfunction(value):
-        return _named(value)
-    if not any("__repr__" in vars(base) for base in type(value).__mro__[:-1]):
-        return f"{_named(type(value))}({'...' if getattr(value, '__dict__', None) else ''})"
-    return repr(value)
-
-
-def _same(value: Any, default: Any) -> bool:
-    try:
-        return type(value) is type(default) and bool(value == default)
-    except Exception:  # somebody's own __eq__
-        return False
-
-
-def _named(it: Any) -> str:
-    inside = str(it.__module__).partition(".")[0] == "distlab"
-    return f"dl.{it.__qualname__}" if inside else str(it.__qualname__)

@@ -29,7 +29,21 @@ class Node:
     A crash loses ``self``: the node restarts as the object was when it joined the cluster, and reads what it must
     remember from ``cx.disk``. An exception in a handler stops the node and is raised by the call that ran the cluster.
 
+    A handler runs to its end at once: ``async def`` and ``yield`` are refused. One that uses more than 5 s of CPU time
+    is stopped with a :class:`LivelockError`.
+
     You need not derive from this class: any object with at least one of the handlers can be a node.
+
+    Notes
+    -----
+    A class may also define:
+
+    - ``status(self)``, which returns a dict: for :meth:`Cluster.status`, and for ``alike`` and ``idle`` of a
+      :class:`Tolerance`. Its entry ``"role"`` lets a fault name a role, as in ``cluster.crash("leader")``; of several
+      nodes in one role, the one with the highest ``"term"`` is hit.
+    - ``roles``, a tuple of the roles at which the random faults of a swarm aim.
+    - Invariants, with :func:`invariant`.
+    - ``handler_time_limit``, a duration instead of the 5 s, or None for no limit.
 
     Examples
     --------
@@ -63,15 +77,15 @@ class Node:
             A copy of what was sent.
         """
 
-    def on_timer(self, cx: Context, name: str) -> None:
+    def on_timer(self, cx: Context, name: Any) -> None:
         """Called when a timer expires.
 
         Parameters
         ----------
         cx : Context
             What the node may read and do.
-        name : str
-            Its name, as given to ``cx.arm``.
+        name : object
+            Its name, as given to ``cx.arm``: any data, such as ``"retry"`` or ``("retry", op)``.
         """
 
     def on_down(self, cx: Context, node: str, incarnation: int) -> None:

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
-
-import numpy as np
+from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
 from .._above import above
@@ -15,7 +12,7 @@ from ..errors import ParameterError, ParameterTypeError
 from ..judging.history import History
 from ..judging.records import Trace
 from ..units import Duration
-from .journal import Journal, journaled
+from .journal import Journal
 from .options import TraceLevel
 from .portrait import LogPortrait, Portrait, plain_portrait
 from .tolerance import Tolerance
@@ -27,16 +24,11 @@ __all__ = ["Observed"]
 
 
 class Observed(Journal):
-    """Reads a cluster without changing its run, and sets what is recorded and checked."""
+    """Reads a cluster without changing its run, and sets what is recorded."""
 
     _world: World
     _asked_before: int
-    _protocol: ClassVar[str]
     tolerance: Tolerance
-
-    if TYPE_CHECKING:
-
-        def _explained(self) -> AbstractContextManager[None]: ...
 
     @property
     def seed(self) -> int:
@@ -53,8 +45,13 @@ class Observed(Journal):
         return self._world.is_up(node)
 
     def status(self, node: str) -> dict[str, Any]:
-        """Return a few facts about a node, such as its role. Cheaper than :meth:`state`."""
+        """Return a few facts about a node, such as its role. Cheaper than :meth:`state`.
+
+        A node written in Python reports what its method ``status()`` returns, and nothing while it is down.
+        """
         facts = self._world.status(node)
+        if not facts and not self.up(node) and node in self._world.python_nodes() and cast("Cluster", self)._roles:
+            return {"role": "down"}
         return {**facts, "role": "down"} if "role" in facts and not self.up(node) else facts
 
     def state(self, node: str) -> dict[str, Any]:
@@ -220,26 +217,3 @@ class Observed(Journal):
         if units.flag(clear, "clear"):
             self._world.clear_trace()
         return self
-
-    @journaled
-    def watch(self, invariants: bool | Iterable[str] = True) -> Self:
-        """Check invariants after every step from now on: all of them (True), some by name, or none (False)."""
-        invariants = self._named_invariants(invariants)
-        with self._explained():
-            self._world.watch(invariants)
-        return self
-
-    def _named_invariants(self, invariants: bool | Iterable[str]) -> bool | list[str]:
-        """Which of its invariants somebody asks for."""
-        if isinstance(invariants, bool | np.bool_):
-            return bool(invariants)
-        names = units.members(invariants, "check_invariants", "True, False, or a list of names")
-        known = self.invariants()
-        if unknown := [it for it in names if it not in known]:
-            raise ParameterError("check_invariants", unknown, f"True, False, or some of {', '.join(known)}")
-        return names
-
-    @classmethod
-    def invariants(cls) -> list[str]:
-        """Return the names of the invariants of this system; of a cluster of any nodes, those of all systems."""
-        return sorted(set(World.invariants(cls._protocol)))

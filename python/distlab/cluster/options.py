@@ -11,6 +11,7 @@ from typing import Any, Literal, ParamSpec, TypedDict
 from .. import units
 from ..distributions import distribution
 from ..errors import ParameterTypeError
+from .invariants import Invariants
 from .network import Disk, Network
 
 __all__ = ["ClusterOptions", "TraceLevel"]
@@ -32,7 +33,7 @@ class ClusterOptions(TypedDict, total=False):
     disk: Disk | None
     service: Any
     trace: TraceLevel
-    check_invariants: bool | Iterable[str]
+    check_invariants: Invariants
     manual: bool
     limits: Mapping[str, int] | None
 

@@ -145,12 +145,13 @@ FAULT_VERBS: Mapping[str, Verb] = MappingProxyType(
 
 def plain_portrait(cluster: Cluster, node: str) -> Portrait:
     """Return what a node's own method ``portrait`` returns, or a portrait made from its status."""
-    facts = dict(cluster.status(node))
-    if not facts and (own := _own_portrait(cluster, node)) is not None:
+    if (own := _own_portrait(cluster, node)) is not None:
         return own
-    if not facts:
+    facts = dict(cluster.status(node))
+    if facts.keys() <= {"role"} and (not facts or node in cluster._world.python_nodes()):
         state, _ = cluster._world.state(node, {"state": True})
         facts = dict(state) if isinstance(state, Mapping) else {} if state is None else {"state": state}
+        facts |= cluster.status(node)
     words = [key for key in ("role", "phase", "state") if isinstance(facts.get(key), str)]
     role = facts.pop(words[0]) if words else ""
     numbers = [str(it) for it in facts.values() if isinstance(it, int) and not isinstance(it, bool)]

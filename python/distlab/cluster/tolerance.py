@@ -58,13 +58,15 @@ class Tolerance(Savable):
     heals : duration
         The most time from the last repair until the cluster answers clients again and its nodes agree.
     alike : tuple of str
-        Entries of :meth:`Cluster.status` that are then equal on all nodes that have every one of them.
+        Entries of :meth:`Cluster.status` that are then equal on all nodes that have every one of them. For nodes in
+        Python without a method ``status``, names of attributes. A name that no node reports is an error.
     idle : tuple of str
         Entries that are then 0 on all nodes that have them, such as a number of pending requests.
     consistent : str, optional
         The consistency model that its history satisfies.
     load : mapping, optional
-        The workload during the faults, as arguments of the cluster's ``workload``. None means no clients.
+        The workload during the faults, as arguments of the cluster's ``workload``, such as ``{"rate": 50}``. None means
+        no clients other than those of workloads that you start.
     liars : bool
         Whether nodes may also send false messages, fewer than a third of them, and always the same ones.
     amid : mapping of str to Amid

@@ -30,6 +30,7 @@ class Watcher:
     def __init__(self, instead: Sequence[Plan] = ()) -> None:
         self.clusters: deque[Cluster] = deque(maxlen=MOST)
         self.plans: list[Plan] = []
+        self.error: BaseException | None = None  # with which the test has failed
         self._instead = list(instead)
 
     def planned(self, plan: Plan) -> Plan:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 import tempfile
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from .._above import above
+from .._saved import write_whole
+from ..cluster.source import refusal
 
 if TYPE_CHECKING:
     from ..cluster import Cluster
@@ -26,7 +29,7 @@ def kept(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str
     for old in folder.iterdir():
         if old.is_file():
             old.unlink()
-    (folder / "failure.txt").write_text("\n".join(lines) + "\n", encoding="utf-8")
+    write_whole(folder / "failure.txt", ("\n".join(lines) + "\n").encode())
     for number, plan in enumerate(watcher.plans):
         plan.save(folder / f"plan{number or ''}.json")
     missing = []
@@ -35,7 +38,7 @@ def kept(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str
         for what, write in (
             ("trace.jsonl", _trace),
             ("history.jsonl", _history),
-            ("replay.py", _replay),
+            ("replay.py", partial(_replay, error=watcher.error, command=lines[0])),
             ("player.html", _page),
         ):
             try:
@@ -62,8 +65,13 @@ def _history(cluster: Cluster, path: Path) -> None:
     cluster.history.to_jsonl(path)
 
 
-def _replay(cluster: Cluster, path: Path) -> None:
-    path.write_text(cluster._diary().replay, encoding="utf-8")
+def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: str) -> None:
+    """Write code that fails as the test did. If the test's own code failed, it ends with an error that says so."""
+    code = getattr(error, "replay", None)
+    if not isinstance(code, str) or getattr(error, "seed", None) != cluster.seed:
+        lacks = f"it has repeated the run, but not the code of the test that raised {type(error).__name__}; {command}"
+        code = cluster._diary().replay + refusal(lacks) + "\n"
+    write_whole(path, code.encode())
 
 
 def _page(cluster: Cluster, path: Path) -> None:

@@ -3,18 +3,25 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import CancelledError
+from threading import Event
 from typing import Any, TypeVar
 
 from .. import units
 from .._core import nanoseconds
 from ..cluster import Cluster
 from ..cluster.faults import STRIKES, Hazard
+from ..cluster.invariants import Invariants, Selection
 from ..cluster.network import Exponential
 from ..cluster.plan import Plan
+from ..cluster.tolerance import Tolerance
 from ..cluster.watching import planned
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError
+from ..errors.vacuous import quietly, warn_vacuous
 from ..units import Duration
+from .evidence import Evidence
+from .recovery import require_reported, require_service
 
 __all__ = ["endure"]
 
@@ -29,6 +36,9 @@ MILD = {"slow": {"slow": {"factor": 1.0, "extra": 1_000_000}}}
 SERVES = units.SECOND
 """How long clients ask after the last repair, in nanoseconds."""
 
+REDRAWS = 8
+"""Number of further draws, with more frequent faults, if a short run has by chance drawn no fault."""
+
 MANY = ("partition", "cut", "oneway_cut", "lossy", "duplicates", "corrupt", "ring", "bridge")
 """What hits more than one node, and so nobody's role."""
 
@@ -40,13 +50,14 @@ def endure(
     until: Duration | None = None,
     within: Sequence[str] | None = None,
     beyond: Sequence[str] = (),
-    invariants: bool | Iterable[str] = True,
+    invariants: Invariants = True,
 ) -> _Cluster:
     """Run a new cluster through faults, repair everything, and check that it works again.
 
-    Clients send requests during the whole run; if the cluster already has a workload, only after the repair. In the
-    end their requests must be answered, the nodes must agree, and the history must be as consistent as the protocol
-    promises (:class:`distlab.Tolerance`).
+    The clients of its :class:`distlab.Tolerance` send requests during the whole run; if the cluster already has a
+    workload, only after the repair. Every request after the repair must be answered and one must succeed, the nodes
+    must agree, and the history must satisfy the consistency model. The clients of a workload that sends nothing after
+    the repair are tested with a few more requests, on a fork.
 
     Parameters
     ----------
@@ -61,8 +72,8 @@ def endure(
         The kinds of random faults, such as ``"crash"``; by default all that the protocol promises to survive.
     beyond : sequence of str
         Further kinds of random faults, which the protocol does not promise to survive.
-    invariants : bool or list of str
-        Whether to check invariants after every step, or the names of those to check.
+    invariants : bool, list of str, or mapping of str to callable
+        The invariants to check after every step, as for :meth:`Cluster.watch`.
 
     Returns
     -------
@@ -75,6 +86,13 @@ def endure(
         If an invariant does not hold, or after the repair requests are not answered or nodes do not agree.
     ConsistencyViolation
         If the history is not as consistent as the protocol promises.
+    BudgetExceeded
+        If the consistency checker gave up, so that the result is unknown.
+
+    Warns
+    -----
+    VacuousWarning
+        If the run tested nothing: it had no fault, no request, or no request that succeeded.
 
     Examples
     --------
@@ -95,22 +113,34 @@ def endure(
     healed = nanoseconds((last if given else "10s") if until is None else until, "until")
     if units.seconds(healed) < last:
         raise ParameterError("until", until, f"{last:g} s, when the last fault of the plan happens, or later")
-    faults = planned(draw(cluster, healed, within, beyond) if given is None else given)
-    lead(cluster, faults, healed, invariants)
+    invariants = possible(cluster, healed, invariants)
+    faults = draw(cluster, healed, within, beyond) if given is None else given
+    # A plan that was given is the caller's choice, also if it is empty: shrinking and replays end with such plans.
+    expects_faults = given is None and wants_faults(within, beyond) and not faults
+    lead(cluster, planned(faults), healed, invariants)
+    if gaps := Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=given is not None):
+        warn_vacuous(f"endure is vacuous: {gaps}")
     return cluster
+
+
+def wants_faults(within: Sequence[str] | None, beyond: Sequence[str]) -> bool:
+    """Return False if the caller has asked for runs without random faults, by ``within=[]``."""
+    return within is None or bool(within) or bool(beyond)
 
 
 def lead(
     cluster: Cluster,
     plan: Plan,
     healed: int,
-    invariants: bool | Iterable[str] = True,
+    invariants: Invariants = True,
     seen: Callable[[dict[str, int]], object] = len,
     most: int | None = None,
+    cancelled: Event | None = None,
 ) -> None:
     """Run a cluster through a plan and the checks after it. Raises an error if a check fails.
 
     ``seen`` is always called with how often faults met which situation. ``most`` ends the run early, at that time.
+    Once ``cancelled`` is set, a run that is interrupted raises ``CancelledError`` instead of going on.
     """
     invariants = possible(cluster, healed, invariants)
 
@@ -120,11 +150,12 @@ def lead(
 
     options = {"until": units.seconds(healed)} | ({} if invariants is True else {"invariants": invariants})
     with cluster._written("endure", (plan,), options, again):
-        go_through(cluster, plan, prepare(cluster, healed, invariants), seen, most)
+        go_through(cluster, plan, prepare(cluster, healed, invariants), seen, most, cancelled)
 
 
-def possible(cluster: Cluster, healed: int, invariants: bool | Iterable[str]) -> bool | list[str]:
-    """Return the invariants to check; refuse those that the cluster does not have, and a time that has passed."""
+def possible(cluster: Cluster, healed: int, invariants: Invariants) -> Selection:
+    """Return the invariants to check. Refuse unknown ones, a time that has passed, and a malformed tolerance."""
+    _validate(units.instance(cluster.tolerance, "tolerance", Tolerance))
     if healed < cluster._world.now:
         allowed = f"a time that is not in the past (now is {cluster.now:g} s)"
         raise ParameterError("until", units.seconds(healed), allowed)
@@ -132,7 +163,18 @@ def possible(cluster: Cluster, healed: int, invariants: bool | Iterable[str]) ->
         return cluster._named_invariants(invariants)
 
 
-def prepare(cluster: Cluster, healed: int, invariants: bool | Iterable[str] = True) -> dict[str, Any]:
+def _validate(tolerance: Tolerance) -> None:
+    _known(tolerance.hazards, "tolerance.hazards", tuple(STRIKES))
+    for name in ("alike", "idle"):
+        units.listed(getattr(tolerance, name), f"tolerance.{name}", "a tuple of names of status entries")
+    allowed = "a mapping of arguments of workload() other than start and until, or None"
+    if not isinstance(tolerance.load, Mapping | None):
+        raise ParameterTypeError("tolerance.load", tolerance.load, allowed)
+    if tolerance.load and tolerance.load.keys() & {"start", "until"}:
+        raise ParameterError("tolerance.load", tolerance.load, allowed)
+
+
+def prepare(cluster: Cluster, healed: int, invariants: Invariants = True) -> dict[str, Any]:
     """Set up clients and invariants, but no faults. Return what is required of the run."""
     terms = _begin(cluster, healed)
     cluster.watch(invariants)
@@ -145,12 +187,45 @@ def go_through(
     terms: dict[str, Any],
     seen: Callable[[dict[str, int]], object] = len,
     most: int | None = None,
+    cancelled: Event | None = None,
 ) -> None:
     """Run a prepared cluster through a plan and the checks after it. Raises an error if a check fails."""
+
+    def drain(cluster: Cluster) -> None:
+        later = cluster._world.now - terms["healed"]
+        _run(
+            cluster,
+            Plan(),
+            terms | {it: terms[it] + later for it in ("healed", "quiet", "deadline")},
+            len,
+            None,
+            cancelled,
+        )
+        _check_history(cluster)
+
+    _run(cluster, plan, terms, seen, most, cancelled)
+    if most is None:
+        require_reported(cluster)
+        _check_history(cluster)
+        require_service(cluster, terms["healed"], drain)
+
+
+def _run(
+    cluster: Cluster,
+    plan: Plan,
+    terms: dict[str, Any],
+    seen: Callable[[dict[str, int]], object],
+    most: int | None,
+    cancelled: Event | None,
+) -> None:
+    """Inject the faults, repair them, and run until requests are answered and nodes agree."""
     ordeal = cluster._world.begin_ordeal(plan._for(cluster), terms)
 
     def go_on(until: int) -> bool:
-        cluster._world.endure(ordeal, until)
+        if cancelled is None or not cancelled.is_set():
+            cluster._world.endure(ordeal, until)
+        if cancelled is not None and cancelled.is_set():
+            raise CancelledError
         return ordeal.over
 
     try:
@@ -159,9 +234,13 @@ def go_through(
         seen(ordeal.seen)
     if ordeal.broken is not None:
         raise cluster._complained(*ordeal.broken)
-    model = cluster._promised() if most is None else None
+
+
+def _check_history(cluster: Cluster) -> None:
+    model = cluster._promised()
     if model is not None and len(history := cluster._settled()):
-        history.check(model).raise_if_bad()
+        with quietly():  # Evidence reports a run without results
+            history.check(model).raise_if_bad()
 
 
 def _begin(cluster: Cluster, healed: int) -> dict[str, Any]:
@@ -195,11 +274,12 @@ def draw(cluster: Cluster, until_ns: int, within: Sequence[str] | None, beyond: 
     def one_of(values: Sequence[Any]) -> Any:
         return values[int(dice.random() * len(values))]  # the same in every version of Python, which choice() is not
 
+    roles = cluster._declared_roles if cluster._world.python_nodes() else cluster._roles
     hazards = []
     chosen = [name for name in names if dice.random() < 0.4] or [one_of(names)] if names else []
     for name in [*chosen, *_known(beyond, "beyond", tuple(STRIKES))]:
         every, lasts = one_of((0.3, 1.0, 3.0)), one_of((0.03, 0.3, 1.0))
-        role = None if name in MANY else one_of((None, *cluster._roles))
+        role = None if name in MANY else one_of((None, *roles))
         hazards.append(Hazard(MILD.get(name, name), Exponential(every), Exponential(lasts), role=role))
     lies = Plan()
     if lying or (liars and within is None and dice.random() < 0.5):
@@ -211,18 +291,26 @@ def draw(cluster: Cluster, until_ns: int, within: Sequence[str] | None, beyond: 
             lies = cluster._drawn([hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
     if not hazards:
         return lies
-    most_down = cluster.tolerance.most_down
-    return lies + cluster._drawn(hazards, cluster._world.now, until_ns, cluster.nodes, most_down, (), cluster.seed)
+    start, most_down = cluster._world.now, cluster.tolerance.most_down
+    plan = lies + cluster._drawn(hazards, start, until_ns, cluster.nodes, most_down, (), cluster.seed)
+    quarter = Exponential(units.seconds(max((until_ns - start) // 4, 1)))
+    for _ in range(0 if plan else REDRAWS):
+        name = one_of([*names, *beyond])
+        hazards, seed = [Hazard(MILD.get(name, name), quarter, quarter)], int(dice.random() * 2**32)
+        if plan := cluster._drawn(hazards, start, until_ns, cluster.nodes, most_down, (), seed):
+            break
+    return plan
 
 
 def _known(names: Sequence[str], parameter: str, known: Sequence[str]) -> list[str]:
     if isinstance(names, str) or not isinstance(names, Iterable):
         raise ParameterTypeError(parameter, names, "a list of hazards, by their names")
+    names = list(names)
     for name in names:
         if name not in known:
             allowed = ", ".join(known) or "nothing: the protocol promises to survive no fault"
             raise ParameterError(parameter, name, allowed)
-    return list(names)
+    return names
 
 
 def violated(error: Exception) -> str:

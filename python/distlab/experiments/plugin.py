@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import shlex
 import time
+import warnings
 from collections.abc import Generator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -16,7 +17,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from _pytest.runner import runtestprotocol
 
+from .._watchdog import was_stopped
 from ..cluster.watching import Watcher, watching
+from ..errors import VacuousWarning
 from .artifacts import kept
 from .ordeal import violated
 
@@ -34,6 +37,10 @@ MOST_SHOWN = 12
 SEED = pytest.StashKey[int]()
 FAILED = pytest.StashKey[tuple[str, str]]()
 """What kind of failure it was."""
+ERROR = pytest.StashKey[BaseException]()
+"""The exception of the latest run that failed."""
+VACUOUS = pytest.StashKey[bool]()
+"""Whether a check of the latest run had nothing to check."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -71,10 +78,11 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
         return None
     hook, seeds = item.ihook, _seeds(item, marker)
     hook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
-    taken, reports = 0.0, list[pytest.TestReport]()
+    taken, reports, is_vacuous = 0.0, list[pytest.TestReport](), True
     for seed in seeds:
         latest, watcher = _run(item, seed)
         taken += sum(it.duration for it in latest)
+        is_vacuous &= item.stash[VACUOUS] or _is_skipped(latest)
         if not reports or not _is_skipped(latest):
             reports = latest
         if _is_over(item, latest):
@@ -87,9 +95,16 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     for report in reports:
         if report.when == "call":
             report.duration = taken
+            report.distlab_vacuous = is_vacuous and report.passed  # type: ignore[attr-defined]
         hook.pytest_runtest_logreport(report=report)
     hook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
     return True
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, tuple[str, dict[str, bool]]] | None:
+    """Show a test as vacuous instead of passed if, under every seed, a check had nothing to check."""
+    return ("vacuous", "v", ("VACUOUS", {"yellow": True})) if getattr(report, "distlab_vacuous", False) else None
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -123,7 +138,7 @@ def pytest_runtest_makereport(
         broken = violated(error) if isinstance(error, Exception) else ""
         place = f"{where.path}:{where.lineno}"
         same = (broken, place) if broken in ("", type(error).__name__) else (type(error).__name__, broken)
-        item.stash[FAILED] = same
+        item.stash[FAILED], item.stash[ERROR] = same, error
     return report
 
 
@@ -149,8 +164,11 @@ def _run(item: pytest.Item, seed: int, instead: list[Plan] | None = None) -> tup
     item.stash[SEED] = seed
     if FAILED in item.stash:
         del item.stash[FAILED]
-    with watching(instead or ()) as watcher:
+    with watching(instead or ()) as watcher, warnings.catch_warnings(record=True) as caught:
         reports = runtestprotocol(item, log=False, nextitem=_Again(item))  # type: ignore[arg-type]
+    item.stash[VACUOUS] = any(issubclass(it.category, VacuousWarning) for it in caught)
+    for it in caught if instead is None else ():  # pytest lists them; those of runs that shrink a plan are noise
+        warnings.showwarning(it.message, it.category, it.filename, it.lineno)
     return reports, watcher
 
 
@@ -194,12 +212,15 @@ def _explain(item: pytest.Item, seed: int, reports: list[pytest.TestReport], wat
     """Adds to the report of a failure how to have it again, the least of its plan, and where the rest is."""
     name = getattr(item.config, "cwd_relative_nodeid", str)(item.nodeid)
     lines = [f"reproduce: pytest {shlex.quote(name)} --dl-seed={seed:#x}"]
-    if any(watcher.plans) and not _is_hypothesis(item) and not item.config.option.usepdb:
+    watcher.error = item.stash[ERROR]
+    can_shrink = not _is_hypothesis(item) and not item.config.option.usepdb and not was_stopped(watcher.error)
+    if any(watcher.plans) and can_shrink:
         watcher, runs = _shrunk(item, seed, watcher)
         for plan in watcher.plans:
             shown = plan.to_code() if len(plan) <= 2 * MOST_SHOWN else f"{len(plan.strikes)} faults, in plan.json"
             lines.append(f"the least of its plan that fails, found in {runs} runs:\n{shown}")
     lines += kept(item.config, item.nodeid, watcher, lines)
+    del item.stash[ERROR]  # its frames hold the clusters
     for report in reports:
         if report.when == "call":
             report.sections.append(("distlab", "\n".join(lines)))
@@ -220,7 +241,7 @@ def _shrunk(item: pytest.Item, seed: int, watcher: Watcher) -> tuple[Watcher, in
             _, seen = _run(item, seed, plans)
             failed = FAILED in item.stash and item.stash[FAILED] == same
             if failed:
-                best = seen
+                best, seen.error = seen, item.stash[ERROR]
             return failed
 
         if fails(watcher.plans[place]):

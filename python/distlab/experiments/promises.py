@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import partial
 from os.path import splitext
 from typing import Any, NamedTuple
 
@@ -11,16 +11,19 @@ import distlab
 
 from .. import units
 from .._checked import checked
+from .._core import nanoseconds
 from .._lazy import homes
 from .._saved import Savable, savable
 from ..cluster import Cluster
 from ..cluster.provocation import Limit
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterTypeError
+from ..errors.vacuous import warn_vacuous
 from ..judging.records import table
 from ..units import Duration
 from ._progress import progress_bar
-from .swarm import Failure, swarm
+from .failure import Failure, Run
+from .swarm import Swarm, search
 
 __all__ = ["Promises", "promises"]
 
@@ -41,7 +44,7 @@ class Promise(NamedTuple):
     survives : str
         What it promises to survive.
     holds : bool
-        Whether it did in all runs.
+        Whether no run failed. See also ``Promises.undecided``.
     beyond : str
         What is one too many. Empty: no fault that ends does lasting harm.
     failure : Failure or None
@@ -57,9 +60,24 @@ class Promise(NamedTuple):
 
 @dataclass
 class Promises(Savable):
-    """What :func:`promises` found: a :class:`Promise` for each system."""
+    """What :func:`promises` found.
+
+    Attributes
+    ----------
+    promises : list of Promise
+        The result for each system.
+    undecided : dict of str to str
+        The systems whose runs neither failed nor showed anything, each with the reason: the runs were vacuous, or a
+        consistency checker gave up.
+    """
 
     promises: list[Promise]
+    undecided: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def vacuous(self) -> str | None:
+        """Why the table shows nothing about some systems; None if all were tested."""
+        return "; ".join(f"{system}: {reason}" for system, reason in self.undecided.items()) or None
 
     @property
     def broken(self) -> list[str]:
@@ -67,9 +85,10 @@ class Promises(Savable):
         return [it.system for it in self.promises if not it.holds]
 
     def _rows(self) -> list[list[str]]:
-        return [
-            [it.system, it.survives, "yes" if it.holds else "NO", it.beyond or "-", *_words(it)] for it in self.promises
-        ]
+        def holds(it: Promise) -> str:
+            return "untested" if it.system in self.undecided else "yes" if it.holds else "NO"
+
+        return [[it.system, it.survives, holds(it), it.beyond or "-", *_words(it)] for it in self.promises]
 
     def __repr__(self) -> str:
         rows = [HEAD, *self._rows()]
@@ -117,12 +136,17 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
             raise ParameterTypeError("systems", system, "classes of systems, such as distlab.Raft")
     count = units.count(runs, "runs")
     chosen = systems or every_system()
-    found = []
+    found = Promises([])
     with progress_bar(progress, len(chosen), "system") as done:
         for system in chosen:
-            found.append(_tried(system, system._limit or Limit(), count, until))
+            promise, tolerated = _tried(system, system._limit or Limit(), count, nanoseconds(until, "until"))
+            found.promises.append(promise)
+            if reason := tolerated.vacuous or (tolerated.ok is None and "the consistency checker gave up"):
+                found.undecided[promise.system] = reason
             done()
-    return Promises(found)
+    if found.vacuous:
+        warn_vacuous(f"some promises were not tested: {found.vacuous}")
+    return found
 
 
 def every_system() -> list[type[Cluster]]:
@@ -132,21 +156,23 @@ def every_system() -> list[type[Cluster]]:
     return [it for it in named if isinstance(it, type) and issubclass(it, Cluster) and it._protocol]
 
 
-def _tried(system: type[Cluster], limit: Limit, runs: int, until: Duration) -> Promise:
-    how: dict[str, Any] = {"until": until, "check": limit.check}
-    held = swarm(_maker(system, limit.options), runs, **how).ok
-    survives = limit.promise or _in_words(system.tolerance)
+def _tried(system: type[Cluster], limit: Limit, runs: int, healed: int) -> tuple[Promise, Swarm]:
+    """Return the promise of a system, and the swarm of the faults that it tolerates."""
+    tolerated = search(Run(partial(_make, system, False), healed, limit.check), range(runs))
+    held, survives = not tolerated.failures, limit.promise or _in_words(system.tolerance)
     if not limit.beyond and not limit.weaker:
-        return Promise(system.__name__, survives, held, "", None)
-    make = _maker(system, {**limit.options, **limit.weaker})
-    broken = swarm(make, 20 * runs, within=limit.within, beyond=limit.beyond, enough=1, **how).failures
+        return Promise(system.__name__, survives, held, "", None), tolerated
+    run = Run(partial(_make, system, True), healed, limit.check)
+    broken = search(run, range(20 * runs), limit.within, limit.beyond, enough=1).failures
     more = [f"{name}={_brief(value)}" for name, value in limit.weaker.items()]
     beyond = ", ".join([*limit.beyond, *more])
-    return Promise(system.__name__, survives, held, beyond, broken[0].shrink() if broken else None)
+    return Promise(system.__name__, survives, held, beyond, broken[0].shrink() if broken else None), tolerated
 
 
-def _maker(system: Callable[..., Cluster], options: Mapping[str, Any]) -> Callable[[int], Cluster]:
-    return lambda seed: system(seed=seed, **options)
+def _make(system: Any, weaker: bool, seed: int) -> Cluster:
+    limit = system._limit or Limit()
+    cluster: Cluster = system(seed=seed, **{**limit.options, **(limit.weaker if weaker else {})})
+    return cluster
 
 
 def _brief(value: Any) -> str:

@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NamedTuple
 
 from .. import units
 from .._checked import checked
+from .._core import nanoseconds
 from .._saved import Savable, savable
 from ..cluster import Cluster
 from ..cluster.provocation import Provocation
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.vacuous import warn_vacuous
 from ..judging.records import table
 from ..units import Duration
 from ._progress import progress_bar
+from .failure import Failure, Run
 from .ordeal import violated
-from .swarm import Failure, swarm
+from .swarm import search
 
 __all__ = ["Scorecard", "scorecard"]
 
@@ -46,10 +49,21 @@ class Score(NamedTuple):
 
 @dataclass
 class Scorecard(Savable):
-    """What :func:`scorecard` found: a :class:`Score` for each mutant."""
+    """What :func:`scorecard` found.
+
+    Attributes
+    ----------
+    name : str
+        The name of the protocol.
+    scores : list of Score
+        The result for each mutant.
+    vacuous : str or None
+        Why the card shows nothing: no mutant was tried, or the runs for a mutant that was not found tested nothing.
+    """
 
     name: str
     scores: list[Score]
+    vacuous: str | None = None
 
     @property
     def missed(self) -> list[str]:
@@ -59,6 +73,7 @@ class Scorecard(Savable):
     def __repr__(self) -> str:
         width = max((len(it.mutant) for it in self.scores), default=0)
         head = f"{self.name}: {len(self.scores) - len(self.missed)} of {len(self.scores)} mutants found"
+        head += f" (vacuous: {self.vacuous})" if self.vacuous else ""
         return "\n".join([head, *(f"  {it.mutant:<{width}}  {_outcome(it)}" for it in self.scores)])
 
     def _repr_html_(self) -> str:
@@ -73,7 +88,7 @@ def _outcome(score: Score) -> str:
 
 @checked
 def scorecard(
-    protocol: type[Cluster],
+    protocol: type[Cluster] | Callable[..., Cluster],
     *,
     runs: int = 200,
     mutants: Iterable[str] | None = None,
@@ -88,12 +103,13 @@ def scorecard(
 
     Parameters
     ----------
-    protocol : type
-        The class of a cluster with mutants, such as :class:`distlab.Raft`.
+    protocol : type or callable
+        The class of a cluster with mutants, such as :class:`distlab.Raft`. For your own nodes, a function that is
+        called as ``protocol(seed=seed, mutant=name)``, and returns the correct cluster for ``mutant=None``.
     runs : int
         The most seeds to try for each mutant.
     mutants : iterable of str, optional
-        The names of the mutants to test; all by default.
+        The names of the mutants to test; all by default. Required if ``protocol`` is a function.
     until, progress
         As for :func:`distlab.swarm`.
     **options
@@ -106,49 +122,70 @@ def scorecard(
     Raft: 1 of 1 mutants found
       vote_twice  VoteOnce, after 1 seed
     """
-    if not isinstance(protocol, type) or not issubclass(protocol, Cluster):
-        raise ParameterTypeError("protocol", protocol, "the class of a cluster, such as distlab.Raft")
-    known: tuple[str, ...] = tuple(getattr(protocol, "mutants", ()))
-    if not known:
-        raise ParameterError("protocol", protocol.__name__, "a protocol with mutants")
-    chosen = (
-        known
-        if mutants is None
-        else [
-            units.choice(it, "mutants", known) for it in units.members(mutants, "mutants", "a list of names of mutants")
-        ]
-    )
-    most = units.count(runs, "runs")
-    scores = []
+    chosen, most, healed = _chosen(protocol, mutants), units.count(runs, "runs"), nanoseconds(until, "until")
+    card = Scorecard(getattr(protocol, "__name__", "protocol"), [], None if chosen else "no mutant was tried")
     with progress_bar(progress, len(chosen), "mutant") as done:
         for mutant in chosen:
-            scores.append(_score(protocol, mutant, most, until, options))
+            score, vacuous = _score(protocol, mutant, most, healed, options)
+            card.scores.append(score)
+            card.vacuous = card.vacuous or vacuous
             done()
-    return Scorecard(protocol.__name__, scores)
+    if card.vacuous:
+        warn_vacuous(f"the scorecard is vacuous: {card.vacuous}")
+    return card
 
 
-def _score(protocol: type[Cluster], mutant: str, runs: int, until: Duration, options: Mapping[str, Any]) -> Score:
-    """Looks for a mutant in one run after the other.
+def _chosen(protocol: Callable[..., Cluster], mutants: Iterable[str] | None) -> list[str]:
+    """Return the names of the mutants to test."""
+    is_class = isinstance(protocol, type)
+    if not callable(protocol) or (isinstance(protocol, type) and not issubclass(protocol, Cluster)):
+        allowed = (
+            "the class of a cluster, such as distlab.Raft, or a function of seed and mutant that returns a cluster"
+        )
+        raise ParameterTypeError("protocol", protocol, allowed)
+    known: tuple[str, ...] = tuple(getattr(protocol, "mutants", ()))
+    if is_class and not known:
+        raise ParameterError("protocol", protocol.__name__, "a protocol with mutants")
+    names = units.members(known or None if mutants is None else mutants, "mutants", "a list of names of mutants")
+    return [units.choice(it, "mutants", known) if known else units.name(it, "mutants") for it in names]
 
-    What also breaks where the rule is kept says nothing about it, and is passed over.
+
+def _provocation(protocol: Callable[..., Cluster], mutant: str) -> Provocation:
+    provoked: Mapping[str, Provocation] = getattr(protocol, "_provoked", {})
+    return provoked.get(mutant, Provocation())
+
+
+def _make(
+    protocol: Callable[..., Cluster], options: Mapping[str, Any], mutant: str, broken: bool, seed: int
+) -> Cluster:
+    """Return a cluster in the scenario that exposes a mutant, with or without the mutant."""
+    looked = _provocation(protocol, mutant)
+    cluster = protocol(seed=seed, **{**looked.options, **options, "mutant": mutant if broken else None})
+    looked.prepare(cluster)
+    return cluster
+
+
+def _score(
+    protocol: Callable[..., Cluster], mutant: str, runs: int, healed: int, options: Mapping[str, Any]
+) -> tuple[Score, str | None]:
+    """Look for a mutant in one run after the other. Also returns why these runs are vacuous, if they are.
+
+    A failure that also occurs without the mutant says nothing about it, and is skipped.
     """
-    looked = protocol._provoked.get(mutant, Provocation())
-
-    def make(seed: int, broken: str | None = mutant) -> Cluster:
-        cluster = protocol(seed=seed, **{**looked.options, **options, "mutant": broken})
-        looked.prepare(cluster)
-        return cluster
-
-    done = 0
+    looked = _provocation(protocol, mutant)
+    run = Run(partial(_make, protocol, options, mutant, True), healed, None, looked.invariants)
+    correct = replace(run, make=partial(_make, protocol, options, mutant, False))
+    done = skipped = 0
     while done < runs:
-        how: dict[str, Any] = {"until": until, "within": looked.within, "invariants": looked.invariants}
-        found = swarm(make, runs - done, seed=done, enough=1, **how)
+        found = search(run, range(done, runs), looked.within, enough=1)
         if not found.failures:
-            break
+            return Score(mutant, None, runs, None), None if done else found.vacuous
         failure = found.failures[0]
-        done = failure.seed + 1
-        kept = replace(failure.run, make=partial(make, broken=None))
-        error = kept(failure.seed, kept.make(failure.seed), failure.plan).error
+        done, skipped = failure.seed + 1, skipped + 1
+        error = correct(failure.seed, correct.make(failure.seed), failure.plan).error
         if error is None or violated(error) != failure.broken:
-            return Score(mutant, failure.broken, done, failure)
-    return Score(mutant, None, runs, None)
+            return Score(mutant, failure.broken, done, failure), None
+        if failure._stopped is not None:
+            raise error
+    always = f"every run fails without the mutant too ({failure.broken})" if skipped == runs else None
+    return Score(mutant, None, runs, None), always

@@ -70,7 +70,7 @@ impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unanswered { count } => {
-                write!(f, "{count} operations asked after the last repair have no answer")
+                write!(f, "{count} requests sent after the last repair were never answered")
             }
             Self::Apart { fact, values } => {
                 write!(f, "nodes do not agree on {fact}:")?;
@@ -210,9 +210,13 @@ impl Ordeal {
     /// Whether everything works again: if not, there is time until the deadline.
     fn look<P: Protocol>(&mut self, world: &World<P>, asked: usize) {
         // Hours may pass in which nothing happens.
-        if self.looked_after.replace(world.metrics().events) != Some(world.metrics().events) {
-            let open = world.history().ops().iter_from(asked).filter(|op| op.answer.is_none()).count();
-            let Terms { alike, idle, .. } = &self.terms;
+        let changed = self.looked_after.replace(world.metrics().events) != Some(world.metrics().events);
+        let Terms { quiet, deadline, ref alike, ref idle, .. } = self.terms;
+        if changed || world.now() >= deadline {
+            // An endless workload always has a request in flight. At the deadline, recent requests do not count.
+            let overdue = if world.now() >= deadline { quiet.midpoint(deadline) } else { Time::MAX };
+            let ops = world.history().ops().iter_from(asked);
+            let open = ops.filter(|op| op.answer.is_none() && op.called_at <= overdue).count();
             self.broken = match open {
                 0 => idle.iter().find_map(|it| busy(world, it)).or_else(|| apart(world, alike)),
                 count => Some(Broken::Unanswered { count }),
@@ -230,8 +234,9 @@ impl Ordeal {
         let Some(state) = node.state() else { return count(format!("node {does} that was down")) };
         let facts = state.status(node.disk());
         let fact = |name: &str| facts.iter().find(|it| it.0 == name).map(|it| &it.1);
-        let role = match fact("role") {
-            Some(Value::Text(role)) => role.replace('_', " "),
+        // A node written in Python names its class, because `label` would fail if its attributes are not data.
+        let role = match (fact("role"), fact("__class__")) {
+            (Some(Value::Text(role)), _) | (_, Some(Value::Text(role))) => role.replace('_', " "),
             _ => label(state).replace('_', " "),
         };
         count(format!("{role} {does}"));

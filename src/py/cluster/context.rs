@@ -128,11 +128,11 @@ impl Context {
         with(|cx| if at_once { cx.send_at_once(to, msg) } else { cx.send(to, msg) })
     }
 
-    /// Sets the timer ``name`` to go off after ``span`` on this node's clock, replacing an earlier setting.
+    /// Sets the timer ``name`` (any data) to fire after ``span`` on this node's clock, replacing an earlier setting.
     /// ``span`` is a duration, or a pair ``(shortest, longest)`` of which one in between is drawn.
-    fn arm(&self, name: &str, span: &Bound<'_, PyAny>) -> PyResult<()> {
-        let span = duration::span(span, "span")?;
-        with(|cx| cx.arm(Plain::text(name), span))
+    fn arm(&self, name: &Bound<'_, PyAny>, span: &Bound<'_, PyAny>) -> PyResult<()> {
+        let (name, span) = (Plain::encode(name, "timer")?, duration::span(span, "span")?);
+        with(|cx| cx.arm(name, span))
     }
 
     /// Hands on the message that is being handled: a copy of ``msg`` leaves from its first byte on, as it comes, and not
@@ -145,15 +145,17 @@ impl Context {
     /// Sets the timer ``name`` to go off when this node's disk has read or written so many bytes, after all that it was
     /// given before.
     #[pyo3(signature = (name, *, disk))]
-    fn work(&self, name: &str, disk: &Bound<'_, PyAny>) -> PyResult<()> {
+    fn work(&self, name: &Bound<'_, PyAny>, disk: &Bound<'_, PyAny>) -> PyResult<()> {
         let units = disk.py().import(intern!(disk.py(), "distlab.units"))?;
         let bytes = units.call_method1(intern!(disk.py(), "size"), (disk, "disk"))?.extract()?;
-        with(|cx| cx.work(Plain::text(name), Work::disk(bytes)))
+        let name = Plain::encode(name, "timer")?;
+        with(|cx| cx.work(name, Work::disk(bytes)))
     }
 
     /// Cancels the timer ``name`` if it is set.
-    fn disarm(&self, name: &str) -> PyResult<()> {
-        with(|cx| cx.disarm(Plain::text(name)))
+    fn disarm(&self, name: &Bound<'_, PyAny>) -> PyResult<()> {
+        let name = Plain::encode(name, "timer")?;
+        with(|cx| cx.disarm(name))
     }
 
     /// Has this node told of every crash of ``node``, ``after`` so long, by ``on_down``: a perfect detector of failures. If

@@ -22,6 +22,7 @@ mod node;
 mod plans;
 mod program;
 mod shown;
+mod watchdog;
 mod world;
 
 use pyo3::prelude::*;
@@ -30,6 +31,8 @@ use pyo3::prelude::*;
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
     m.add_class::<context::Context>()?;
+    m.add_function(wrap_pyfunction!(watchdog::running_handlers, m)?)?;
+    m.add_function(wrap_pyfunction!(watchdog::reset_watchdog, m)?)?;
     m.add_class::<plans::PyOrdeal>()?;
     m.add_function(wrap_pyfunction!(plans::paired_faults, m)?)?;
     m.add_function(wrap_pyfunction!(plans::smallest_plan, m)?)?;

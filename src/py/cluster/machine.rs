@@ -15,10 +15,10 @@ use pyo3::types::{PyDict, PyType};
 
 use super::bridge::from_python;
 use super::errors::class::{MachineError, ParameterTypeError, SerializationError};
-use super::fault;
 use super::node::deepcopy;
 use super::plain::{self, Class, Plain, order};
 use super::value::object;
+use super::{fault, watchdog};
 use crate::machines::store::custom::{Behavior, Made, Origin};
 use crate::sim::{Bytes, Value};
 
@@ -78,7 +78,8 @@ impl PyMachine {
     fn ask(&self, py: Python<'_>, question: &Value) -> PyResult<Value> {
         let before = self.encode(py)?;
         let question = object(py, question)?;
-        let answer = self.object.bind(py).call_method1(intern!(py, "query"), (&question,))?;
+        let answer =
+            watchdog::call(self.object.bind(py), intern!(py, "query"), (&question,).into_pyobject(py)?)?;
         let answer = from_python(&answer, None, "query()")?;
         let after = self.take_down(py)?;
         if before == after {
@@ -95,8 +96,11 @@ impl Behavior for PyMachine {
         answer(|py| {
             let command = object(py, command)?;
             let object = self.object.bind(py);
-            let name = if self.is_free { intern!(py, "__apply__") } else { intern!(py, "apply") };
-            let answer = object.call_method1(name, (command,))?;
+            let answer = if self.is_free {
+                object.call_method1(intern!(py, "__apply__"), (command,))?
+            } else {
+                watchdog::call(object, intern!(py, "apply"), (command,).into_pyobject(py)?)?
+            };
             order::attributes(object)?.map_or(Ok(()), |own| order::settle(&own, false))?;
             from_python(&answer, None, "apply()")
         })

@@ -1,9 +1,11 @@
 //! Nodes written in Python, run by the same engine as ours.
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
+use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
@@ -11,14 +13,17 @@ use serde::de::Error as _;
 use serde::{Deserializer, Serializer};
 
 use super::bridge::parts::pick;
-use super::bridge::{Error, Parts};
+use super::bridge::{Error, Parts, from_python};
 use super::context::{Context, Scene, live, scene};
 use super::errors::class::{HandlerError, ParameterTypeError, SerializationError};
-use super::fault;
 use super::plain::{self, Plain, Shape, order};
+use super::{fault, watchdog};
 use crate::sim::{
-    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Value, Verb, Whole, label,
+    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb, Whole, label,
 };
+
+/// The Python module that validates nodes and reads their status.
+const INSPECT: &str = "distlab.cluster.inspection";
 
 /// A user's object, with at least one of `on_start`, `on_message`, `on_timer`, `on_call`, `on_down`.
 ///
@@ -84,6 +89,7 @@ impl PyNode {
             return Err(ParameterTypeError::new_err(("node", object.clone().unbind(), allowed)));
         }
         let (py, class) = (object.py(), object.get_type());
+        py.import(INSPECT)?.call_method1(intern!(py, "validate"), (object,))?;
         plain::remember(&class)?;
         py.import(intern!(py, "distlab._set_warnings"))?.call_method1(intern!(py, "look_at"), (class,))?;
         Self::of(deepcopy(object)?, has)
@@ -98,6 +104,20 @@ impl PyNode {
     /// The live object itself.
     pub fn object<'py>(&self, py: Python<'py>) -> &Bound<'py, PyAny> {
         self.object.bind(py)
+    }
+
+    /// Returns the status that users see, with its values as the node reports them.
+    pub fn reported<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        let inspect = py.import(intern!(py, INSPECT))?;
+        Ok(inspect.call_method1(intern!(py, "status_of"), (&self.object,))?.cast_into()?)
+    }
+
+    /// Returns the status that the engine compares: compound values are canonical text.
+    fn facts(&self, py: Python<'_>) -> PyResult<Status> {
+        let facts =
+            py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "facts_of"), (&self.object,))?;
+        let facts: Vec<(String, Value)> = from_python(&facts, None, "status()")?;
+        facts.into_iter().map(|(name, value)| Ok((interned(name)?, value))).collect()
     }
 
     /// What its attributes hold.
@@ -167,7 +187,11 @@ impl PyNode {
                 Err(HandlerError::new_err("a node written in Python runs in a Cluster only"))
             })?;
             let object = self.object.bind(py);
-            live(cx, || object.call_method1(PyString::intern(py, handler), args).map(drop))?;
+            let returned = live(cx, || watchdog::call(object, &PyString::intern(py, handler), args))?;
+            if !returned.is_none() {
+                let arguments = (object, handler, returned);
+                py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "refuse_suspended"), arguments)?;
+            }
             self.own.as_ref().map_or(Ok(()), |own| order::settle(own.bind(py), false))
         });
         called.unwrap_or_else(|error| fault::keep(Some(node), error));
@@ -185,7 +209,6 @@ impl PyNode {
 
 impl Protocol for PyNode {
     type Msg = Plain;
-    /// A text: as [`Plain`], because then the trace calls it by its name.
     type Timer = Plain;
     type Call = Plain;
     type Reply = Answer;
@@ -234,6 +257,13 @@ impl Protocol for PyNode {
         self.has.on_down
     }
 
+    fn status(&self, _disk: &Self::Disk) -> Status {
+        Python::attach(|py| self.facts(py)).unwrap_or_else(|error| {
+            fault::keep(None, error);
+            Status::new()
+        })
+    }
+
     fn weight(msg: &Plain) -> Option<u64> {
         msg.weight()
     }
@@ -274,6 +304,24 @@ impl Protocol for PyNode {
     fn outcome(reply: &Answer) -> Outcome {
         reply.outcome
     }
+}
+
+/// Returns a name of a status entry as the static string that [`Status`] needs. Each distinct name is leaked once.
+fn interned(name: String) -> PyResult<&'static str> {
+    const MOST: usize = 100_000;
+    static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock();
+    if let Some(known) = names.get(name.as_str()) {
+        return Ok(known);
+    }
+    if names.len() >= MOST {
+        let problem =
+            format!("status() has returned more than {MOST} different keys: use a fixed set of keys");
+        return Err(HandlerError::new_err(problem));
+    }
+    let name = &*name.leak();
+    names.insert(name);
+    Ok(name)
 }
 
 /// The key and the arguments of a call in the terms of histories, `(kind, key, *arguments)`.

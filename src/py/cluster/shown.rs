@@ -6,7 +6,7 @@ use super::actor::{Actor, Call, Disk, Msg, Reply, Timer};
 use super::bridge::parts::pick;
 use super::bridge::{Error, Names, Parts, parts_to_python, to_python};
 use crate::protocols::snapshot;
-use crate::sim::label;
+use crate::sim::{Protocol, label};
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -39,6 +39,26 @@ pub fn call<'py>(py: Python<'py>, names: &Names, call: &Call) -> PyResult<Object
         Call::Ours(call) => to_python(py, Some(names), call),
         Call::Theirs(call) => call.decode(py),
     }
+}
+
+/// The status of a node. `state` is `None` while it is down: a built-in node then reports from its disk, a user's nothing.
+pub fn status<'py>(
+    py: Python<'py>,
+    state: Option<&Actor>,
+    spawned: &Actor,
+    disk: &Disk,
+) -> PyResult<Bound<'py, PyDict>> {
+    let facts = PyDict::new(py);
+    match state.unwrap_or(spawned).core() {
+        Actor::Theirs(node) if state.is_some() => return node.reported(py),
+        Actor::Theirs(_) => {}
+        node => {
+            for (name, value) in node.status(disk) {
+                facts.set_item(PyString::intern(py, name), to_python(py, None, &value)?)?;
+            }
+        }
+    }
+    Ok(facts)
 }
 
 /// A timer.

@@ -1,7 +1,7 @@
 //! A state of a cluster that is being explored, as properties written in Python see it.
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyList, PyString, PyTuple};
+use pyo3::types::{PyDict, PyList, PyTuple};
 use scoped_tls_hkt::scoped_thread_local;
 
 use super::world::name;
@@ -179,12 +179,7 @@ fn outcome(reply: &Reply) -> &'static str {
 }
 
 fn status<'py>(py: Python<'py>, seen: &Seen<'_>, id: NodeId) -> PyResult<Bound<'py, PyDict>> {
-    let facts = PyDict::new(py);
-    let state = seen.view.state(id).unwrap_or_else(|| seen.view.spawned(id));
-    for (name, value) in state.status(seen.view.disk(id)) {
-        facts.set_item(PyString::intern(py, name), to_python(py, None, &value)?)?;
-    }
-    Ok(facts)
+    shown::status(py, seen.view.state(id), seen.view.spawned(id), seen.view.disk(id))
 }
 
 /// A state in short, to be kept: of every node whether it is up and its status, and what is under way.

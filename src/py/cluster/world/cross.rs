@@ -78,10 +78,9 @@ impl Inner {
     }
 
     pub fn read_timer(&self, node: NodeId, timer: &Object<'_>) -> PyResult<Timer> {
-        match (self.kind(node), timer.cast::<PyString>()) {
-            (Actor::Ours(_), _) => from_python(timer, Some(&self.scene.names), "timer").map(Timer::Ours),
-            (_, Ok(name)) => Ok(Timer::Theirs(Plain::text(name.to_str()?))),
-            (_, Err(_)) => Err(bad_type("timer", timer, "the name of a timer")),
+        match self.kind(node) {
+            Actor::Ours(_) => from_python(timer, Some(&self.scene.names), "timer").map(Timer::Ours),
+            _ => Plain::encode(timer, "timer").map(Timer::Theirs),
         }
     }
 

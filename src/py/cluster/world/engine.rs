@@ -19,6 +19,8 @@ use crate::sim::{Error, Fault, Time, World};
 pub struct Engine {
     inner: Mutex<Inner>,
     gauge: Gauge,
+    /// Called after every event and every other change, with the world unlocked: checks invariants written in Python.
+    observer: Mutex<Option<Py<PyAny>>>,
 }
 
 /// What can be read, and set, while the world runs in another thread.
@@ -50,6 +52,7 @@ impl Engine {
         let engine = Self {
             inner: Mutex::new(Inner { world, scene, calls_out, halted: None }),
             gauge: Gauge::default(),
+            observer: Mutex::new(None),
         };
         engine.gauge.show(&engine.inner.lock().world);
         engine
@@ -68,6 +71,22 @@ impl Engine {
     /// Ends what runs in another thread.
     pub fn cancel(&self) {
         self.gauge.cancelled.store(true, Ordering::Relaxed);
+    }
+
+    /// Sets or removes the observer.
+    pub fn set_observer(&self, observer: Option<Py<PyAny>>) {
+        let previous = std::mem::replace(&mut *self.observer.lock(), observer);
+        drop(previous); // may run Python code, so not under the lock
+    }
+
+    /// Whether there is an observer.
+    pub fn is_observed(&self) -> bool {
+        self.observer.lock().is_some()
+    }
+
+    fn notify(&self, py: Python<'_>) -> PyResult<()> {
+        let observer = self.observer.lock().as_ref().map(|it| it.clone_ref(py));
+        observer.map_or(Ok(()), |it| it.call0(py).map(drop))
     }
 
     /// Looks at the world. Never waits: whoever holds the lock may be waiting for the interpreter.
@@ -92,7 +111,9 @@ impl Engine {
         let mut inner = self.open()?;
         let result = inner.enter(py, body);
         self.gauge.show(&inner.world);
-        result
+        drop(inner);
+        let result = result?;
+        self.notify(py).map(|()| result)
     }
 
     /// Runs the world in slices of as many events as take about ten milliseconds, until a slice is the last.
@@ -106,9 +127,34 @@ impl Engine {
         self.gauge.cancelled.store(false, Ordering::Relaxed);
         let mut inner = self.open()?;
         let deferred = if inner.calls_out { Deferred::begin(py)? } else { Deferred::not() };
-        let ran = self.slices(py, &mut inner, &deferred, slice, between);
-        drop(inner);
+        let ran = if self.is_observed() {
+            drop(inner);
+            self.single_events(py, &deferred, slice, between)
+        } else {
+            let ran = self.slices(py, &mut inner, &deferred, slice, between);
+            drop(inner);
+            ran
+        };
         deferred.finish(py).and(ran)
+    }
+
+    /// Runs the world one event at a time, so that the observer sees every state.
+    fn single_events(
+        &self,
+        py: Python<'_>,
+        deferred: &Deferred,
+        mut slice: impl FnMut(&mut World<Actor>, u64) -> Slice,
+        mut between: impl FnMut() -> PyResult<()>,
+    ) -> PyResult<()> {
+        self.notify(py)?; // raises if an invariant is already violated
+        loop {
+            let more = self.enter(py, |world| slice(world, 1))?;
+            py.check_signals()?;
+            between()?;
+            if !more || deferred.came() || self.gauge.cancelled.load(Ordering::Relaxed) {
+                return Ok(());
+            }
+        }
     }
 
     fn slices(

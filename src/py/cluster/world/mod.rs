@@ -22,6 +22,7 @@ use super::fault;
 use super::guard::guarded;
 use super::plain::{Plain, give};
 use super::plans::{self, Planned, PyOrdeal};
+use super::shown;
 use crate::check::plans::Ordeal;
 use crate::protocols::invariants_of;
 use crate::sim::workload::Workload;
@@ -142,11 +143,17 @@ impl PyWorld {
         let py = node.py();
         let inner = self.0.open()?;
         let node = inner.world.node(inner.scene.names.find(node)?);
-        let facts = PyDict::new(py);
-        for (name, value) in node.state().unwrap_or(node.spawned()).status(node.disk()) {
-            facts.set_item(PyString::intern(py, name), to_python(py, None, &value)?)?;
+        shown::status(py, node.state(), node.spawned(), node.disk())
+    }
+
+    fn python_nodes<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        let (inner, found) = (self.0.open()?, PyDict::new(py));
+        for node in inner.world.nodes() {
+            if let Actor::Theirs(it) = node.spawned().core() {
+                found.set_item(node.name(), it.object(py))?;
+            }
         }
-        Ok(facts)
+        Ok(found)
     }
 
     fn object<'py>(&self, node: &Object<'py>) -> PyResult<Option<Object<'py>>> {
@@ -220,6 +227,21 @@ impl PyWorld {
     fn add_load(&self, workload: &Object<'_>) -> PyResult<u32> {
         let load: Workload = from_python(workload, Some(&self.0.open()?.scene.names), "workload")?;
         self.0.enter(workload.py(), |world| world.load(load))
+    }
+
+    fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {
+        let inner = self.0.open()?;
+        inner.world.workloads().map(|it| to_python(py, Some(&inner.scene.names), it)).collect()
+    }
+
+    #[getter]
+    fn last_node(&self) -> PyResult<Option<String>> {
+        let world = &self.0.open()?.world;
+        Ok(world.last_node().map(|id| world.node(id).name().to_owned()))
+    }
+
+    fn observe(&self, observer: Option<Py<PyAny>>) {
+        self.0.set_observer(observer);
     }
 
     fn post(&self, src: &Object<'_>, dst: &Object<'_>, message: &Object<'_>) -> PyResult<()> {
@@ -412,7 +434,13 @@ impl PyWorld {
 
     #[pyo3(signature = (most = 100_000))]
     fn settle(&self, py: Python<'_>, most: u64) -> PyResult<u64> {
-        self.0.enter(py, |world| world.settle(most))
+        let mut events = 0;
+        while self.0.is_observed() && events < most {
+            let Some(id) = self.0.open()?.world.next_to_settle() else { break };
+            self.deliver(py, id)?;
+            events += 1;
+        }
+        self.0.enter(py, |world| world.settle_from(events, most))
     }
 
     #[getter]

@@ -1,0 +1,119 @@
+"""Stops a user's handler that never returns.
+
+A daemon thread polls the running handler calls, and raises an exception in the thread of one that has exceeded its time
+limit. The native module starts the thread on demand, and it ends when no handler has run since its last poll. A run
+in which every handler returns in time is not affected, so runs stay deterministic.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import sys
+import threading
+import time
+import traceback
+from dataclasses import dataclass
+from typing import Any
+
+from . import units
+from ._core import reset_watchdog, running_handlers
+from .errors import LivelockError
+
+__all__ = ["explained", "start", "time_limit", "was_stopped"]
+
+DEFAULT_LIMIT = "5s"
+"""CPU time that one call of a handler may use, unless its class sets ``handler_time_limit``."""
+
+WAITING = 4
+"""A handler that sleeps or blocks uses no CPU time. It is stopped after this many times its limit in real time."""
+
+POLL_SECONDS = 0.1
+
+
+class Stop(BaseException):
+    """Raised inside a handler that has exceeded its limit. Not an ``Exception``, which the handler might catch."""
+
+
+@dataclass
+class _Call:
+    """A call that the watchdog has seen running."""
+
+    cpu_seconds: float  # of its thread, when it was first seen
+    polls: int = 0  # counted instead of reading a clock, which goes on while the process is suspended
+
+
+def time_limit(owner: object) -> float | None:
+    """Return the limit for the handlers of an object in seconds, or None if there is none."""
+    limit = getattr(owner, "handler_time_limit", DEFAULT_LIMIT)
+    return None if limit is None else units.seconds(units.positive(limit, "handler_time_limit"))
+
+
+def start() -> None:
+    """Start the watchdog thread."""
+    threading.Thread(target=_poll, name="distlab watchdog", daemon=True).start()
+
+
+def _poll() -> None:
+    calls: dict[int, _Call] = {}
+    while True:
+        time.sleep(POLL_SECONDS)
+        if (running := running_handlers()) is None:
+            return
+        calls = {serial: calls.get(serial) or _Call(_cpu_seconds(thread)) for serial, thread, _ in running}
+        for serial, thread, owner in running:
+            calls[serial].polls += 1
+            if _is_overdue(calls[serial], thread, owner):
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(Stop))
+
+
+def _is_overdue(call: _Call, thread: int, owner: object) -> bool:
+    if call.polls == 1 or (limit := time_limit(owner)) is None:
+        return False
+    if _cpu_seconds(thread) - call.cpu_seconds > limit:
+        return True
+    return call.polls * POLL_SECONDS > WAITING * max(limit, 1.0) and not _is_debugged(thread)
+
+
+def _cpu_seconds(thread: int) -> float:
+    """Return the CPU time of a thread, or that of the process on platforms that do not report it."""
+    native = next((it.native_id for it in threading.enumerate() if it.ident == thread), None)
+    if sys.platform == "linux" and native is not None:
+        try:
+            # The clock that pthread_getcpuclockid returns; that function may crash if the thread has just ended.
+            return time.clock_gettime((~native << 3) | 6)
+        except OSError:
+            return 0.0
+    return time.process_time()
+
+
+def _is_debugged(thread: int) -> bool:
+    """Return whether a thread is waiting in a debugger."""
+    frame = sys._current_frames().get(thread)
+    modules = (str(it.f_globals.get("__name__")) for it, _ in traceback.walk_stack(frame)) if frame else ()
+    return any(name in ("bdb", "pdb") or "pydev" in name for name in modules)
+
+
+def explained(error: BaseException, owner: Any, handler: str) -> BaseException:
+    """Return the exception to report for one that a handler raised: a :class:`LivelockError` if it was stopped."""
+    if not isinstance(error, Stop):
+        return error
+    frames = traceback.extract_tb(error.__traceback__)
+    name = f"{type(owner).__name__}.{handler}"
+    place = f" at line {frames[-1].lineno} of {frames[-1].filename}" if frames else ""
+    detail = (
+        f"{name} did not return within {time_limit(owner):g} s, and was stopped{place}. A handler must not wait in a "
+        "loop: no message arrives and no timer fires while it runs. If it needs longer, set handler_time_limit on its "
+        "class"
+    )
+    stopped = LivelockError(name, handler, detail, frames[-1].lineno if frames else None)
+    return stopped.with_traceback(error.__traceback__)
+
+
+def was_stopped(error: BaseException | None) -> bool:
+    """Return whether an exception reports a stopped handler. Repeating such a run takes the whole limit again."""
+    return isinstance(error, LivelockError) and error.line is not None and error.node.endswith(f".{error.event}")
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=reset_watchdog)

@@ -1,0 +1,250 @@
+"""Invariants of a cluster: those of built-in protocols, and predicates written in Python."""
+
+from __future__ import annotations
+
+import inspect
+import reprlib
+import warnings
+import weakref
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import AbstractContextManager
+from types import MappingProxyType, MethodType
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeAlias
+
+import numpy as np
+
+from .. import units
+from .._core import World
+from ..errors import InvariantViolation, ParameterError, ParameterTypeError
+from ..errors.vacuous import quietly
+from .inspection import has_status
+from .journal import Journal, journaled
+from .state_view import StateView
+
+__all__ = ["Invariants", "Monitored", "invariant", "selection"]
+
+Predicate: TypeAlias = Callable[[Any], object]
+
+Invariants: TypeAlias = bool | Iterable[str | Predicate] | Mapping[str, Predicate] | Predicate
+"""Selects invariants: all or none, some by name, or further predicates."""
+
+Selection: TypeAlias = bool | list[str | Predicate] | dict[str, Predicate]
+
+_ALLOWED = "True, False, a list of names, or a mapping of names to predicates"
+
+_MARK = "_is_distlab_invariant"
+
+_SHORT = reprlib.Repr()
+_SHORT.maxdict = _SHORT.maxlist = _SHORT.maxtuple = 8
+
+
+def invariant(predicate: Predicate) -> Predicate:
+    """Declare an invariant in the class of a node. It is checked by name in runs, swarms and explorations.
+
+    Parameters
+    ----------
+    predicate : callable
+        A function without ``self`` that is given a :class:`View` of the whole cluster, and returns whether the
+        invariant holds. It must not change the nodes. ``view.node(name)`` is None while that node is down.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> class Usurper(dl.Node):
+    ...     leads = False
+    ...     def on_call(self, cx, op, call):
+    ...         self.leads = True
+    ...     @dl.invariant
+    ...     def one_leader(view):
+    ...         return sum(view.node(name).leads for name in view.nodes if view.up(name)) <= 1
+    >>> cluster = dl.Cluster.of([Usurper(), Usurper()], check_invariants=True)
+    >>> cluster.invariants()
+    ['one_leader']
+    >>> cluster.explore(calls={"n0": ["lead"], "n1": ["lead"]}).violation.property
+    'one_leader'
+    """
+    function = predicate.__func__ if isinstance(predicate, staticmethod) else predicate
+    parameters = list(inspect.signature(function).parameters) if inspect.isfunction(function) else []
+    if len(parameters) != 1 or parameters[0] in ("self", "cls"):
+        raise ParameterTypeError("predicate", predicate, "a function of one argument, the view, without self")
+    setattr(function, _MARK, True)
+    return staticmethod(function)
+
+
+def selection(invariants: Invariants, parameter: str) -> Selection:
+    """Validate the type of a selection of invariants, and return it in a form that can be used more than once."""
+    if isinstance(invariants, bool | np.bool_):
+        return bool(invariants)
+    if isinstance(invariants, Mapping):
+        for name, predicate in invariants.items():
+            if not isinstance(name, str) or not callable(predicate):
+                raise ParameterTypeError(f"{parameter}[{name!r}]", predicate, "a name, and a predicate of a view")
+        return dict(invariants)
+    if callable(invariants):
+        return {_name_of(invariants): invariants}
+    chosen = units.members(invariants, parameter, _ALLOWED)
+    names = [_name_of(it) for it in chosen if callable(it)]
+    if len(set(names)) < len(names):
+        raise ParameterError(parameter, names, "predicates with distinct names, or a mapping of names to predicates")
+    return chosen
+
+
+def _name_of(predicate: Predicate) -> str:
+    return str(getattr(predicate, "__name__", type(predicate).__name__))
+
+
+def _predicates_in(chosen: Selection) -> dict[str, Predicate]:
+    if isinstance(chosen, list):
+        return {_name_of(it): it for it in chosen if callable(it)}
+    return chosen if isinstance(chosen, dict) else {}
+
+
+class _ClassOrInstanceMethod(classmethod):  # type: ignore[type-arg]
+    """A class method that is given the instance instead, if it is called on one."""
+
+    def __get__(self, instance: Any, owner: type | None = None, /) -> Any:
+        return MethodType(self.__func__, owner if instance is None else instance)
+
+
+class Monitored(Journal):
+    """Checks invariants after every step of a cluster."""
+
+    _world: World
+    _protocol: ClassVar[str]
+    _added: Mapping[str, Predicate] = MappingProxyType({})  # predicates that were passed as arguments, by name
+    _checked: Mapping[str, Predicate] = MappingProxyType({})  # predicates that are checked after every step
+    _violated: tuple[Any, ...] | None = None  # arguments of the InvariantViolation that has stopped the cluster
+
+    if TYPE_CHECKING:
+
+        def _explained(self) -> AbstractContextManager[None]: ...
+        def fork(self) -> Self: ...
+
+    @property
+    def _is_all_python(self) -> bool:
+        """Whether every node is written in Python, so that no built-in invariant applies."""
+        return len(self._world.python_nodes()) == len(self._world.names)
+
+    @journaled
+    def watch(self, invariants: Invariants = True) -> Self:
+        """Check invariants after every step from now on.
+
+        Parameters
+        ----------
+        invariants : bool, list of str, mapping of str to callable, or callable
+            All of :meth:`invariants` (True), none (False), or some by name. Predicates are added to the cluster's
+            invariants under their names, and are checked along with all others: see :func:`distlab.invariant`.
+        """
+        chosen = self._named_invariants(invariants)
+        self._added = {**self._added, **_predicates_in(chosen)}
+        built_in, own = self._split_invariants(chosen)
+        self._check_each_step(own)
+        with self._explained():
+            self._world.watch(built_in)
+        return self
+
+    @_ClassOrInstanceMethod
+    def invariants(self: Any) -> list[str]:
+        """Return the names of the invariants of this system; for a cluster, also of those written in Python."""
+        built_in = set(World.invariants(self._protocol))
+        if isinstance(self, type):
+            return sorted(built_in)
+        return sorted({*self._predicates(), *(() if self._is_all_python else built_in)})
+
+    def _named_invariants(self, invariants: Invariants) -> Selection:
+        """Validate a selection of invariants against those that this cluster has."""
+        chosen = selection(invariants, "check_invariants")
+        if isinstance(chosen, list):
+            known = self.invariants()
+            if unknown := [it for it in chosen if not callable(it) and it not in known]:
+                some = f"some of {', '.join(known)}" if known else "predicates: these nodes declare no @dl.invariant"
+                raise ParameterError("check_invariants", unknown, f"True, False, or {some}")
+        return chosen
+
+    def _predicates(self) -> dict[str, Predicate]:
+        """Return all invariants written in Python: those declared by the classes of nodes, and those added."""
+        found: dict[str, Predicate] = {}
+        for kind in dict.fromkeys(map(type, self._world.python_nodes().values())):
+            for name in dir(kind):
+                member = inspect.getattr_static(kind, name, None)
+                is_invariant = isinstance(member, staticmethod) and hasattr(member.__func__, _MARK)
+                if is_invariant and found.setdefault(name, getattr(kind, name)) is not getattr(kind, name):
+                    found[f"{kind.__name__}.{name}"] = getattr(kind, name)  # another class has one of this name
+        return {**found, **self._added}
+
+    def _split_invariants(self, chosen: Selection) -> tuple[bool | list[str], dict[str, Predicate]]:
+        """Return the built-in invariants of a selection, and its predicates."""
+        if chosen is False:
+            return False, {}
+        known = self._predicates()
+        if not isinstance(chosen, list):
+            return True, known | _predicates_in(chosen)
+        names = [it for it in chosen if isinstance(it, str)]
+        own = {name: known[name] for name in names if name in known}
+        return [name for name in names if name not in own], own | _predicates_in(chosen)
+
+    def _check_each_step(self, predicates: Mapping[str, Predicate]) -> None:
+        self._checked, self._violated = predicates, None
+        self._connect()
+
+    def _connect(self) -> None:
+        """Make the world call this cluster after each step. The reference is weak, as the world is not collectable."""
+        check = weakref.WeakMethod(self._check_now)
+        self._world.observe((lambda: (method := check()) and method()) if self._checked else None)
+
+    def _check_now(self) -> None:
+        """Raise an :class:`InvariantViolation` if a watched predicate does not hold, or did not earlier."""
+        world = self._world
+        if self._violated is None:
+            view = StateView(world)
+            for name, predicate in self._checked.items():
+                if (problem := self._problem(name, predicate, view)) is not None:
+                    time = units.seconds(world.now)
+                    self._violated = (name, problem, world.seed, world.events, time, world.last_node)
+                    break
+        if self._violated is not None:
+            with self._explained():
+                raise InvariantViolation(*self._violated)
+
+    def _problem(self, name: str, predicate: Predicate, view: StateView) -> str | None:
+        """Return the detail of the violation of a predicate, or None if it holds."""
+        try:
+            with quietly():
+                result = predicate(view)
+        except AssertionError as error:
+            return str(error).partition("\n")[0] or f"an assertion failed with {self._states()}"
+        except Exception as error:
+            error.add_note(f"in the invariant {name!r}, at t = {units.seconds(self._world.now):.9g} s")
+            raise
+        if result is None:
+            return "it returned None: an invariant must return True when it holds"
+        return None if result else f"it does not hold with {self._states()}"
+
+    def _states(self) -> str:
+        """Describe the first few nodes by their status, or by their attributes if they report none."""
+        world, own = self._world, self._world.python_nodes()
+
+        def state(name: str) -> str:
+            if not world.is_up(name):
+                return "down"
+            is_plain = name in own and not has_status(world.object(name))
+            return _SHORT.repr(getattr(world.object(name), "__dict__", {}) if is_plain else world.status(name))
+
+        more = ", ..." if len(world.names) > 7 else ""
+        return ", ".join(f"{name} {state(name)}" for name in world.names[:7]) + more
+
+    def _without_predicates(self) -> Self:
+        """Return this cluster, or a fork if it checks predicates after each step: an exploration checks them itself."""
+        if not self._checked:
+            return self
+        fork = self.fork()
+        fork._check_each_step({})
+        return fork
+
+    def _watch_again(self, names: Iterable[str]) -> None:
+        """Check the predicates that were watched when the cluster was saved. A file holds their names, not code."""
+        known = self._predicates()
+        self._check_each_step({name: known[name] for name in names if name in known})
+        if missing := [name for name in names if name not in known]:
+            text = f"the invariants {', '.join(missing)} are functions, which are not saved: pass them to watch() again"
+            warnings.warn(text, RuntimeWarning, stacklevel=3)

@@ -1,0 +1,176 @@
+"""Writes values as Python code for a replay, together with the definitions that this code needs."""
+
+from __future__ import annotations
+
+import builtins
+import dis
+import inspect
+import pickle
+import re
+import sys
+import sysconfig
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import MISSING, fields, is_dataclass
+from datetime import timedelta
+from enum import Enum
+from pathlib import Path
+from typing import Any
+
+from ..exploring._definitions import Definitions
+from .plan import Plan
+
+__all__ = ["Source", "refusal"]
+
+_REBUILD = """
+def with_attributes(cls, attributes):
+    made = object.__new__(cls)
+    vars(made).update(attributes)
+    return made
+"""
+
+_PURE = set(vars(builtins)) - {"print", "open", "input", "next", "exec", "eval", "type", "globals", "setattr"}
+"""Built-in names that a constructor may use and still be called an extra time."""
+
+
+def refusal(problem: str) -> str:
+    """Return the statement with which an incomplete replay refuses to run."""
+    return f"raise RuntimeError({f'this replay is incomplete: {problem}'!r})"
+
+
+class Source(Definitions):
+    """Writes the arguments of calls on a cluster. In its code, ``dl`` is distlab and ``cluster`` the cluster."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._known["dl"] = sys.modules["distlab"]
+        self._open: set[int] = set()  # ids of the objects that are being written, to detect cycles
+
+    def program(self, statements: Iterable[str]) -> str:
+        """Return a program of these statements. If a value could not be written, it raises an error that names it."""
+        head = ["import distlab as dl"]
+        if folders := _import_folders(self.lines):
+            head = ["import sys", *head, "", *(f"sys.path.insert(0, {it!r})" for it in folders)]
+        if self.missing:
+            needs = "; ".join(dict.fromkeys(self.missing))
+            head += ["", refusal(f"it needs {needs}. Fill in each ..., and delete this line")]
+        parts = ("\n".join(it).strip() for it in (head, self.lines, statements))
+        return "\n\n".join(filter(None, parts)) + "\n"
+
+    def require(self, name: str, reason: str) -> None:
+        """Make the program refuse to run unless its caller has defined a name."""
+        self.lines.append(_guard(name, reason))
+
+    def arguments(self, arguments: Iterable[Any], options: Mapping[str, Any]) -> str:
+        """Return the argument list of a call."""
+        return ", ".join([*map(self.code, arguments), *(f"{name}={self.code(it)}" for name, it in options.items())])
+
+    def use(self, thing: Any, name: str = "") -> str:
+        is_exported = str(thing.__module__).startswith("distlab") and getattr(self._known["dl"], thing.__name__, None)
+        return f"dl.{thing.__name__}" if is_exported is thing else super().use(thing, name)
+
+    def code(self, value: Any) -> str:
+        if (own := getattr(type(value), "_as_code", None)) is not None:
+            return str(own(value, self.arguments))
+        if isinstance(value, Plan):
+            return value.to_code()
+        if isinstance(value, timedelta):
+            return f"{self.use(timedelta)}({value.days}, {value.seconds}, {value.microseconds})"
+        if is_dataclass(value) and not isinstance(value, type) and type(value).__module__.startswith("distlab"):
+            return f"{self.use(type(value))}({self.arguments((), _changed_fields(value))})"
+        return self._object(value) if _is_plain_object(value) else super().code(value)
+
+    def _object(self, value: Any) -> str:
+        """Return a call of the constructor if that gives the same attributes, and otherwise code that sets them."""
+        if id(value) in self._open:
+            return super()._lacking(value)
+        self._open.add(id(value))
+        kind, state = self.use(type(value)), self._attributes(value)
+        call = None
+        if (options := _constructor_arguments(value)) is not None:
+            with suppress(Exception):  # the guessed arguments are not valid
+                if Source()._attributes(type(value)(**options)) == Source()._attributes(value):
+                    call = f"{kind}({self.arguments((), options)})"
+        self._open.remove(id(value))
+        if call is None and _REBUILD not in self.lines:
+            self.lines.append(_REBUILD)
+        return call or f"with_attributes({kind}, {state})"
+
+    def _attributes(self, value: Any) -> str:
+        return self.code(dict(vars(value)))
+
+    def _lacking(self, value: Any) -> str:
+        """Return a value of a library, such as an array or a random generator, as its pickle."""
+        with suppress(Exception):  # it cannot be pickled
+            if not hasattr(value, "_cluster") and b"__main__" not in (data := pickle.dumps(value)):
+                return f"{self.use(pickle.loads, 'unpickle')}({data!r})"
+        return super()._lacking(value)
+
+    def _short_form(self, name: str, value: Any) -> str:
+        if hasattr(value, "_field_defaults"):
+            return super()._short_form(name, value)
+        return _guard(name, "its source code is not available")
+
+
+def _guard(name: str, reason: str) -> str:
+    return f"if {name!r} not in globals():\n    {refusal(f'define {name} first ({reason})')}"
+
+
+def _is_plain_object(value: Any) -> bool:
+    """Return whether a value is an instance of a class written in Python whose whole state is in ``__dict__``."""
+    kind = type(value)
+    if isinstance(value, Enum | type) or not hasattr(value, "__dict__") or hasattr(value, "_world"):
+        return False
+    is_ours = kind.__module__.startswith("distlab")
+    has_native_base = any(it.__module__ in sys.stdlib_module_names - {"abc", "typing"} for it in kind.__mro__[:-1])
+    has_slots = any(vars(it).get("__slots__") for it in kind.__mro__)
+    return not (is_ours or has_native_base or has_slots or kind.__reduce_ex__ is not object.__reduce_ex__)
+
+
+def _constructor_arguments(value: Any) -> dict[str, Any] | None:
+    """Guess the arguments of an object's constructor from attributes of the same name. None if it has side effects."""
+    kind, state, options = type(value), vars(value), {}
+    for base in kind.__mro__[:-1]:
+        for name in ("__post_init__",) if "__dataclass_fields__" in vars(base) else ("__init__", "__new__"):
+            if name in vars(base) and not _is_pure(getattr(base, name)):
+                return None
+    for name, parameter in inspect.signature(kind).parameters.items():
+        attribute = name if name in state else f"_{name}"
+        if attribute in state and not _same(state[attribute], parameter.default):
+            options[name] = state[attribute]
+    return options
+
+
+def _is_pure(function: Any) -> bool:
+    """Return whether a function uses no variable from outside other than harmless built-in ones."""
+    if not inspect.isfunction(function) or set(function.__code__.co_freevars) - {"__class__"}:
+        return False
+    return all(it.argval in _PURE for it in dis.get_instructions(function) if it.opname.endswith("_GLOBAL"))
+
+
+def _changed_fields(value: Any) -> dict[str, Any]:
+    """Return the fields of a dataclass that differ from their defaults."""
+    defaults = {it.name: it.default if it.default_factory is MISSING else it.default_factory() for it in fields(value)}
+    given = {it.name: getattr(value, it.name) for it in fields(value) if it.init}
+    return {name: it for name, it in given.items() if not _same(it, defaults[name])}
+
+
+def _same(value: Any, default: Any) -> bool:
+    with suppress(Exception):  # a user's own __eq__
+        return type(value) is type(default) and bool(value == default)
+    return False
+
+
+def _import_folders(lines: Iterable[str]) -> list[str]:
+    """Return the folders that a new process needs on its path to import the user's modules in these lines."""
+    installed = [Path(sysconfig.get_path(it)).resolve() for it in ("stdlib", "purelib", "platlib")]
+    folders = {}
+    for name in re.findall(r"^(?:from|import) ([\w.]+)", "\n".join(lines), re.MULTILINE):
+        file = getattr(sys.modules.get(name), "__file__", None)
+        if file is None or name.partition(".")[0] == "distlab":
+            continue
+        path = Path(file).resolve()
+        depth = name.count(".") + (path.stem == "__init__")
+        if depth < len(path.parents) and not any(map(path.is_relative_to, installed)):
+            folders[str(path.parents[depth])] = None
+    return list(folders)

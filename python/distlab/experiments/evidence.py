@@ -1,0 +1,66 @@
+"""Counts what runs under faults have exercised, to tell a pass from a run that tested nothing."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import numpy as np
+
+from .._saved import Savable
+from ..cluster import Cluster
+
+__all__ = ["Evidence"]
+
+
+@dataclass(frozen=True)
+class Evidence(Savable):
+    """What one or more runs have exercised.
+
+    Attributes
+    ----------
+    faults : int
+        The number of injected faults, without their repairs.
+    requests, successes : int
+        The number of client requests, and of those that were answered with ``"ok"``.
+    """
+
+    faults: int = 0
+    requests: int = 0
+    successes: int = 0
+
+    @classmethod
+    def of(cls, cluster: Cluster) -> Evidence:
+        """Return the evidence of a cluster's run so far."""
+        outcomes = cluster._world.outcomes()["outcome"]
+        return cls(len(cluster._diary().plan.strikes), len(outcomes), int(np.count_nonzero(outcomes == 0)))
+
+    def __add__(self, other: Evidence) -> Evidence:
+        return Evidence(self.faults + other.faults, self.requests + other.requests, self.successes + other.successes)
+
+    def gaps(self, cluster: Cluster, *, expects_faults: bool, has_check: bool) -> str | None:
+        """Return why the runs of a cluster like this one show nothing, or None if they are evidence.
+
+        Parameters
+        ----------
+        expects_faults : bool
+            False if the caller has asked for runs without faults.
+        has_check : bool
+            Whether the caller checks a property of its own.
+        """
+        tolerance, reasons = cluster.tolerance, []
+        if expects_faults and not self.faults:
+            hint = (
+                "allow one with most_down="
+                if tolerance.hazards
+                else "set cluster.tolerance = dl.Tolerance(hazards=...)"
+            )
+            reasons.append(f"no fault was injected ({hint})")
+        takes_requests = bool(cluster._callable_nodes()) or tolerance.consistent or tolerance.load is not None
+        has_property = has_check or cluster._checked or tolerance.alike or tolerance.idle or not cluster._is_all_python
+        if self.requests and not self.successes:
+            reasons.append(f"none of {self.requests:,} requests succeeded")
+        elif not self.requests and takes_requests:
+            reasons.append("no request was sent (set Tolerance(load={...}), or start a workload)")
+        elif not self.requests and not has_property:
+            reasons.append("no property was checked (declare an invariant, set Tolerance(alike=...), or pass check=)")
+        return "; ".join(reasons) or None

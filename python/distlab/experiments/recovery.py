@@ -1,0 +1,102 @@
+"""Checks that a pass rests on observations after the last repair: requests that succeeded, and compared values."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import numpy as np
+
+from .. import units
+from ..cluster import Cluster
+from ..cluster.inspection import facts_of
+from ..errors import ParameterError
+
+__all__ = ["require_reported", "require_service"]
+
+PROBES = 5
+"""Number of requests of each client in one round of probing."""
+
+
+def require_reported(cluster: Cluster) -> None:
+    """Refuse names in ``alike`` and ``idle`` of the tolerance that no node reports: they would compare nothing."""
+    tolerance, world = cluster.tolerance, cluster._world
+    if not tolerance.alike and not tolerance.idle:
+        return
+    own = world.python_nodes()
+    wanted = [("alike", tuple(tolerance.alike)), *(("idle", (name,)) for name in tolerance.idle)]
+    known: set[str] = set()
+    for node in filter(world.is_up, world.names):
+        reported = dict(facts_of(world.object(node))) if node in own else world.status(node)
+        known.update(reported.keys() - {"__class__"})
+        if not (wanted := [it for it in wanted if not reported.keys() >= set(it[1])]):
+            return
+    allowed = f"entries of a node's status(), or attributes of a node without one: {', '.join(sorted(known)) or 'none'}"
+    raise ParameterError(f"tolerance.{wanted[0][0]}", wanted[0][1], allowed)
+
+
+def require_service(cluster: Cluster, healed: int, drain: Callable[[Cluster], None]) -> None:
+    """Raise an error unless the cluster serves its clients after the repair at ``healed``.
+
+    A workload that has ended by then, or waits for a lost request, shows nothing about that. Its clients send a few
+    more requests to a fork, so that a cluster that passes keeps the history that its own workloads made.
+
+    Parameters
+    ----------
+    drain : callable
+        Runs a cluster until its requests are answered, and checks it.
+    """
+    if not _untested(cluster, healed):
+        return
+    try:
+        _probe(cluster.fork(), healed, drain)
+    except Exception:
+        _probe(cluster, healed, drain)  # fails in the same way, so that the cluster's history shows the failure
+        raise
+
+
+def _untested(cluster: Cluster, healed: int) -> list[dict[str, Any]]:
+    """Return the workloads to repeat, each with those of its clients that have yet to be tested after the repair."""
+    world = cluster._world
+    outcomes, names, tested = world.outcomes(), world.names, set[str]()
+    later = outcomes["called_ns"] >= healed
+    if (outcomes["outcome"][later] == 0).any():
+        if cluster.tolerance.load is not None:
+            return []
+        tested = {names[it] for it in np.unique(outcomes["node"][later])}
+    found = []
+    for workload in reversed(world.workloads()):
+        if clients := [it for it in workload["clients"] if it not in tested]:
+            found.append({**workload, "clients": clients})
+            tested.update(clients)
+    return found
+
+
+def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None]) -> None:
+    """Send rounds of requests until one has succeeded, or the time to recover is over."""
+    world, workloads = cluster._world, _untested(cluster, healed)
+    deadline = world.now + units.positive(cluster.tolerance.heals, "heals")
+    while True:
+        for workload in workloads:
+            _repeat(cluster, workload)
+        drain(cluster)
+        outcomes = world.outcomes()
+        later = outcomes["outcome"][outcomes["called_ns"] >= healed]
+        if (later == 0).any():
+            return
+        if world.now >= deadline:
+            raise cluster._complained("serves again", f"none of {len(later)} requests after the last repair succeeded")
+
+
+def _repeat(cluster: Cluster, workload: dict[str, Any]) -> None:
+    """Start a short closed loop with the clients, keys and operations of a workload."""
+    most = PROBES * len(workload["clients"])
+    again = workload | {
+        "arrivals": {"closed": {"think": {"constant": 0}}},
+        "from": cluster._world.now + 1,
+        "until": None,
+        "limit": min(most, workload["limit"] or most),
+        "first_value": cluster._unused_value(),
+    }
+    with cluster._on_its_own(), cluster._written("", (), {}, lambda it: it._world.add_load(again)):
+        cluster._world.add_load(again)

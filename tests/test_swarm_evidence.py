@@ -1,0 +1,274 @@
+"""A swarm, endure, a scorecard or a test that has checked nothing does not look like a pass."""
+
+import os
+import pickle
+import signal
+import subprocess
+import sys
+from dataclasses import replace
+
+import pytest
+
+import distlab as dl
+
+pytest_plugins = ["pytester"]
+
+
+class Register(dl.Node):
+    """A durable register on one node."""
+
+    def on_call(self, cx, op, call):
+        if call[0] == "write":
+            cx.write(call[2])
+        cx.reply(op, cx.disk if call[0] == "read" else None)
+
+
+class Silent(dl.Node):
+    def on_call(self, cx, op, call):
+        pass
+
+
+class Refuses(dl.Node):
+    def on_call(self, cx, op, call):
+        cx.reply(op, outcome="fail")
+
+
+class Shrugs(dl.Node):
+    def on_call(self, cx, op, call):
+        cx.reply(op, outcome="info")
+
+
+class Hangs(Register):
+    def on_call(self, cx, op, call):
+        if cx.now < 0.5:
+            super().on_call(cx, op, call)
+
+
+class Wedged(Register):
+    """Answers nothing after a restart."""
+
+    def on_start(self, cx):
+        self.restarted = cx.now > 0
+
+    def on_call(self, cx, op, call):
+        if not self.restarted:
+            super().on_call(cx, op, call)
+
+
+TOLERANCE = dl.Tolerance(hazards=("crash",), most_down=1, consistent="linearizable", heals="3s")
+LOADS = {
+    "open": {"rate": 50, "until": "2s"},
+    "closed": {"think": "10ms", "until": "2s"},
+    "endless": {"think": "10ms"},
+    "over early": {"think": "1ms", "limit": 20},
+}
+
+
+def loaded(kind, load, seed):
+    cluster = dl.Cluster.of([kind()], seed=seed)
+    cluster.tolerance = replace(TOLERANCE, load={"rate": 50, "keys": 1} if load == "tolerance" else None)
+    if load != "tolerance":
+        cluster.load(dl.Workload(["n0"], keys=1, **LOADS[load]))
+    return cluster
+
+
+@pytest.mark.parametrize("load", [*LOADS, "tolerance"])
+@pytest.mark.parametrize("kind", [Register, Silent, Refuses, Shrugs, Hangs, Wedged])
+def test_a_node_must_serve_after_the_repair_under_every_kind_of_workload(kind, load):
+    found = dl.swarm(lambda seed: loaded(kind, load, seed), runs=3, until="2s")
+    assert [it.broken for it in found.failures] == ([] if kind is Register else ["serves again"] * 3)
+    assert found.vacuous is None
+
+
+def test_one_hanging_node_among_others_is_noticed():
+    cluster = dl.Cluster.of([Register(), Hangs()])
+    cluster.tolerance = dl.Tolerance(hazards=("slow",))
+    cluster.workload(think="10ms")
+    with pytest.raises(dl.InvariantViolation, match="serves again"):
+        dl.endure(cluster, until="1s")
+    assert cluster.history[-1].invoked > 1 and cluster.again().fingerprint == cluster.fingerprint
+
+
+def test_probing_leaves_the_history_of_a_cluster_that_passes():
+    assert len(dl.endure(loaded(Register, "over early", 1), until="2s").history) == 20
+
+
+def test_a_node_may_refuse_requests_while_it_recovers():
+    class Recovers(Register):
+        def on_call(self, cx, op, call):
+            return super().on_call(cx, op, call) if cx.now > 4.5 else cx.reply(op, outcome="fail")
+
+    with pytest.warns(dl.VacuousWarning, match="none of .* requests succeeded"):
+        dl.endure(loaded(Recovers, "tolerance", 1), until="2s")
+
+
+def test_an_endless_closed_loop_always_has_a_request_in_flight_and_passes():
+    class Slow(dl.Node):
+        def on_call(self, cx, op, call):
+            cx.arm(op, "70ms")
+
+        def on_timer(self, cx, op):
+            cx.reply(op)
+
+    cluster = dl.Cluster.of([Slow()])
+    cluster.tolerance = dl.Tolerance(hazards=("crash",), most_down=1, heals="2s")
+    load = cluster.workload()
+    assert dl.endure(cluster, until="1s") and load.counts()["ok"] > 20
+
+
+class Idle(dl.Node):
+    def on_start(self, cx):
+        pass
+
+
+def make(kind, call=False, **tolerance):
+    def make(seed):
+        cluster = dl.Cluster.of([kind(), kind(), kind()], seed=seed)
+        cluster.tolerance = dl.Tolerance(**tolerance)
+        if call:
+            cluster.call("n0", ("read", "x"))
+        return cluster
+
+    return make
+
+
+@pytest.mark.parametrize(
+    ("make", "reason"),
+    [
+        (make(Register), "no fault was injected.*no request was sent"),
+        (make(Register, load={"rate": 50}), r"no fault was injected \(set cluster.tolerance"),
+        (make(Register, hazards=("crash",), most_down=0, load={"rate": 50}), "no fault was injected.*most_down"),
+        (make(Register, hazards=("crash",)), "no request was sent"),
+        (make(Silent, call=True, hazards=("crash",), consistent="linearizable"), "requests succeeded"),
+        (make(Idle, hazards=("crash",)), "no property was checked"),
+    ],
+)
+def test_runs_that_test_nothing_say_so(make, reason):
+    with pytest.warns(dl.VacuousWarning, match=reason) as caught:
+        found = dl.swarm(make, runs=3, until="1s")
+    assert caught[0].filename == __file__
+    assert found.vacuous in repr(found) and "vacuous" in found._repr_html_() and "0 failures" not in repr(found)
+    with pytest.warns(dl.VacuousWarning, match=reason):
+        dl.endure(make(1), until="1s")
+
+
+def test_runs_without_faults_may_be_asked_for():
+    assert dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=2, until="1s", within=[]).evidence.faults == 0
+
+
+def test_even_a_short_run_has_a_fault():
+    found = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=40, until="200ms", check=lambda _: False)
+    assert all(it.plan for it in found.failures) and len(found.failures) == 40
+
+
+def test_a_checker_that_gives_up_is_neither_a_failure_nor_a_pass():
+    def gives_up(cluster):
+        verdict = cluster.history.check("linearizable")
+        return replace(verdict, ok=None) if cluster.seed == 1 else verdict
+
+    found = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=3, until="1s", check=gives_up)
+    assert (found.ok, found.failures, [it.seed for it in found.unknown]) == (None, [], [1])
+    assert "1 unknown" in repr(found)
+    with pytest.raises(dl.BudgetExceeded, match="seed 1"):
+        found.raise_if_bad()
+
+
+@pytest.mark.parametrize(
+    ("tolerance", "words"),
+    [
+        ({"load": {"rat": 5}}, "rat"),
+        ({"load": {"rate": -5}}, "rate"),
+        ({"load": {"until": "1s"}}, "tolerance.load"),
+        ({"hazards": "crash"}, "tolerance.hazards"),
+        ({"hazards": ("crush",)}, "tolerance.hazards"),
+        ({"alike": "value"}, "tolerance.alike"),
+    ],
+)
+def test_a_wrong_set_up_is_an_error_of_the_call_and_no_failure_of_the_system(tolerance, words):
+    with pytest.raises((dl.ParameterError, TypeError), match=words):
+        dl.swarm(make(Register, **{"hazards": ("crash",), **tolerance}), runs=2, until="1s")
+
+
+def test_a_scorecard_takes_python_nodes_and_does_not_credit_a_broken_original():
+    def protocol(seed, mutant, correct=Register):
+        return loaded({None: correct, "wedged": Wedged, "harmless": correct}[mutant], "tolerance", seed)
+
+    card = dl.scorecard(protocol, mutants=["wedged", "harmless"], runs=3, until="1s")
+    assert ([it.found for it in card.scores], card.vacuous) == (["serves again", None], None)
+    with pytest.warns(dl.VacuousWarning, match="fails without the mutant too"):
+        assert dl.scorecard(protocol, mutants=["wedged"], runs=2, until="1s", correct=Silent).missed == ["wedged"]
+    with pytest.warns(dl.VacuousWarning, match="no mutant"):
+        assert "vacuous" in repr(dl.scorecard(dl.Raft, mutants=[]))
+    with pytest.raises(dl.ParameterTypeError, match="mutants"):
+        dl.scorecard(protocol)
+
+
+def test_a_promise_that_was_not_tested_is_not_shown_as_kept():
+    class Untested(dl.Raft):
+        tolerance = dl.Tolerance()
+        _limit = type(dl.Raft._limit)()
+
+    with pytest.warns(dl.VacuousWarning, match="Untested: no fault"):
+        found = dl.promises(Untested, runs=1, until="1s")
+    assert "untested" in repr(found) and "yes" not in repr(found)
+
+
+def test_results_can_be_pickled_and_shrunk_afterwards():
+    card = pickle.loads(pickle.dumps(dl.scorecard(dl.Raft, mutants=["minority_quorum"], until="3s")))
+    assert card.missed == [] and card.scores[0].failure.shrink().broken == card.scores[0].found
+    kept = pickle.loads(pickle.dumps(dl.promises(dl.MutualExclusion, runs=2)))
+    assert kept.promises[0].failure.cluster().now > 0
+
+
+def test_a_swarm_of_a_lambda_is_pickled_without_it():
+    found = dl.swarm(lambda seed: loaded(Silent, "open", seed), runs=2, until="1s")
+    again = pickle.loads(pickle.dumps(found))
+    assert str(again.failures) == str(found.failures) and again.evidence == found.evidence
+    with pytest.raises(dl.ParameterError, match="Failure.replay"):
+        again.failures[0].shrink()
+    with pytest.raises(dl.InvariantViolation, match="serves again"):
+        again.raise_if_bad()
+
+
+INTERRUPTED = """
+import distlab as dl
+
+def make(seed):
+    if seed == 1:  # the first run, of a week, has just been handed to its thread
+        raise KeyboardInterrupt
+    return dl.Raft(3, seed=seed)
+
+dl.swarm(make, runs=4, until="168h", within=[])
+"""
+
+
+@pytest.mark.skipif(os.name != "posix", reason="the exit status is that of a signal")
+def test_ctrl_c_during_the_set_up_of_a_run_ends_the_swarm():
+    ran = subprocess.run([sys.executable, "-c", INTERRUPTED], capture_output=True, timeout=60, check=False)
+    assert ran.returncode == -signal.SIGINT, ran.stderr
+
+
+def test_pytest_shows_a_test_as_vacuous_if_every_seed_was(pytester):
+    pytester.makepyfile(
+        """
+        import distlab as dl, pytest
+
+        class Empty(dl.Node):
+            def on_call(self, cx, op, call):
+                pass
+
+        @pytest.mark.distlab(runs=3)
+        def test_empty(dl_seed):
+            cluster = dl.Cluster.of([Empty()], seed=dl_seed)
+            cluster.workload(rate=10, limit=5)
+            cluster.run().history.check("linearizable").raise_if_bad()
+
+        @pytest.mark.distlab(runs=2)
+        def test_raft(dl_seed):
+            dl.endure(dl.Raft(3, seed=dl_seed), until="1s")
+        """
+    )
+    result = pytester.runpytest("-p", "no:xdist", "-W", "default")
+    assert result.ret == 0 and result.parseoutcomes().items() >= {"passed": 1, "vacuous": 1}.items()
+    result.stdout.fnmatch_lines(["*VacuousWarning*no operation succeeded*"])
+    pytester.runpytest("-p", "no:xdist", "-W", "error::distlab.VacuousWarning").assert_outcomes(passed=1, failed=1)
