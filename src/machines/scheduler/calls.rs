@@ -2,19 +2,21 @@
 use smallvec::SmallVec;
 use std::sync::Arc;
 
+use super::budget::words_of;
 use super::foreign::OUTSIDE;
 use super::goroutine::Deferred;
 use super::heap::{Closure, Object};
 use super::interpret::{Flow, Stop};
 use super::machine::{Chance, Done, Here, Machine, Mode, Registers, Trouble};
+use super::output::Printed;
 use super::program::{Program, Shape, Verb};
 use super::word::{NIL, Word};
 
 /// The words that a function begins with: arguments, then captured variables.
 type Words = SmallVec<[Word; 4]>;
 
-/// The most bytes that a program may print.
-const MOST_BYTES: usize = 1 << 26;
+/// The most bytes that a program may print, and the most that one call may format.
+pub(super) const MOST_BYTES: usize = 1 << 26;
 
 impl Machine {
     fn closure(&mut self, word: Word) -> Done<Closure> {
@@ -80,6 +82,7 @@ impl Machine {
     // --- what is deferred -----------------------------------------------------------------------------
 
     pub(super) fn defer(&mut self, here: Here, function: u32, arguments: Words) {
+        self.heap.spend(words_of::<Deferred>(1) + arguments.len());
         let deferred = Deferred { depth: here.depth, function, arguments };
         self.goroutines[here.me as usize].deferred.push(deferred);
     }
@@ -131,12 +134,13 @@ impl Machine {
             let foreign = self.goroutines[here.me as usize].foreign.as_mut();
             foreign.and_then(|it| it.text.take()).map_or_else(String::new, |it| it.to_string())
         } else {
-            self.format(here, regs, &here.program.prints[index as usize])
+            self.format(here, regs, &here.program.prints[index as usize])?
         };
         if self.output.text.len() + text.len() > MOST_BYTES {
             return Err(self.fail(Trouble::Limit("bytes of output", MOST_BYTES as u64)));
         }
         let goroutine = self.goroutines[here.me as usize].number;
+        self.heap.spend(words_of::<Printed>(1));
         self.output.print(self.now, goroutine, &text);
         Ok(())
     }

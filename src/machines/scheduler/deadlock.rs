@@ -101,9 +101,7 @@ impl Machine {
 
     /// Whether this goroutine, who waits for a lock now, has closed a cycle.
     pub(super) fn look_for_deadlock(&mut self, program: &Program, me: u32) {
-        let mut way: Vec<(u32, Word)> = Vec::new();
-        let mut seen = SortedSet::new();
-        if self.leads_back(program, me, me, &mut way, &mut seen) {
+        if let Some(way) = self.cycle_from(program, me) {
             let members: Vec<Member> = way
                 .iter()
                 .enumerate()
@@ -119,27 +117,27 @@ impl Machine {
         }
     }
 
-    fn leads_back(
-        &self,
-        program: &Program,
-        from: u32,
-        to: u32,
-        way: &mut Vec<(u32, Word)>,
-        seen: &mut SortedSet<u32>,
-    ) -> bool {
-        let Some(wanted) = self.wants(program, &self.goroutines[from as usize]) else { return false };
-        way.push((from, wanted.0));
-        for holder in self.holders(wanted) {
-            // Who announced itself as a writer is not in its own way.
-            let itself = holder == from && self.goroutines[from as usize].attempt.announced;
-            if !itself
-                && (holder == to || seen.insert(holder) && self.leads_back(program, holder, to, way, seen))
-            {
-                return true;
+    /// Returns a cycle of waiting goroutines that starts at `me`, each with the lock that it wants.
+    ///
+    /// A depth-first search without recursion: a chain of waiting goroutines can be longer than a thread's stack allows.
+    fn cycle_from(&self, program: &Program, me: u32) -> Option<Vec<(u32, Word)>> {
+        let step = |from: u32| {
+            let wanted = self.wants(program, &self.goroutines[from as usize])?;
+            Some((from, wanted.0, self.holders(wanted).into_iter()))
+        };
+        let mut path = vec![step(me)?];
+        let mut seen = SortedSet::new();
+        while let Some((from, _, holders)) = path.last_mut() {
+            match holders.next() {
+                None => drop(path.pop()),
+                // A writer that has announced itself does not block itself.
+                Some(holder) if holder == *from && self.goroutines[holder as usize].attempt.announced => {}
+                Some(holder) if holder == me => return Some(path.iter().map(|it| (it.0, it.1)).collect()),
+                Some(holder) if seen.insert(holder) => path.extend(step(holder)),
+                Some(_) => {}
             }
         }
-        way.pop();
-        false
+        None
     }
 
     fn member(&self, program: &Program, index: u32, holds: Word, wants: Word) -> Member {

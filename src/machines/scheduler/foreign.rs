@@ -8,12 +8,13 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use smallvec::smallvec;
 
+use super::budget::{MEMORY, MOST_WORDS};
 use super::channel::Channel;
 use super::heap::{Cells, Form, Name, Object};
 use super::instr::{Atomic, Instr, Reg};
 use super::interpret::{Death, Flow, Reach, Stop};
 use super::lock::{Mutex, RwMutex, WaitGroup};
-use super::machine::{Failed, Here, MOST_WORDS, Machine, Registers, Trouble};
+use super::machine::{Failed, Here, Machine, Registers, Trouble};
 use super::program::{Case, Function, Kind, Program, Select, Shape, Type};
 use super::word::{NIL, Word, refers, small};
 use crate::sim::{Fingerprint, Time};
@@ -267,7 +268,7 @@ impl Machine {
                 Err(Failed) => return self.dies(),
             }
             if self.heap.is_due() && !self.collect(program) {
-                return Stop::Dies(Death::Limit("words of memory", MOST_WORDS).into());
+                return Stop::Dies(Death::Limit(MEMORY, MOST_WORDS).into());
             }
         }
     }

@@ -136,6 +136,8 @@ impl Machine {
         let holds = &mut self.goroutines[here.me as usize].holds;
         *holds = held;
         holds.push(word);
+        // The order of locks is noted for each one that is held.
+        self.heap.spend(holds.len());
     }
 
     fn holds_no_more(&mut self, owner: u32, word: Word) {

@@ -16,6 +16,9 @@ use distlab_sim::SortedMap;
 /// How many words may be made before anybody looks what is still needed.
 const FIRST_LOOK: usize = 1 << 16;
 
+/// The words that may be allocated or copied between two measurements of all memory.
+const AUDIT_INTERVAL: usize = 1 << 23;
+
 /// Everything that was made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Heap {
@@ -24,6 +27,9 @@ pub(super) struct Heap {
     /// How many words there are, about, and at how many to look again.
     words: usize,
     look_at: usize,
+    /// Words allocated or copied, on the heap or elsewhere, since all memory was last measured.
+    #[serde(default)]
+    spent: usize,
 }
 
 /// Something that was made.
@@ -113,17 +119,29 @@ pub(super) enum Key {
     Text(Arc<str>),
 }
 
+impl Key {
+    /// Returns the words of the key's own copy of its text.
+    pub(super) fn text_words(&self) -> usize {
+        match self {
+            Self::Word(_) => 0,
+            Self::Text(text) => text.len() / 8,
+        }
+    }
+}
+
 impl Default for Heap {
     fn default() -> Self {
         // Number 0 is nil.
-        Self { objects: vec![Object::Free], free: Vec::new(), words: 0, look_at: FIRST_LOOK }
+        Self { objects: vec![Object::Free], free: Vec::new(), words: 0, look_at: FIRST_LOOK, spent: 0 }
     }
 }
 
 impl Heap {
     /// Keeps something, and gives a reference to it.
     pub(super) fn add(&mut self, it: Object) -> Word {
-        self.words += it.size();
+        let size = it.size();
+        self.words += size;
+        self.spend(size);
         if let Some(id) = self.free.pop() {
             self.objects[id as usize] = it;
             return reference(id, 0);
@@ -150,6 +168,27 @@ impl Heap {
         self.objects.len()
     }
 
+    pub(super) fn objects(&self) -> &[Object] {
+        &self.objects
+    }
+
+    /// Records that `words` were allocated or copied: see [`super::budget`].
+    #[inline]
+    pub(super) fn spend(&mut self, words: usize) {
+        self.spent += words;
+    }
+
+    /// Returns `true` if all memory has to be measured again.
+    #[inline]
+    pub(super) fn needs_audit(&self) -> bool {
+        self.spent >= AUDIT_INTERVAL
+    }
+
+    /// Starts the next interval between two measurements.
+    pub(super) fn audited(&mut self) {
+        self.spent = 0;
+    }
+
     pub(super) fn words(&self) -> usize {
         self.words
     }
@@ -157,7 +196,7 @@ impl Heap {
     /// Whether it is time to collect.
     #[inline]
     pub(super) fn is_due(&self) -> bool {
-        self.words >= self.look_at
+        self.words >= self.look_at || self.needs_audit()
     }
 
     /// Nobody stands in the line of a lock any more: whoever did is about to lock it.

@@ -1,14 +1,15 @@
 //! How a goroutine goes on: the loop over its instructions, and what happens when one fails.
+use super::budget::{MEMORY, MOST_WORDS};
 use super::foreign::Host;
 use super::goroutine::{Frame, Goroutine, Panic};
 use super::instr::{Binary, Instr, Unary};
-use super::machine::{Done, Failed, Here, MOST_WORDS, Machine, Registers, Trouble, enter};
+use super::machine::{Done, Failed, Here, Machine, Registers, Trouble, enter};
 use super::program::Program;
 use super::word::{NIL, Word, literal, reference};
 use crate::sim::Time;
 use std::sync::Arc;
 
-/// The most words on the stack of one goroutine.
+/// The most words, and the most frames, on the stack of one goroutine.
 const DEEPEST: usize = 1 << 24;
 
 /// How far a goroutine may go.
@@ -107,13 +108,14 @@ enum Leaves {
 
 impl Machine {
     /// Lets a goroutine go on until it stops. If `STEPWISE`, only whoever still has a step may do what others could
-    /// notice.
+    /// notice. During long work `watch` is polled; if it returns `false`, the goroutine stops as [`Stop::Tired`].
     pub(super) fn go_on<const STEPWISE: bool>(
         &mut self,
         program: &Program,
         host: &mut dyn Host,
         me: u32,
         reach: &mut Reach,
+        watch: &mut dyn FnMut() -> bool,
     ) -> Stop {
         let goroutine = &mut self.goroutines[me as usize];
         if goroutine.foreign.is_some() {
@@ -130,7 +132,10 @@ impl Machine {
             };
             let found = match paused {
                 Paused::Stop(stop) => Some(stop),
-                Paused::Full => self.make_room(program, me, &mut stack, &mut frames),
+                Paused::Full => {
+                    let cancelled = self.heap.needs_audit() && !watch();
+                    self.make_room(program, me, &mut stack, &mut frames).or(cancelled.then_some(Stop::Tired))
+                }
                 // A failure is a step of its own: until it is this goroutine's turn, nothing has happened.
                 Paused::Failed(false) if STEPWISE && reach.steps == 0 => Some(Stop::Stepped),
                 Paused::Failed(noticed) => {
@@ -162,6 +167,9 @@ impl Machine {
         reach: &mut Reach,
     ) -> Paused {
         loop {
+            if self.heap.needs_audit() {
+                return Paused::Full;
+            }
             let depth = frames.len();
             let frame = frames.last_mut().expect("a function runs");
             let Frame { function, base, unwinds, .. } = *frame;
@@ -175,18 +183,28 @@ impl Machine {
             match leaves {
                 Leaves::Call(_) if reach.is_out() => return Paused::Stop(Stop::Tired),
                 Leaves::Call(_) | Leaves::By(Flow::Enter(..) | Flow::EnterAgain(..))
-                    if stack.len() >= DEEPEST =>
+                    if stack.len().max(depth) >= DEEPEST =>
                 {
                     self.trouble = Some(Trouble::Fatal("stack overflow".into()));
                     return Paused::Failed(false);
                 }
                 Leaves::Call(function) => {
                     frame.pc += 1;
-                    enter(program, stack, frames, Frame { function, pc: 0, base, unwinds: false });
+                    self.heap.spend(enter(
+                        program,
+                        stack,
+                        frames,
+                        Frame { function, pc: 0, base, unwinds: false },
+                    ));
                 }
                 Leaves::By(flow @ (Flow::Enter(function, at) | Flow::EnterAgain(function, at))) => {
                     frame.pc += u32::from(matches!(flow, Flow::Enter(..)));
-                    enter(program, stack, frames, Frame { function, pc: 0, base, unwinds: false });
+                    self.heap.spend(enter(
+                        program,
+                        stack,
+                        frames,
+                        Frame { function, pc: 0, base, unwinds: false },
+                    ));
                     let first = base as usize + usize::from(at);
                     stack[first..first + self.handed.len()].copy_from_slice(&self.handed);
                     self.handed.clear();
@@ -356,12 +374,8 @@ impl Machine {
             let depth = frames.len() as u32;
             if let Some(deferred) = goroutine.deferred.pop_if(|it| it.depth == depth) {
                 let base = frame.base + program.functions[frame.function as usize].registers.len() as u32;
-                enter(
-                    program,
-                    stack,
-                    frames,
-                    Frame { function: deferred.function, pc: 0, base, unwinds: true },
-                );
+                let called = Frame { function: deferred.function, pc: 0, base, unwinds: true };
+                self.heap.spend(enter(program, stack, frames, called));
                 let first = base as usize;
                 stack[first..first + deferred.arguments.len()].copy_from_slice(&deferred.arguments);
                 return None;
@@ -391,7 +405,7 @@ impl Machine {
         put_back(&mut self.goroutines[me as usize], stack, frames);
         let room = self.collect(program);
         put_back(&mut self.goroutines[me as usize], stack, frames);
-        (!room).then_some(Stop::Dies(Death::Limit("words of memory", MOST_WORDS).into()))
+        (!room).then_some(Stop::Dies(Death::Limit(MEMORY, MOST_WORDS).into()))
     }
 }
 

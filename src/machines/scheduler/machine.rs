@@ -4,6 +4,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
+use super::budget::{MOST_WORDS, stack_words};
 use super::deadlock::{Deadlock, LockOrder};
 use super::foreign::Handle;
 use super::goroutine::{Frame, Goroutine, Status, Waits};
@@ -17,8 +18,6 @@ use super::word::{NIL, Word};
 use crate::sim::{Rng, Time};
 use distlab_sim::SortedMap;
 
-/// The most words that a program may have made and still need.
-pub(super) const MOST_WORDS: u64 = 1 << 26;
 /// The most goroutines at a time.
 const MOST_GOROUTINES: u32 = 1 << 20;
 
@@ -212,6 +211,7 @@ impl Machine {
         (goroutine.clock, goroutine.place) = (clock, place);
         enter(program, &mut goroutine.stack, &mut goroutine.frames, Frame { function, ..Frame::default() });
         goroutine.stack[..arguments.len()].copy_from_slice(arguments);
+        self.heap.spend(2 + program.functions[function as usize].size() + goroutine.clock.words());
         self.woken.push(me);
         Ok(me)
     }
@@ -235,6 +235,8 @@ impl Machine {
     #[inline]
     pub(super) fn tick(&mut self, me: u32) {
         let goroutine = &mut self.goroutines[me as usize];
+        // Every caller has just stored a copy of the clock.
+        self.heap.spend(goroutine.clock.words());
         if let Some(place) = goroutine.place {
             goroutine.clock.tick(place);
         }
@@ -308,20 +310,27 @@ impl Machine {
         self.handles.values().for_each(|it| tell(*it));
         self.atomics.keys().for_each(|at| tell(*at));
         self.heap.collect(program, roots);
-        self.heap.words() as u64 <= MOST_WORDS
-    }
-
-    /// More than there is room for.
-    pub(super) fn has_room(&mut self, words: u64) -> Done {
-        if self.heap.words() as u64 + words > MOST_WORDS {
-            return Err(self.fail(Trouble::Limit("words of memory", MOST_WORDS)));
+        if !self.heap.needs_audit() {
+            return self.heap.words() as u64 <= MOST_WORDS;
         }
-        Ok(())
+        self.heap.audited();
+        for ended in &self.vacant {
+            let ended = &mut self.goroutines[*ended as usize];
+            (ended.stack, ended.frames, ended.deferred, ended.clock) = Default::default();
+        }
+        self.measure() <= MOST_WORDS
     }
 }
 
-/// Puts a function on a stack, without its arguments.
-pub(super) fn enter(program: &Program, stack: &mut Vec<Word>, frames: &mut Vec<Frame>, frame: Frame) {
+/// Puts a function on a stack, without its arguments. Returns the words by which the stack grew.
+#[inline]
+pub(super) fn enter(
+    program: &Program,
+    stack: &mut Vec<Word>,
+    frames: &mut Vec<Frame>,
+    frame: Frame,
+) -> usize {
+    let before = stack_words(stack, frames);
     let function = &program.functions[frame.function as usize];
     let base = frame.base as usize;
     if stack.len() < base + function.size() {
@@ -329,4 +338,5 @@ pub(super) fn enter(program: &Program, stack: &mut Vec<Word>, frames: &mut Vec<F
     }
     stack[base + function.words()..base + function.registers.len()].fill(NIL);
     frames.push(frame);
+    stack_words(stack, frames) - before
 }

@@ -3,11 +3,12 @@ use std::fmt::Write;
 
 use smallvec::SmallVec;
 
+use super::budget::words_of;
 use super::heap::{Cells, Form, Name, Object};
 use super::lock::{Mutex, Once, RwMutex, WaitGroup};
 use super::machine::{Done, Here, Machine};
 use super::program::{Kind, Program, Shape, TypeId};
-use super::races::{Access, Manner, Race, Side, access};
+use super::races::{Access, Manner, Race, Shadow, Side, access};
 use super::word::{NIL, Word, object, place, reference};
 
 impl Machine {
@@ -105,7 +106,7 @@ impl Machine {
         let at = place(from) + at;
         let word = cells.words[at];
         if self.races.on && self.births.len() > 1 {
-            self.note(here, from, at, Manner::Read);
+            self.note(here, from, at, Manner::Read)?;
         }
         Ok(word)
     }
@@ -123,7 +124,7 @@ impl Machine {
             }
         }
         if self.races.on && self.births.len() > 1 {
-            self.note(here, into, at, Manner::Write);
+            self.note(here, into, at, Manner::Write)?;
         }
         Ok(())
     }
@@ -154,18 +155,35 @@ impl Machine {
 
     /// Takes down an access of a word.
     #[inline]
-    pub(super) fn note(&mut self, here: Here, word: Word, at: usize, manner: Manner) {
+    pub(super) fn note(&mut self, here: Here, word: Word, at: usize, manner: Manner) -> Done {
         let goroutine = &self.goroutines[here.me as usize];
-        let Some(place) = goroutine.place else { return };
-        let Object::Cells(cells) = self.heap.get_mut(word) else { return };
-        if cells.shadows.is_empty() {
-            cells.shadows.resize_with(cells.words.len(), Default::default);
-        }
-        let now = access(&goroutine.clock, place, goroutine.number, here.location);
-        if let Some(earlier) = cells.shadows[at].access(now, manner, &goroutine.clock) {
+        let Some(place) = goroutine.place else { return Ok(()) };
+        let Object::Cells(cells) = self.heap.get_mut(word) else { return Ok(()) };
+        let Some(shadow) = cells.shadows.get_mut(at) else { return self.note_first(here, word, at, manner) };
+        let (now, before) =
+            (access(&goroutine.clock, place, goroutine.number, here.location), shadow.words());
+        let race = shadow.access(now, manner, &goroutine.clock);
+        let grown = shadow.words() - before;
+        self.heap.spend(grown);
+        if let Some(earlier) = race {
             let at = reference(object(word) as u32, at as u32);
             self.found_race(here.program, at, earlier, (now, manner));
         }
+        Ok(())
+    }
+
+    /// Allocates the race detector's data for an object, and records the first access.
+    #[inline(never)]
+    fn note_first(&mut self, here: Here, word: Word, at: usize, manner: Manner) -> Done {
+        let Object::Cells(cells) = self.heap.get(word) else { return Ok(()) };
+        let count = cells.words.len();
+        assert!(at < count, "an access is within its object");
+        self.has_room(words_of::<Shadow>(count) as u64)?;
+        self.heap.spend(words_of::<Shadow>(count));
+        if let Object::Cells(cells) = self.heap.get_mut(word) {
+            cells.shadows.resize_with(count, Shadow::default);
+        }
+        self.note(here, word, at, manner)
     }
 
     /// Keeps a race, if it is a new one.
@@ -265,6 +283,7 @@ impl Machine {
 
     /// Copies one field or element: by value, whatever it is.
     pub(super) fn transfer(&mut self, here: Here, into: (Word, usize), from: (Word, usize)) -> Done {
+        self.heap.spend(1);
         let is_box = match self.heap.get(from.0) {
             Object::Cells(cells) => {
                 here.program.shape(cells.type_at(here.program, place(from.0) + from.1)).is_box()
@@ -279,33 +298,40 @@ impl Machine {
         self.store(here, into.0, into.1, word)
     }
 
-    /// Whether two values of a type are equal.
-    pub(super) fn same(&mut self, here: Here, of: TypeId, a: Word, b: Word) -> Done<bool> {
+    /// Returns whether two structs or arrays are equal. Does not recurse: values of type `any` nest without limit.
+    pub(super) fn same_boxes(&mut self, here: Here, a: Word, b: Word) -> Done<bool> {
         let program = here.program;
-        Ok(match program.shape(of) {
-            Shape::Text => self.text(program, a) == self.text(program, b),
-            Shape::Float => f64::from_bits(a as u64) == f64::from_bits(b as u64),
-            Shape::Any => match (self.heap.get(a), self.heap.get(b)) {
-                (&Object::Any(one, a), &Object::Any(other, b)) => {
-                    one == other && self.same(here, one, a, b)?
+        // Pairs of boxes, each with the index of its next word.
+        let mut open: SmallVec<[(Word, Word, usize); 4]> = SmallVec::from_slice(&[(a, b, 0)]);
+        while let Some((a, b, at)) = open.pop() {
+            let Object::Cells(cells) = self.heap.get(a) else { return Err(self.nil_pointer()) };
+            if at == cells.words.len() {
+                continue;
+            }
+            open.push((a, b, at + 1));
+            let mut of = cells.type_at(program, at);
+            let is_box = program.shape(of).is_box();
+            let mut get = |it| if is_box { self.inner(it, at) } else { self.load(here, it, at) };
+            let (mut a, mut b) = (get(a)?, get(b)?);
+            self.heap.spend(1);
+            while *program.shape(of) == Shape::Any
+                && let (&Object::Any(one, x), &Object::Any(other, y)) = (self.heap.get(a), self.heap.get(b))
+            {
+                if one != other {
+                    return Ok(false);
+                }
+                (of, a, b) = (one, x, y);
+            }
+            let same = match program.shape(of) {
+                Shape::Text => self.text(program, a) == self.text(program, b),
+                Shape::Float => f64::from_bits(a as u64) == f64::from_bits(b as u64),
+                shape if shape.is_box() => {
+                    open.push((a, b, 0));
+                    true
                 }
                 _ => a == b,
-            },
-            shape if shape.is_box() => self.same_boxes(here, a, b)?,
-            _ => a == b,
-        })
-    }
-
-    /// Whether two structs or arrays are equal.
-    pub(super) fn same_boxes(&mut self, here: Here, a: Word, b: Word) -> Done<bool> {
-        let Object::Cells(cells) = self.heap.get(a) else { return Err(self.nil_pointer()) };
-        let types: SmallVec<[TypeId; 8]> =
-            (0..cells.words.len()).map(|at| cells.type_at(here.program, at)).collect();
-        for (at, of) in types.into_iter().enumerate() {
-            let is_box = here.program.shape(of).is_box();
-            let mut get = |it| if is_box { self.inner(it, at) } else { self.load(here, it, at) };
-            let (a, b) = (get(a)?, get(b)?);
-            if !self.same(here, of, a, b)? {
+            };
+            if !same {
                 return Ok(false);
             }
         }

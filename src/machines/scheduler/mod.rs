@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `program`, `instr`, `word` | what programs consist of |
 //! | `machine`, `heap`, `goroutine` | what there is while one runs |
+//! | `budget` | the memory limit |
 //! | `interpret`, `operate`, `calls` | how a goroutine goes on |
 //! | `memory`, `slices`, `text` | variables, arrays, slices, maps, texts |
 //! | `talk`, `channel`; `guard`, `lock`; `timer` | channels; locks; time |
@@ -18,6 +19,7 @@
 //! | `threads` | tasks on cores, without a program |
 use distlab_sim as sim;
 
+mod budget;
 mod calls;
 mod channel;
 mod deadlock;

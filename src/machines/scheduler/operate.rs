@@ -273,13 +273,14 @@ impl Machine {
         let program = here.program;
         match instr {
             Instr::Format { to, index } => {
-                let text = self.format(here, regs, &program.prints[index as usize]);
+                let text = self.format(here, regs, &program.prints[index as usize])?;
                 regs[to] = self.new_text(text);
             }
             Instr::Join { to, a, b } if regs[a] == NIL || regs[b] == NIL => regs[to] = regs[a] | regs[b],
             Instr::Join { to, a, b } => {
+                let bytes = self.text(program, regs[a]).len() + self.text(program, regs[b]).len();
+                self.has_room(bytes as u64 / 8)?;
                 let joined = [self.text(program, regs[a]), self.text(program, regs[b])].concat();
-                self.has_room(joined.len() as u64 / 8)?;
                 regs[to] = self.new_text(joined);
             }
             Instr::Texts { op, to, a, b } => {
@@ -290,6 +291,7 @@ impl Machine {
                     Texts::Less => a < b,
                     Texts::LessOrEqual => a <= b,
                 });
+                self.heap.spend(a.len().min(b.len()) / 64);
             }
             Instr::TextLength { to, from } => regs[to] = self.text(program, regs[from]).len() as Word,
             Instr::ByteAt { to, text, index } => regs[to] = self.byte_at(here, regs[text], regs[index])?,

@@ -10,6 +10,7 @@
 use distlab_data::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
+use super::budget::words_of;
 use distlab_sim::SortedMap;
 
 /// The most places of clocks; goroutines beyond them are not looked at.
@@ -50,6 +51,12 @@ impl Clock {
         self.0[place as usize] = time;
     }
 
+    /// Returns the words that it occupies.
+    #[inline]
+    pub(super) fn words(&self) -> usize {
+        words_of::<Self>(1) + words_of::<u32>(self.0.len())
+    }
+
     /// Whether it knows of an access.
     #[inline]
     pub fn covers(&self, access: &Access) -> bool {
@@ -86,6 +93,12 @@ pub enum Manner {
 }
 
 impl Shadow {
+    /// Returns the words that it occupies.
+    #[inline]
+    pub(super) fn words(&self) -> usize {
+        words_of::<Self>(1) + words_of::<Access>(self.reads.capacity() - 1)
+    }
+
     /// Takes down an access; if it races with an earlier one, says with which, and how that was made.
     #[inline]
     pub fn access(&mut self, now: Access, manner: Manner, clock: &Clock) -> Option<(Access, Manner)> {

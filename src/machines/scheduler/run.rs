@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
+use super::budget::variables_fit;
 use super::foreign::Host;
 use super::goroutine::{Status, Waits};
 use super::interpret::{Death, Reach, Stop};
@@ -35,6 +36,8 @@ pub(super) const SLICE: Time = 10_000_000;
 pub(super) const PATIENCE: Time = 20_000;
 /// How many rounds are made between two looks at whoever watches.
 const ROUNDS: u64 = 1 << 20;
+/// The turns between two polls for cancellation.
+const TURNS: u64 = 1 << 14;
 /// How often time may pass in a run that nobody has set an end.
 const MOST_INSTANTS: u64 = 10_000_000;
 
@@ -236,7 +239,7 @@ impl Run {
     /// A program before its first step.
     ///
     /// # Errors
-    /// If a setting makes no sense.
+    /// If a setting makes no sense, or the variables of the program exceed the memory limit.
     pub fn new(program: Arc<Program>, settings: Settings) -> Result<Self, Invalid> {
         let refuse = |wrong: bool, name: &str, value: u32, allowed| {
             if wrong { Err(Invalid::new(name, value, allowed)) } else { Ok(()) }
@@ -246,6 +249,9 @@ impl Run {
         let cores = settings.cores.unwrap_or(1);
         refuse(!(1..=MOST_PROCESSORS).contains(&cores), "cores", cores, "from 1 to 256, or None")?;
         refuse(settings.others > 10_000, "others", settings.others, "at most 10000")?;
+        if !variables_fit(&program) {
+            return Err(Invalid::new("program", "too large", "variables of at most 512 MiB"));
+        }
         let mut machine = Machine::new(&program, Chance::Drawn(stream(settings.seed, 0)), settings.races);
         machine.processors = processors;
         let needs_kernel = settings.cores.is_some() || settings.others > 0;
@@ -294,7 +300,13 @@ impl Run {
         steps: Option<u64>,
         watch: &mut dyn FnMut() -> bool,
     ) -> Result<Pause, Error> {
-        let (mut left, first) = (steps, self.instants);
+        let (mut left, first, mut turns) = (steps, self.instants, 0_u64);
+        // A cancellation that a goroutine has noticed is still known when its turn has ended.
+        let mut goes_on = true;
+        let mut watch = || {
+            goes_on = goes_on && watch();
+            goes_on
+        };
         loop {
             if self.end.is_some() {
                 return Ok(Pause::Ended);
@@ -304,9 +316,10 @@ impl Run {
             }
             if let Some(processor) = self.whose_turn() {
                 let stepwise = steps.is_some() || self.processors.len() > 1 || self.settings.costs.step > 0;
-                let made = self.act(host, processor, stepwise)?;
+                let made = self.act(host, processor, stepwise, &mut watch)?;
+                turns += 1;
                 left = left.map(|it| it - u64::from(made != Made::Nothing));
-                if made == Made::Rounds && !watch() {
+                if (made == Made::Rounds || turns.is_multiple_of(TURNS)) && !watch() {
                     return Ok(Pause::Stopped);
                 }
                 continue;
@@ -424,7 +437,13 @@ impl Run {
     // --- what a processor does ------------------------------------------------------------------------
 
     /// A processor picks somebody if it has nobody, and lets him go on.
-    fn act(&mut self, host: &mut dyn Host, index: u32, stepwise: bool) -> Result<Made, Error> {
+    fn act(
+        &mut self,
+        host: &mut dyn Host,
+        index: u32,
+        stepwise: bool,
+        watch: &mut dyn FnMut() -> bool,
+    ) -> Result<Made, Error> {
         let at = index as usize;
         let me = match self.processors[at].state {
             State::Runs(me) => me,
@@ -437,9 +456,9 @@ impl Run {
         let rounds = ROUNDS.min(self.rounds);
         let mut reach = Reach { steps: if stepwise { 1 } else { u32::MAX }, rounds };
         let stop = if stepwise {
-            self.machine.go_on::<true>(&self.program, host, me, &mut reach)
+            self.machine.go_on::<true>(&self.program, host, me, &mut reach, watch)
         } else {
-            self.machine.go_on::<false>(&self.program, host, me, &mut reach)
+            self.machine.go_on::<false>(&self.program, host, me, &mut reach, watch)
         };
         self.rounds -= rounds - reach.rounds;
         // On one processor nobody can tell whether somebody looked between two steps.

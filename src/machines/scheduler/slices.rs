@@ -47,9 +47,9 @@ impl Machine {
         if capacity < length {
             return Err(self.panic("runtime error: makeslice: cap out of range"));
         }
-        self.has_room(capacity as u64)?;
-        let name = Name { site, within: NIL };
-        let array = self.array(here.program, here.program.sites[site as usize].of, capacity as usize, name);
+        let (of, name) = (here.program.sites[site as usize].of, Name { site, within: NIL });
+        self.has_room_for_array(here.program, of, capacity as u64)?;
+        let array = self.array(here.program, of, capacity as usize, name);
         Ok(self.heap.add(Object::Slice(Slice { array, length: length as u32, capacity: capacity as u32 })))
     }
 
@@ -101,7 +101,7 @@ impl Machine {
         if length > slice.capacity || slice.array == NIL {
             grown.capacity =
                 capacity(slice.capacity as usize, length as usize, size_of(here.program, of)) as u32;
-            self.has_room(grown.capacity.into())?;
+            self.has_room_for_array(here.program, of, grown.capacity.into())?;
             let name = match self.heap.get(slice.array).name() {
                 Some(name) => name,
                 None => Name { site: growth.site, within: NIL },
@@ -189,6 +189,7 @@ impl Machine {
             };
         };
         let (key, shared) = (self.key(here.program, map, key), map.shared);
+        self.heap.spend(8 + key.text_words());
         if let (true, Some(value)) = (shared, value) {
             self.share(here.program, value);
         }

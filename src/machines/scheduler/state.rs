@@ -21,6 +21,10 @@ use crate::sim::Time;
 
 /// The most rounds of loops and calls that a goroutine may make without a step.
 const ROUNDS: u64 = 10_000_000;
+/// The most audits of memory without a step, which bounds loops of expensive instructions: 2^29 words are copied by then.
+const AUDITS: u32 = 64;
+/// From this many words on the heap, the size of a state is measured instead of estimated.
+const LARGE: usize = 1 << 12;
 /// The most ways that one step may leave open.
 const MOST_WAYS: u64 = 256;
 
@@ -164,8 +168,12 @@ impl State {
     }
 
     fn let_go(&mut self, program: &Program, host: &mut dyn Host, me: u32, steps: u32) -> Result<(), Error> {
-        let mut reach = Reach { steps, rounds: ROUNDS };
-        match self.machine.go_on::<true>(program, host, me, &mut reach) {
+        let (mut reach, mut audits) = (Reach { steps, rounds: ROUNDS }, 0);
+        let mut has_time = || {
+            audits += 1;
+            audits <= AUDITS
+        };
+        match self.machine.go_on::<true>(program, host, me, &mut reach, &mut has_time) {
             Stop::Stepped
             | Stop::Waits
             | Stop::Yields
@@ -209,7 +217,9 @@ impl State {
     /// How many bytes a state has allocated, about.
     pub fn heap_bytes(&self) -> usize {
         let goroutines = self.machine.goroutines.iter().map(|it| 320 + 8 * it.stack.len());
-        64 * self.machine.heap.len() + self.machine.output.text.len() + goroutines.sum::<usize>()
+        let heap = &self.machine.heap;
+        let measured = if heap.words() >= LARGE { 8 * self.machine.measure() as usize } else { 0 };
+        (64 * heap.len()).max(measured) + self.machine.output.text.len() + goroutines.sum::<usize>()
     }
 }
 

@@ -86,6 +86,7 @@ impl Machine {
             channel.note_sent(&mut self.goroutines[here.me as usize].clock);
             self.tick(here.me);
         }
+        self.heap.spend(1);
         Ok(true)
     }
 

@@ -2,8 +2,9 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
+use super::calls::MOST_BYTES;
 use super::heap::{Cells, Form, Key, Object};
-use super::machine::{Done, Here, Machine, Registers};
+use super::machine::{Done, Here, Machine, Registers, Trouble};
 use super::program::{Piece, Program, Shape, Type, TypeId, Verb};
 use super::races::Manner;
 use super::word::{NIL, Word, literal_index, place};
@@ -55,32 +56,36 @@ impl Machine {
     // --- what is printed ------------------------------------------------------------------------------
 
     /// All pieces together.
-    pub(super) fn format(&mut self, here: Here, regs: &Registers, pieces: &[Piece]) -> String {
+    pub(super) fn format(&mut self, here: Here, regs: &Registers, pieces: &[Piece]) -> Done<String> {
         let mut text = String::new();
         for piece in pieces {
             match piece {
                 Piece::Text(it) => text.push_str(it),
                 Piece::Value { from, of, verb } => {
-                    self.note_printed(here, *of, regs[*from]);
+                    self.note_printed(here, *of, regs[*from])?;
                     self.value(here.program, &mut text, (*of, regs[*from]), *verb);
                 }
             }
         }
-        text
+        if text.len() > MOST_BYTES {
+            return Err(self.fail(Trouble::Limit("bytes of output", MOST_BYTES as u64)));
+        }
+        Ok(text)
     }
 
     /// What is printed is read: the elements of a slice, and what a pointer to a struct points at.
-    fn note_printed(&mut self, here: Here, of: TypeId, word: Word) {
+    fn note_printed(&mut self, here: Here, of: TypeId, word: Word) -> Done {
         let (at, count) = match (here.program.shape(of), self.heap.get(word)) {
             (Shape::Slice { .. }, Object::Slice(slice)) => (slice.array, slice.length as usize),
             (Shape::Pointer { .. }, Object::Cells(Cells { form: Form::Struct, words, .. })) => {
                 (word, words.len())
             }
-            _ => return,
+            _ => return Ok(()),
         };
         if self.races.on && self.births.len() > 1 {
-            (0..count).for_each(|it| self.note(here, at, place(at) + it, Manner::Read));
+            (0..count).try_for_each(|it| self.note(here, at, place(at) + it, Manner::Read))?;
         }
+        Ok(())
     }
 
     /// One value, with its width.
@@ -103,6 +108,10 @@ impl Machine {
     }
 
     fn bare(&self, program: &Program, out: &mut String, (of, word): (TypeId, Word), verb: Verb, depth: u32) {
+        // Values that share their parts can have a text of exponential length.
+        if out.len() > MOST_BYTES {
+            return;
+        }
         let Type { name, shape } = &program.types[of as usize];
         if verb.letter == 'T' {
             match (shape, self.heap.get(word)) {

@@ -2,6 +2,7 @@
 
 use distlab_data::{Deserialize, Serialize};
 
+use super::budget::words_of;
 use super::goroutine::Waits;
 use super::heap::Object;
 use super::interpret::{Flow, Stop};
@@ -35,6 +36,16 @@ pub(super) enum Timer {
 /// Where a timer of the program has its channel, and its number.
 const CHANNEL: usize = 0;
 const NUMBER: usize = 1;
+
+impl Timer {
+    /// Returns the words that it occupies, apart from those of a sleeping goroutine.
+    pub(super) fn words(&self) -> usize {
+        match self {
+            Self::Wake(_) => 0,
+            Self::Send { clock, .. } | Self::Call { clock, .. } => words_of::<Self>(1) + clock.words(),
+        }
+    }
+}
 
 impl Timers {
     /// When the next one goes off.
@@ -110,6 +121,7 @@ impl Machine {
 
     fn arm(&mut self, timer: Word, duration: Word, what: Timer) -> Done {
         let due = self.after(duration);
+        self.heap.spend(what.words());
         let number = self.timers.add(due, what);
         match self.heap.get_mut(timer) {
             Object::Cells(cells) => cells.words[NUMBER] = number as Word,

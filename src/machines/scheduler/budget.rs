@@ -1,0 +1,101 @@
+//! The memory limit of a program, which covers everything that the program can make grow.
+//!
+//! Code that allocates or copies reports the number of words with [`Heap::spend`](super::heap::Heap::spend). The number
+//! only has to be roughly right: once enough is spent, garbage is collected and the remaining memory is measured. The
+//! caller of a run is polled for cancellation at the same moment, so a loop of expensive instructions can be stopped.
+use super::goroutine::{Deferred, Frame, Goroutine};
+use super::heap::{Key, Object};
+use super::machine::{Birth, Done, Machine, Trouble};
+use super::output::Printed;
+use super::program::{Program, Shape, TypeId};
+use super::races::{Clock, Shadow};
+use super::timer::Timer;
+use super::word::Word;
+
+/// The most words (8 bytes each) that a program may use: 512 MiB.
+pub(super) const MOST_WORDS: u64 = 1 << 26;
+
+/// The name of that limit in errors.
+pub(super) const MEMORY: &str = "words of memory";
+
+/// Returns the words that `count` values of type `T` occupy.
+pub(super) const fn words_of<T>(count: usize) -> usize {
+    count * size_of::<T>() / size_of::<Word>()
+}
+
+/// Returns the words allocated for one zero value of a type, beyond the word that refers to it.
+pub(super) fn boxed_words(program: &Program, of: TypeId) -> u64 {
+    let with_reference = |of: TypeId| boxed_words(program, of).saturating_add(1);
+    match program.shape(of) {
+        Shape::Struct(fields) => fields.iter().map(|it| with_reference(it.of)).fold(8, u64::saturating_add),
+        Shape::Array { length, of } => with_reference(*of).saturating_mul((*length).into()).saturating_add(8),
+        Shape::Atomic { .. } => 9,
+        shape if shape.is_box() => 32,
+        _ => 0,
+    }
+}
+
+/// Returns `true` if all global variables together, and every other variable by itself, are within the limit.
+pub(super) fn variables_fit(program: &Program) -> bool {
+    let globals = program.globals.iter().map(|site| boxed_words(program, program.sites[*site as usize].of));
+    globals.fold(0, u64::saturating_add) <= MOST_WORDS
+        && program.sites.iter().all(|site| boxed_words(program, site.of) <= MOST_WORDS)
+}
+
+impl Machine {
+    /// Fails if an allocation of `words` would exceed the limit.
+    pub(super) fn has_room(&mut self, words: u64) -> Done {
+        if words.saturating_add(self.heap.words() as u64) > MOST_WORDS {
+            return Err(self.fail(Trouble::Limit(MEMORY, MOST_WORDS)));
+        }
+        Ok(())
+    }
+
+    /// Fails if an array of `length` zero values would exceed the limit.
+    pub(super) fn has_room_for_array(&mut self, program: &Program, of: TypeId, length: u64) -> Done {
+        self.has_room(length.saturating_mul(boxed_words(program, of).saturating_add(1)))
+    }
+
+    /// Returns the words in use, approximately. Takes time in proportion to the number of objects and goroutines.
+    pub(super) fn measure(&self) -> u64 {
+        let parts = [
+            self.heap.words(),
+            self.heap.objects().iter().map(attached_words).sum(),
+            self.goroutines.iter().map(goroutine_words).sum(),
+            self.timers.set.values().map(Timer::words).sum(),
+            self.atomics.values().map(Clock::words).sum(),
+            words_of::<Birth>(self.births.len()),
+            words_of::<Printed>(self.output.parts.len()),
+        ];
+        parts.iter().sum::<usize>() as u64
+    }
+}
+
+/// Returns the words of an object that the heap's own count leaves out: buffers, and the race detector's data.
+fn attached_words(object: &Object) -> usize {
+    match object {
+        Object::Cells(it) => it.shadows.iter().map(Shadow::words).sum(),
+        Object::Map(it) => it.entries.keys().map(Key::text_words).sum(),
+        Object::Channel(it) => {
+            let clocks = it.sent.iter().chain(&it.taken).chain([&it.closing]);
+            it.buffer.capacity() + clocks.map(Clock::words).sum::<usize>()
+        }
+        Object::Mutex(it) => it.1.clock.words(),
+        Object::RwMutex(it) => it.1.written.words() + it.1.read.words(),
+        Object::WaitGroup(it) => it.1.clock.words(),
+        Object::Once(it) => it.1.mutex.clock.words(),
+        Object::Closure(it) => it.captured.len(),
+        _ => 0,
+    }
+}
+
+fn goroutine_words(it: &Goroutine) -> usize {
+    let arguments: usize = it.deferred.iter().map(|call| call.arguments.len()).sum();
+    let deferred = words_of::<Deferred>(it.deferred.capacity()) + arguments;
+    stack_words(&it.stack, &it.frames) + deferred + it.holds.len() + it.clock.words()
+}
+
+/// Returns the words allocated for a call stack. It does not shrink when functions return.
+pub(super) fn stack_words(stack: &[Word], frames: &Vec<Frame>) -> usize {
+    stack.len() + words_of::<Frame>(frames.capacity())
+}
