@@ -136,12 +136,13 @@ def legend(ax):
 def test_cdf_marks_the_quantiles_of_the_data():
     load = made_load()
     ax = dl.plot.latency_cdf(load, seed=7)
-    good = load["latency"][load["status"] == 0]
+    good = load["latency"][load["status"] != 2]
     marked = {float(line.get_ydata()[0]): float(line.get_xdata()[0]) for line in ax.lines if line.get_marker() == "o"}
     assert marked == {q: pytest.approx(np.quantile(good, q)) for q in (0.5, 0.99, 0.999)}
     assert ax.get_xscale() == "log"
     assert "seed 7" in texts(ax)
-    assert legend(ax) == [f"{len(good):,} operations, {3_000 - len(good)} without success"]
+    failed = int((load["status"] == 1).sum())
+    assert legend(ax) == [f"{len(good):,} operations ({failed} not ok), {3_000 - len(good)} without answer"]
 
 
 def test_cdf_reaches_one_at_the_slowest_operation_however_many_points():
@@ -150,7 +151,7 @@ def test_cdf_reaches_one_at_the_slowest_operation_however_many_points():
         curve = dl.plot.latency_cdf(load).lines[0]
         assert len(curve.get_xdata()) < 2_100
         assert curve.get_ydata()[-1] == 1.0
-        assert curve.get_xdata()[-1] == np.nanmax(load["latency"][load["status"] == 0])
+        assert curve.get_xdata()[-1] == np.nanmax(load["latency"])
 
 
 def test_cdf_by_kind_draws_a_curve_for_each():
@@ -165,7 +166,7 @@ def test_series_marks_what_has_no_success_and_shades_faults():
     failed, unknown = (int((load["status"] == code).sum()) for code in (1, 2))
     assert failed
     assert unknown
-    assert {f"failed ({failed})", f"no answer ({unknown})"} <= set(legend(ax))
+    assert {f"failed ({failed})", f"indeterminate ({unknown})"} <= set(legend(ax))
     assert texts(ax)[:2] == ["n0 crashed", "partition"]
     shaded = [it.get_path().get_extents(it.get_patch_transform()).intervalx.tolist() for it in ax.patches]
     assert shaded == [pytest.approx(it) for it in ([3.0, 5.0], [7.0, ax.get_xlim()[1]])]
@@ -177,7 +178,7 @@ def test_many_operations_are_drawn_as_quantiles():
     median = next(line for line in ax.lines if line.get_label() == "median")
     assert len(median.get_xdata()) == 50
     edges = np.linspace(load["invoked"].min(), load["invoked"].max(), 51)
-    inside = (load["invoked"] >= edges[10]) & (load["invoked"] < edges[11]) & (load["status"] == 0)
+    inside = (load["invoked"] >= edges[10]) & (load["invoked"] < edges[11]) & (load["status"] != 2)
     assert median.get_ydata()[10] == pytest.approx(np.median(load["latency"][inside]))
 
 
@@ -185,8 +186,8 @@ def test_throughput_counts_every_operation_once():
     load = made_load()
     ax = dl.plot.throughput(load, bin_width=0.25)
     counts = {it.get_label(): float((it.get_data().values * np.diff(it.get_data().edges)).sum()) for it in ax.patches}
-    assert counts["answered"] == pytest.approx((load["status"] == 0).sum())
-    assert counts["asked in vain"] == pytest.approx((load["status"] != 0).sum())
+    assert counts["succeeded"] == pytest.approx((load["status"] == 0).sum())
+    assert counts["failed or indeterminate"] == pytest.approx((load["status"] != 0).sum())
 
 
 def test_faults_are_paired_with_their_ends():

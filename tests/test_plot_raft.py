@@ -96,7 +96,7 @@ def test_a_cell_for_each_pair_of_settings():
 
 def test_steps_rise_to_the_fraction_that_was_answered():
     lossy = np.concatenate([np.linspace(0.01, 0.02, 80), np.full(20, np.nan)])
-    load = {"invoked": [0, 1], "completed": [0.5, 1.5], "latency": [0.5, 0.5], "status": [0, 1]}
+    load = {"invoked": [0, 1], "completed": [0.5, 1.5], "latency": [0.5, np.nan], "status": [0, 2]}
     ax = dl.plot.latency_steps({"lossy": lossy, "load": load, "nothing": [np.nan]})
     curves = {it.get_label().split(":")[0]: it for it in ax.lines if it.get_label()[0] != "_"}
     assert curves["lossy"].get_ydata()[-1] == 0.8

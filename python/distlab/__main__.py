@@ -18,6 +18,7 @@ import numpy as np
 import distlab as dl
 
 from . import notebooks
+from ._saved import replacing
 from .plot._style import duration
 
 CRASH, PARTITION, POWER_FAILURE, END = 4.0, 9.0, 15.0, 20.0
@@ -132,7 +133,8 @@ def draw(raft: dl.Raft, load: dl.Load, out: Path) -> list[Path]:
     out.mkdir(parents=True, exist_ok=True)
     paths = [out / f"{name}.png" for name in pictures]
     for path, ax in zip(paths, pictures.values(), strict=True):
-        ax.get_figure(root=True).savefig(path, dpi=150)
+        with replacing(path) as draft:
+            ax.figure.figure.savefig(draft, format="png", dpi=150)
     return paths
 
 

@@ -3,20 +3,32 @@
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import os
 import pickle
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from copy import deepcopy
 from functools import cached_property
 from pathlib import Path
 from shutil import copymode
-from threading import get_ident, local
+from threading import local
 from typing import Any, Self, TypeVar, cast
 
 from ._core import encode, later_version, load_data, save_data
 from .errors import SaveFileError
 
-__all__ = ["Savable", "make_known", "refuse_later", "savable", "sealed", "unsealed", "write_whole"]
+__all__ = [
+    "Savable",
+    "make_known",
+    "refuse_later",
+    "replacing",
+    "savable",
+    "sealed",
+    "unsealed",
+    "write_whole",
+    "written",
+]
 
 
 class Savable:
@@ -110,22 +122,61 @@ def make_known() -> None:
             encode(kind._made_of({field.name: None for field in dataclasses.fields(kind)}))
 
 
-def write_whole(path: Path, content: bytes) -> None:
-    """Write a file so that an earlier one stays until the new one is complete: the disk may be full."""
-    target = path.resolve()
-    is_alone = target.is_file() and not os.access(target.parent, os.W_OK)  # nothing can be written beside it
-    if is_alone or (target.exists() and not target.is_file()):  # such as a pipe
-        path.write_bytes(content)
+_drafts = itertools.count()
+
+
+@contextmanager
+def replacing(path: str | os.PathLike[str]) -> Iterator[Path]:
+    """Yield a temporary path to write to, and move that file to ``path`` atomically when the block succeeds.
+
+    Every file that this package writes goes through here. After a full disk, Ctrl+C or any other exception, an earlier
+    file is unchanged and the temporary one is removed. Symbolic links are followed and permissions are kept. A target
+    that cannot be replaced, such as a pipe, is yielded itself.
+    """
+    given = Path(path)
+    if _is_written_in_place(given):
+        yield given
         return
-    beside = target.with_name(f".{os.getpid()}-{get_ident()}.part")
+    target = given.resolve()
+    draft = target.with_name(f".{os.getpid()}-{next(_drafts)}.part")
     try:
-        beside.write_bytes(content)
+        yield draft
+        with draft.open("r+b") as file:
+            os.fsync(file.fileno())  # some file systems report a full disk only now
         if target.exists():
-            copymode(target, beside)
-        beside.replace(target)
-    except OSError as error:
-        beside.unlink(missing_ok=True)
-        raise OSError(error.errno, error.strerror, str(path)) from error
+            copymode(target, draft)
+        draft.replace(target)
+    except BaseException as error:
+        with suppress(OSError):
+            draft.unlink()
+        if isinstance(error, OSError) and error.errno is not None:
+            raise OSError(error.errno, error.strerror, str(given)) from error
+        raise
+
+
+def _is_written_in_place(path: Path) -> bool:
+    """Return True for devices, pipes, open descriptors, and files that the process may not replace."""
+    if not path.exists():
+        return False
+    if not path.is_file() or path.absolute().as_posix().startswith(("/dev/std", "/dev/fd/", "/proc/")):
+        return True
+    # Opening a read-only file fails, as it should; replacing it would succeed.
+    return not (os.access(path, os.W_OK) and os.access(path.resolve().parent, os.W_OK))
+
+
+def write_whole(path: str | os.PathLike[str], content: bytes) -> None:
+    """Write a file so that an earlier one stays until the new one is complete: see :func:`replacing`."""
+    with replacing(path) as draft:
+        draft.write_bytes(content)
+
+
+def written(text: str, path: str | os.PathLike[str] | None) -> str | None:
+    """Write text to a file as UTF-8 with :func:`write_whole`; without a path, return the text."""
+    if path is None:
+        return text
+    # A lone surrogate has no encoding; JSON, EDN and JavaScript all spell it with a backslash.
+    write_whole(path, text.encode("utf-8", "backslashreplace"))
+    return None
 
 
 def _several(slots: str | Iterable[str]) -> Iterable[str]:

@@ -10,11 +10,15 @@ from typing import IO, Any, Self
 
 from .. import units
 from .._core import __version__
+from .._saved import write_whole, written
 from ..errors import ParameterError, SaveFileError
 from ._identity import identity_of, name_of, text_of
 from ._pool import Row
 
 FORMAT = "distlab sweep 1"
+
+_BEGINNING = f'{{"format": "{FORMAT}"'
+"""The first characters of every file."""
 
 _BEFORE: dict[str, str] = {}
 """The identities of experiments that their own runs have changed, such as by counting them, and what they were."""
@@ -48,6 +52,9 @@ class Done:
     def _read(self, path: Path) -> None:
         text = path.read_text(encoding="utf-8", errors="replace")
         *whole, cut_short = text.split("\n")  # what stands behind the last end of a line
+        if not whole and _BEGINNING.startswith(cut_short[: len(_BEGINNING)]):
+            write_whole(path, b"")  # even the first line was cut short: start again
+            return
         if difference := self._difference(_first(whole, path)):
             raise ParameterError("keep", str(path), f"a new file, or that of the same experiment: {difference}")
         places = {key: place for place, key in enumerate(self._keys)}
@@ -60,7 +67,7 @@ class Done:
         except (KeyError, TypeError, ValueError, RecursionError) as error:
             raise SaveFileError(f"{path}: damaged: {error}") from error
         if cut_short:
-            path.write_text("".join(f"{line}\n" for line in whole), encoding="utf-8")
+            written("".join(f"{line}\n" for line in whole), path)
 
     def _difference(self, head: Mapping[str, Any]) -> str:
         """What tells the experiment of a file from this one; empty if they are the same."""
@@ -73,16 +80,16 @@ class Done:
 
     def __enter__(self) -> Self:
         if self._path is not None:
-            is_new = not self._path.exists() or not self._path.stat().st_size
-            self._file = self._path.open("a", encoding="utf-8")
-            if is_new:
-                self._put(self._head)
+            if not self._path.exists() or not self._path.stat().st_size:
+                written(_line(self._head), self._path)
+            # Rows are appended in place: that cannot damage earlier ones, and a partial line is dropped when read.
+            self._file = self._path.open("a", encoding="utf-8", errors="backslashreplace")
         return self
 
     def __exit__(self, *_: object) -> None:
         if self._file is not None:
-            self._file.close()
             _BEFORE[identity_of(self._experiment)] = self._head["identity"]
+            self._file.close()
 
     def write(self, row: Row) -> None:
         """Keeps a run."""
@@ -92,8 +99,12 @@ class Done:
 
     def _put(self, value: Any) -> None:
         assert self._file is not None
-        self._file.write(json.dumps(units.json_like(value), ensure_ascii=False) + "\n")
+        self._file.write(_line(value))
         self._file.flush()
+
+
+def _line(value: Any) -> str:
+    return json.dumps(units.json_like(value), ensure_ascii=False) + "\n"
 
 
 def _key(point: Mapping[str, Any]) -> str:

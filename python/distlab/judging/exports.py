@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from .._saved import written
+
 if TYPE_CHECKING:
     from .records import Trace
 
@@ -84,7 +86,7 @@ def shiviz(trace: Trace, path: str | Path | None = None) -> str | None:
             clock = {host: count for host, count in zip(hosts, stamp, strict=True) if count}
             lines.append(f"{columns['time'][row]:.9f} {kind} {_BREAKS.sub(_escaped, label)}")
             lines.append(f"{hosts[order.node[row]]} {json.dumps(clock)}")
-    return _written("\n".join(lines) + "\n", path)
+    return written("\n".join(lines) + "\n", path)
 
 
 def perfetto(trace: Trace, path: str | Path | None = None) -> str | None:
@@ -115,7 +117,7 @@ def perfetto(trace: Trace, path: str | Path | None = None) -> str | None:
     True
     """
     events = [*_tracks(trace), *_rows(trace), *_spans(trace)]
-    return _written(json.dumps({"traceEvents": events, "displayTimeUnit": "ns"}), path)
+    return written(json.dumps({"traceEvents": events, "displayTimeUnit": "ns"}), path)
 
 
 def _tracks(trace: Trace) -> Iterator[dict[str, Any]]:
@@ -193,10 +195,3 @@ def _hosts(names: list[str]) -> list[str]:
 
 def _escaped(line_break: re.Match[str]) -> str:
     return json.dumps(line_break[0])[1:-1]
-
-
-def _written(text: str, path: str | Path | None) -> str | None:
-    if path is None:
-        return text
-    Path(path).write_text(text, encoding="utf-8", newline="\n")
-    return None

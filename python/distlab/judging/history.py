@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from .. import _core, units
 from .._above import above
 from .._checked import checked
-from .._saved import Savable, savable
+from .._saved import Savable, savable, written
 from ..errors import HistoryError, ParameterTypeError
 from ..frames import Columns
 from . import _history_columns as tables
@@ -753,7 +753,7 @@ class History(Savable):
             row = {name: _json(value) for name, value in op._asdict().items()}
             row.update((name, _json(column[number])) for name, column in more.items())
             out.write(json.dumps(row, ensure_ascii=False) + "\n")
-        return _written(out.getvalue(), path)
+        return written(out.getvalue(), path)
 
     @checked
     def to_edn(self, path: str | Path | None = None) -> str | None:
@@ -778,7 +778,7 @@ class History(Savable):
         """
         from .edn import log
 
-        return _written(log(self), path)
+        return written(log(self), path)
 
     # --- judging ------------------------------------------------------------------------------------------
 
@@ -906,11 +906,3 @@ def _steps(kind: Any, argument: Any) -> Any:
     if kind != "txn" or not isinstance(argument, list):
         return argument
     return [tuple(it) if isinstance(it, list) and len(it) == 3 and isinstance(it[0], str) else it for it in argument]
-
-
-def _written(text: str, path: str | Path | None) -> str | None:
-    if path is None:
-        return text
-    # Half a character is no text; JSON and EDN both spell it with a backslash.
-    Path(path).write_bytes(text.encode("utf-8", "backslashreplace"))
-    return None

@@ -16,9 +16,10 @@ from .. import units
 from .._above import above
 from .._checked import checked
 from .._core import nanoseconds
-from .._saved import Savable
+from .._saved import Savable, written
 from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns
+from ._history_columns import STATUS
 
 __all__ = ["Latency", "Trace"]
 
@@ -29,6 +30,10 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     It behaves like an array: numpy, pandas and matplotlib accept it as one, and arithmetic and comparisons return
     arrays. Statistics (``numpy.mean, median, std, var, min, max, sum, percentile, quantile``, and the methods of this
     class) ignore operations without an answer; ``values`` is the plain array.
+
+    Statistics, ``repr`` and all plots of latency count the same operations: every one that got a response, whether its
+    status is ``"ok"``, ``"fail"`` or ``"info"``. Use :meth:`only` to choose by status. Quantiles are interpolated
+    linearly, as :func:`numpy.quantile` does by default.
 
     Attributes
     ----------
@@ -54,6 +59,49 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         values = np.asarray(self.values)
         return values[~np.isnan(values)]
 
+    def _operations(self) -> Mapping[str, Any]:
+        """Return the columns that plots read. Latencies given without columns count as successful."""
+        latency = np.asarray(self.values)
+        plain = {"invoked": np.zeros(len(latency)), "completed": latency, "status": np.where(np.isnan(latency), 2, 0)}
+        given = {} if self._columns is None else self._columns
+        return plain | {name: given[name] for name in (*plain, "kind") if name in given} | {"latency": latency}
+
+    def only(self, *statuses: str) -> Latency:
+        """Return the latencies of the operations that have one of the given statuses.
+
+        Parameters
+        ----------
+        *statuses : {"ok", "fail", "info"}
+            Succeeded; failed without an effect; or indeterminate, such as after a timeout. At least one.
+
+        Returns
+        -------
+        Latency
+            Its statistics, ``repr`` and plots count only these operations. Plots of a load accept it in its place.
+
+        Raises
+        ------
+        ParameterError, ParameterTypeError
+            If there is no status, or an unknown one.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Transactions(2, seed=1)
+        >>> load = bank.workload(clients=16, keys=2, until="1s")
+        >>> _ = bank.run(until="2s")
+        >>> committed = load.latency.only("ok")
+        >>> len(committed) == load.counts()["ok"], bool(committed.quantile(0.99) < load.latency.quantile(0.99))
+        (True, True)
+        """
+        if not statuses:
+            raise ParameterError("statuses", statuses, "at least one of 'ok', 'fail' and 'info'")
+        codes = [STATUS.index(units.choice(it, "statuses", STATUS)) for it in statuses]
+        columns = self._operations()
+        chosen = np.isin(columns["status"], codes)
+        kept = {name: np.asarray(column)[chosen] for name, column in columns.items()}
+        return Latency(kept["latency"], kept)
+
     def quantile(self, q: Any) -> Any:
         """Return quantiles in seconds; nan if nothing was answered. ``q`` is a number from 0 to 1, or an array of them.
 
@@ -73,9 +121,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which share of operations was answered within which time: :func:`distlab.plot.latency_cdf`."""
-        n = len(self.values)
-        plain = {"invoked": np.zeros(n), "completed": self.values, "latency": self.values, "status": np.zeros(n)}
-        return above("plot.latency_cdf")(plain if self._columns is None else self._columns, ax, **options)
+        return above("plot.latency_cdf")(self, ax, **options)
 
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> NDArray[Any]:
         # Not by numpy.array, which knows no copy=None before numpy 2.
@@ -122,8 +168,9 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     def __repr__(self) -> str:
         p50, p99 = self.quantile([0.5, 0.99])
-        answered = len(self._answered)
-        return f"<Latency of {answered} of {len(self)}: p50 {p50 * 1e3:.3g} ms, p99 {p99 * 1e3:.3g} ms>"
+        counted = np.asarray(self._operations()["status"])[~np.isnan(self.values)]
+        others = f" ({np.count_nonzero(counted)} not ok)" if counted.any() else ""
+        return f"<Latency of {len(counted)}{others} of {len(self)}: p50 {p50 * 1e3:.3g} ms, p99 {p99 * 1e3:.3g} ms>"
 
 
 def _check_shares(q: Any) -> None:
@@ -281,11 +328,7 @@ class Trace(Savable):
     @checked
     def to_jsonl(self, path: str | Path | None = None) -> str | None:
         """Write JSON, one event per line. Without a path the text is returned."""
-        text = "".join(json.dumps(row) + "\n" for row in self.rows())
-        if path is None:
-            return text
-        Path(path).write_text(text, encoding="utf-8")
-        return None
+        return written("".join(json.dumps(row) + "\n" for row in self.rows()), path)
 
     @checked
     def to_shiviz(self, path: str | Path | None = None) -> str | None:

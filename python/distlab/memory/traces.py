@@ -22,7 +22,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
-from .._saved import Savable
+from .._saved import Savable, replacing
 from ..errors import ParameterError, ParameterTypeError, TraceError
 from . import _arguments as arguments
 
@@ -227,7 +227,8 @@ class MemoryTrace(Savable):
                 if not 1 <= self.sizes[at] <= 65536:
                     raise ParameterError(f"sizes[{at}]", int(self.sizes[at]), "1 to 65536, in a file of Lackey's")
         packing, effort = _packing(path, compression, level)
-        _core.trace_save(os.fspath(path), packing, effort, self.addresses, self.kinds, self.sizes)
+        with replacing(path) as draft:
+            _core.trace_save(os.fspath(draft), packing, effort, self.addresses, self.kinds, self.sizes)
 
     def __len__(self) -> int:
         return len(self.addresses)
@@ -326,7 +327,8 @@ class RequestTrace(Savable):
     ) -> None:
         """Write the trace in libCacheSim's format ``oracleGeneral``; parameters as for :meth:`MemoryTrace.save`."""
         packing, effort = _packing(path, compression, level)
-        _core.requests_save(os.fspath(path), packing, effort, self.times, self.objects, self.sizes, self.next)
+        with replacing(path) as draft:
+            _core.requests_save(os.fspath(draft), packing, effort, self.times, self.objects, self.sizes, self.next)
 
     def __len__(self) -> int:
         return len(self.objects)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import argparse
-import shutil
 from collections.abc import Sequence
 from pathlib import Path
+
+from .._saved import write_whole
 
 __all__ = ["copy"]
 
@@ -42,7 +43,7 @@ def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[P
         if target.exists() and not force and target.read_bytes() != source.read_bytes():
             kept.append(target)
         else:
-            shutil.copyfile(source, target)
+            write_whole(target, source.read_bytes())
             copied.append(target)
     return copied, kept
 

@@ -10,6 +10,7 @@ import numpy as np
 from .._checked import checked
 from ..errors import ParameterError
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -26,6 +27,7 @@ LONGEST = 1.3
 MOST = 200
 
 
+@literal_text
 @checked
 def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot TCP segments between two hosts. Time runs down, and lost segments end in a cross.
@@ -113,6 +115,7 @@ def _places(segments: Sequence[Any]) -> dict[float, float]:
     return places
 
 
+@literal_text
 @checked
 def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot the layers that a remote procedure call passes through, over time.

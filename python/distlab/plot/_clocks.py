@@ -13,6 +13,7 @@ from ..errors import ParameterError, ParameterTypeError
 from ..systems.timekeeping import ClockErrors
 from . import _style as style
 from ._records import Floats
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 Scale = Literal["log", "linear"]
 
 
+@literal_text
 @checked
 def clock_error(
     runs: ClockErrors | Mapping[str, ClockErrors],
@@ -95,6 +97,7 @@ def clock_error(
     return found
 
 
+@literal_text
 @checked
 def truetime(errors: ClockErrors, ax: Axes | None = None, *, node: str | None = None, seed: int | None = None) -> Axes:
     """Plot the error bound of a TrueTime clock, which is a sawtooth, and its actual error, in milliseconds.

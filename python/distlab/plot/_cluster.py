@@ -14,6 +14,7 @@ from . import _arguments as given
 from . import _style as style
 from ._arrows import colours_of
 from ._logs import draw_boxes
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -31,6 +32,7 @@ MOST_NODES = 60
 """More are drawn as dots."""
 
 
+@literal_text
 @checked
 def cluster_ring(
     cluster: Cluster, ax: Axes | None = None, *, sent: Mapping[int, float] | None = None, logs: bool = True

@@ -12,6 +12,7 @@ from .._checked import checked
 from ..errors import ParameterError
 from . import _style as style
 from ._records import Floats
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -34,6 +35,7 @@ RAFT_FIGURE_16_TIMEOUT: Mapping[str, Mapping[float, float]] = {
 }
 
 
+@literal_text
 @checked
 def election_figure(
     curves: Mapping[str, ArrayLike],

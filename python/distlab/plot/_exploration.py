@@ -11,6 +11,7 @@ import numpy as np
 from .._checked import checked
 from ..errors import DistlabError, ParameterTypeError
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -45,6 +46,7 @@ class TooManyStates(DistlabError, ValueError):
         return f"{counts}: explore a smaller system, or raise limit"
 
 
+@literal_text
 @checked
 def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None) -> Axes:
     """Plot how many new states an exploration found at each depth.
@@ -94,6 +96,7 @@ def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None)
     return ax
 
 
+@literal_text
 @checked
 def state_graph(
     graph: Any,
@@ -221,6 +224,7 @@ def _arrows(ax: Axes, place: Any, source: Any, target: Any, colour: str, name: s
         ax.plot([], [], color=colour, label=name)
 
 
+@literal_text
 @checked
 def behavior(found: Any, ax: Axes | None = None) -> Axes:
     """Plot a behavior (a sequence of states) as a table: a row for each variable, a column for each state.

@@ -13,11 +13,13 @@ from ..systems.detectors import Phi
 from ..units import Duration
 from . import _arguments as arguments
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 
+@literal_text
 def phi(detector: Phi, intervals: Iterable[Duration] = (), ax: Axes | None = None, *, label: str | None = None) -> Axes:
     """Plot phi over the time since the last heartbeat, up to the moment of suspicion.
 
@@ -59,6 +61,7 @@ def phi(detector: Phi, intervals: Iterable[Duration] = (), ax: Axes | None = Non
     return ax
 
 
+@literal_text
 def suspicions(quality: Quality, ax: Axes | None = None) -> Axes:
     """Plot who was suspected when: a lane for each node, and in it a line for each observer.
 

@@ -10,6 +10,7 @@ from ..errors import ParameterError
 from ..units import choice
 from . import _arguments as given
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -35,6 +36,7 @@ _MOST_STEPS = 30
 """The most steps side by side."""
 
 
+@literal_text
 def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None, title: str | None = None) -> Axes:
     """Plot which goroutine ran when: a row for each goroutine, processor, thread or core.
 
@@ -152,6 +154,7 @@ def _cores(found: Timeline, ax: Axes | None, title: str | None) -> Axes:
     return ax
 
 
+@literal_text
 def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | None = None) -> Axes:
     r"""Plot which goroutine makes each step: a row for each goroutine, a column for each step.
 
@@ -202,6 +205,7 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
     return ax
 
 
+@literal_text
 def tasks(found: Threads, ax: Axes | None = None, *, title: str | None = None) -> Axes:
     """Plot which task ran on which core, over time.
 

@@ -16,6 +16,7 @@ from ..hashing._keys import kept
 from ..units import text, whole
 from . import _arguments as given
 from . import _style as style
+from ._text import legend, literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -42,6 +43,7 @@ def _colour(number: int) -> tuple[float, float, float]:
     return red, green, blue
 
 
+@literal_text
 def ring(
     ring: HashRing,
     ax: Axes | None = None,
@@ -115,6 +117,7 @@ def ring(
     return ax
 
 
+@literal_text
 def ring_change(
     before: HashRing,
     after: HashRing,
@@ -259,10 +262,11 @@ def _names(ax: Axes, names: Sequence[str], colours: Mapping[str, Any], title: st
         ax.plot([], [], " ", label=f"and {len(names) - differing:,} more")
     columns = 1 + min(len(names), differing) // 8
     sizes: dict[str, Any] = {"fontsize": style.SMALL - 1, "title_fontsize": style.SMALL + 1, "handletextpad": 0.2}
-    legend = ax.legend(frameon=False, loc="center", ncols=columns, columnspacing=0.8, title=title, **sizes)
-    legend.set_in_layout(False)  # Long names may cross the ring, but not push it aside.
+    if made := legend(ax, frameon=False, loc="center", ncols=columns, columnspacing=0.8, title=title, **sizes):
+        made.set_in_layout(False)  # Long names may cross the ring, but not push it aside.
 
 
+@literal_text
 def vnode_balance(
     shares: Mapping[int, npt.ArrayLike],
     ax: Axes | None = None,
@@ -310,7 +314,7 @@ def vnode_balance(
     spread = _spread_of_spread(grid, n)
     band = (law * np.maximum(1 - 2 * spread, 0), law * (1 + 2 * spread))
     ax.fill_between(grid, *band, color=style.BLACK, alpha=0.1, linewidth=0, label="about 95 % of rings, by the law")
-    ax.plot(grid, law, color=style.BLACK, linewidth=1.2, label=r"law: $\sqrt{(n-1)/(nv+1)}$")
+    ax.plot(grid, law, color=style.BLACK, linewidth=1.2, label="law: √((n - 1) / (nv + 1))")
     for i, (v, table) in enumerate(tables.items()):
         each = table.std(axis=1) / table.mean(axis=1)
         jitter = v * np.exp(np.linspace(-0.06, 0.06, len(each)))
@@ -374,6 +378,7 @@ def _log_axis(axis: Any, factor: float, unit: str) -> None:
     axis.set_minor_formatter(NullFormatter())
 
 
+@literal_text
 def dynamo_efficiency(figure: DynamoFigure, ax: Axes | None = None) -> Axes:
     """Plot load-balancing efficiency against the size of the metadata: figure 8 of the Dynamo paper.
 
@@ -449,6 +454,7 @@ def _caption_above(ax: Axes, *parts: str | None) -> None:
     style.write(ax, text, (1, 1), (0, 4), "axes fraction", ha="right", va="bottom", color=style.GREY)
 
 
+@literal_text
 def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     """Plot a comparison of placement schemes: balance, keys moved, time of a lookup, memory.
 
@@ -509,6 +515,7 @@ _WHOLE = 32
 _MOST = 400
 
 
+@literal_text
 def merkle_descent(
     diff: TreeDiff,
     ax: Axes | None = None,

@@ -13,6 +13,7 @@ from ..errors import ParameterError, ParameterTypeError
 from ..units import text
 from . import _arguments as given
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 WRITTEN = 200
 
 
+@literal_text
 @checked
 def heatmap(
     x: Sequence[Any],

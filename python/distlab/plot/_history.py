@@ -11,6 +11,7 @@ import numpy as np
 from .._checked import checked
 from ..errors import ParameterError
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -33,6 +34,7 @@ _EDGE = {
 }
 
 
+@literal_text
 @checked
 def history_intervals(
     history: History,
@@ -181,6 +183,7 @@ def _label(ax: Axes, text: str, lane: int, span: tuple[float, float], stuck: boo
     style.write(ax, text, at, (0, 0), color=colour, clip_on=True, **place)
 
 
+@literal_text
 @checked
 def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     """Plot the evidence for a verdict.
@@ -254,6 +257,7 @@ def _points(history: History, order: Sequence[int]) -> dict[int, float]:
     return points
 
 
+@literal_text
 @checked
 def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     """Plot the cycle of transactions that a verdict found: which must come before which, and why.
@@ -347,6 +351,7 @@ _PLACES = {
 }
 
 
+@literal_text
 @checked
 def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
     """Plot which consistency models hold (green) and which fail (red). Each is below the models that imply it.

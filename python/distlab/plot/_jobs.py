@@ -10,6 +10,7 @@ import numpy as np
 from .._checked import checked
 from ..errors import ParameterError, ParameterTypeError
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -21,6 +22,7 @@ COLOURS = {"map": style.BLUE, "reduce": style.VERMILLION}
 PANELS = ("input", "shuffle", "output")
 
 
+@literal_text
 @checked
 def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot which machine ran which tasks of a MapReduce job when.
@@ -114,6 +116,7 @@ def _running(ax: Axes, tasks: Mapping[str, Any], ends: Any) -> None:
     ax.set(ylabel="running tasks", ylim=(0, None))
 
 
+@literal_text
 @checked
 def job_rates(
     rates: Any,

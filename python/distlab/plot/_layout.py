@@ -9,6 +9,7 @@ from .._checked import checked
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -20,6 +21,7 @@ CROWD = 180
 """With more chunkservers, only those are drawn that have one of these chunks."""
 
 
+@literal_text
 @checked
 def chunk_layout(
     gfs: Any,

@@ -12,9 +12,11 @@ from numpy.typing import NDArray
 from .. import units
 from .._checked import checked
 from ..errors import ParameterError, ParameterTypeError
+from ..judging.records import Latency
 from . import _arguments as given
 from . import _style as style
-from ._records import FAIL, INFO, FaultInterval, Floats, Load
+from ._records import FAIL, INFO, OK, FaultInterval, Floats, Load
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -24,7 +26,11 @@ Faults = Iterable[FaultInterval | tuple[float, float, str]]
 #: More operations than this are drawn as quantiles, not as points.
 MOST_POINTS = 5_000
 
+#: The most time bins of a plot.
+MOST_BINS = 1_000_000
 
+
+@literal_text
 @checked
 def latency_cdf(
     load: Any,
@@ -39,9 +45,10 @@ def latency_cdf(
 
     Parameters
     ----------
-    load : mapping or load
+    load : Load, Latency or mapping
         Columns ``invoked, completed, latency`` (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and
-        ``kind`` (text). Only successful operations are plotted; the legend says how many others there were.
+        ``kind`` (text). Every operation with a response counts, as in :meth:`distlab.Latency.quantile`; the legend says
+        how many of them did not succeed. Pass ``load.latency.only("ok")`` to leave those out.
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
     by : "kind", optional
@@ -95,8 +102,10 @@ def latency_cdf(
 def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequence[float], *, alone: bool) -> None:
     latency = np.sort(load.latency[load.answered])
     unanswered = len(load.latency) - len(latency)
-    missing = f", {unanswered:,} without success" if unanswered else ""
-    marked = [(q, f"p{100 * q:g}", float(np.quantile(latency, q))) for q in quantiles if len(latency)]
+    unsuccessful = np.count_nonzero(load.status[load.answered])
+    missing = f" ({unsuccessful:,} not ok)" if unsuccessful else ""
+    missing += f", {unanswered:,} without answer" if unanswered else ""
+    marked = [(q, f"p{100 * q:g}", float(load.quantile(q))) for q in quantiles if len(latency)]
     values = "" if alone else "".join(f", {name} {style.duration(value)}" for _, name, value in marked)
     text = f"{prefix}{len(latency):,} operations{missing}{values}"
     if not len(latency):
@@ -113,6 +122,7 @@ def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequen
             style.write(ax, words, at, (-2, 0), ("data", "axes fraction"), rotation=90, ha="right")
 
 
+@literal_text
 @checked
 def latency_steps(
     groups: Mapping[str, Any],
@@ -167,7 +177,7 @@ def latency_steps(
         missing = len(latency) - len(answered)
         told = [f"{missing:,} without answer"] if missing else []
         if quantile is not None and len(answered):
-            at = float(np.quantile(answered, quantile))
+            at = float(Latency(answered).quantile(quantile))
             told.insert(0, f"p{100 * quantile:g} {style.duration(at)}")
             ax.plot([at], [np.searchsorted(answered, at, "right") / len(latency)], "o", color=colour, markersize=4)
         text, shown = f"{name}: {', '.join(told)}" if told else name, _thin(len(answered))
@@ -182,10 +192,9 @@ def latency_steps(
 
 
 def _latencies(source: Any, parameter: str) -> Floats:
-    """Latencies in seconds; nan for what was not answered with success."""
+    """Latencies in seconds; nan for operations without a response."""
     if isinstance(source, Mapping) or isinstance(getattr(source, "columns", None), Mapping):
-        load = Load.of(source)
-        return np.where(load.answered, load.latency, np.nan)
+        return Load.of(source).latency
     found = given.numbers(source, parameter, "a load, or latencies in seconds")
     if found.ndim != 1:
         raise ParameterError(parameter, found.shape, "a row of latencies")
@@ -203,6 +212,7 @@ def _thin(count: int) -> NDArray[np.int64]:
     return np.unique(np.concatenate([even, tail, [count - 1]]).astype(np.int64))
 
 
+@literal_text
 @checked
 def latency_series(
     load: Any,
@@ -218,7 +228,7 @@ def latency_series(
     Parameters
     ----------
     load : mapping or load
-        As for :func:`latency_cdf`. Operations that failed or were never answered are marked at the top.
+        As for :func:`latency_cdf`. Operations that failed or are indeterminate are also marked at the top.
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
     faults : iterable of (start, end, label)
@@ -249,8 +259,8 @@ def latency_series(
     columns = Load.of(load)
     if draw not in ("auto", "points", "quantiles"):
         raise ParameterError("draw", draw, "'auto', 'points' or 'quantiles'")
-    if bins < 1:
-        raise ParameterError("bins", bins, "at least 1")
+    if not 1 <= bins <= MOST_BINS:
+        raise ParameterError("bins", bins, f"at least 1 and at most {MOST_BINS:,}")
     ax = given.axes(ax, (7.2, 3.4))
     good = columns.pick(columns.answered)
     if draw == "points" or (draw == "auto" and len(good.latency) <= MOST_POINTS):
@@ -274,7 +284,7 @@ def _quantile_band(ax: Axes, load: Load, bins: int) -> None:
     which = np.clip(np.searchsorted(edges, load.invoked, side="right") - 1, 0, bins - 1)
     order = np.argsort(which, kind="stable")
     parts = np.split(load.latency[order], np.searchsorted(which[order], np.arange(1, bins)))
-    rows = [np.quantile(part, (0.5, 0.99)) if len(part) else (math.nan, math.nan) for part in parts]
+    rows = [Latency(part).quantile((0.5, 0.99)) if len(part) else (math.nan, math.nan) for part in parts]
     median, p99 = np.asarray(rows, dtype=np.float64).T
     ax.plot(middle, p99, color=style.VERMILLION, linewidth=1.2, marker=".", markersize=3, label="p99")
     ax.plot(middle, median, color=style.BLUE, linewidth=1.5, marker=".", markersize=3, label="median")
@@ -283,7 +293,7 @@ def _quantile_band(ax: Axes, load: Load, bins: int) -> None:
 
 def _without_success(ax: Axes, load: Load) -> None:
     """A rug at the top for what failed, and for what nobody knows the outcome of."""
-    marks = ((FAIL, "failed", style.BLACK, "x"), (INFO, "no answer", style.VERMILLION, "|"))
+    marks = ((FAIL, "failed", style.BLACK, "x"), (INFO, "indeterminate", style.VERMILLION, "|"))
     for row, (code, name, colour, marker) in enumerate(marks):
         at = load.invoked[load.status == code]
         if len(at):
@@ -301,6 +311,7 @@ def _without_success(ax: Axes, load: Load) -> None:
             )
 
 
+@literal_text
 @checked
 def throughput(
     load: Any,
@@ -310,7 +321,7 @@ def throughput(
     faults: Faults = (),
     seed: int | None = None,
 ) -> Axes:
-    """Plot how many operations per second were answered, and how many failed or got no answer.
+    """Plot how many operations per second succeeded, and how many failed or are indeterminate.
 
     Parameters
     ----------
@@ -345,11 +356,11 @@ def throughput(
     ax = given.axes(ax, (7.2, 2.8))
     known = columns.completed[np.isfinite(columns.completed)]
     edges = _edges(np.concatenate([columns.invoked, known]), 100, bin_width)
-    answered = columns.completed[columns.answered]
-    lost = columns.invoked[columns.status != 0]
+    succeeded = columns.completed[columns.answered & (columns.status == OK)]
+    lost = columns.invoked[columns.status != OK]
     for times, colour, name in (
-        (answered, style.BLUE, "answered"),
-        (lost, style.VERMILLION, "asked in vain"),
+        (succeeded, style.BLUE, "succeeded"),
+        (lost, style.VERMILLION, "failed or indeterminate"),
     ):
         if len(times) or colour == style.BLUE:
             rate = np.histogram(times, edges)[0] / np.diff(edges)
@@ -370,6 +381,8 @@ def _edges(times: Floats, bins: int, width: float | None = None) -> Floats:
         high = low + 1.0
     if width is None:
         return np.linspace(low, high, bins + 1)
+    if (high - low) / width > MOST_BINS:
+        raise ParameterError("bin_width", width, f"a width that gives at most {MOST_BINS:,} bins")
     return np.arange(max(math.ceil((high - low) / width), 1) + 1, dtype=np.float64) * width + low
 
 

@@ -11,6 +11,7 @@ from ..cluster.portrait import LogPortrait
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -22,6 +23,7 @@ MOST = 400
 """How many entries of one log are drawn at most."""
 
 
+@literal_text
 @checked
 def logs(
     source: Any,

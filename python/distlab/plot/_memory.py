@@ -13,6 +13,7 @@ from ..memory import _arguments as arguments
 from ..units import flag, text, whole
 from . import _arguments as given
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -43,6 +44,7 @@ _POLICIES = {
 _CELLS = (400, 200)
 
 
+@literal_text
 def miss_ratio_curves(
     data: Comparison | Curve | Mapping[str, tuple[ArrayLike, ArrayLike]],
     ax: Axes | None = None,
@@ -126,6 +128,7 @@ def _written(name: str) -> str:
     return known.get(name, name.upper() if name in _POLICIES else name)
 
 
+@literal_text
 def tlb_reach(
     entries: Sequence[int] | NDArray[np.integer[Any]],
     miss_ratios: Mapping[int, ArrayLike],
@@ -191,6 +194,7 @@ def tlb_reach(
     return ax
 
 
+@literal_text
 def emat_surface(
     x: ArrayLike,
     y: ArrayLike,
@@ -267,6 +271,7 @@ def emat_surface(
     return ax
 
 
+@literal_text
 def reference_pattern(
     trace: Any,
     ax: Axes | None = None,

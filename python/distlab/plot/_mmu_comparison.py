@@ -9,6 +9,7 @@ from ..units import choice
 from . import _arguments as given
 from . import _style as style
 from ._memory import size_text
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -24,6 +25,7 @@ _SHOWN = {
 }
 
 
+@literal_text
 def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = None, title: str | None = None) -> Axes:
     """Plot how TLBs or page tables of different sizes perform on the same trace.
 

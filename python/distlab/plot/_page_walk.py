@@ -6,11 +6,13 @@ from typing import TYPE_CHECKING, Any
 
 from . import _arguments as given
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 
+@literal_text
 def page_walk(translation: Any, ax: Axes | None = None) -> Axes:
     """Plot how a virtual address was translated, from its bits through the page tables to the physical address.
 

@@ -11,6 +11,7 @@ from .._core import nanoseconds
 from ..cluster.plan import Plan, named
 from ..units import Duration, seconds
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -27,6 +28,7 @@ COLOURS = {
 }
 
 
+@literal_text
 @checked
 def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | None = None) -> Axes:
     """Plot a fault plan over time: a lane for each node, and one for faults that affect several nodes.

@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from .._checked import checked
 from .._saved import savable
 from ..errors import ParameterError, ParameterTypeError
+from ..judging.records import Latency
 
 Floats = NDArray[np.float64]
 
@@ -82,7 +83,7 @@ class Load:
         """The columns of ``source``, checked to be equally long."""
         if isinstance(source, Load):
             return source
-        source = columns_of(source, "load")
+        source = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
         invoked = np.asarray(column(source, "invoked"), dtype=np.float64)
         arrays = (
             invoked,
@@ -102,8 +103,12 @@ class Load:
 
     @property
     def answered(self) -> NDArray[np.bool_]:
-        """Which operations succeeded and have a latency."""
-        return np.asarray((self.status == OK) & np.isfinite(self.latency), dtype=np.bool_)
+        """A mask of the operations that got a response, with any status: those that :class:`Latency` counts."""
+        return np.isfinite(self.latency)
+
+    def quantile(self, q: Any) -> Any:
+        """Return quantiles of the latency, as :meth:`Latency.quantile` defines them."""
+        return Latency(self.latency[self.answered]).quantile(q)
 
 
 @dataclass(frozen=True)

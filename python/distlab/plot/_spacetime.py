@@ -19,6 +19,7 @@ from ._arrows import DENSE, Messages, colours_of, draw_messages, lines_of, messa
 from ._causality import chain_of, cuts_of, event_of, order_of
 from ._overlays import Cone, cone_of, draw_chain, draw_cone, draw_cuts
 from ._records import NOBODY, UP, FaultInterval, Trace, fault_intervals
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -70,6 +71,7 @@ class TooManyArrows(DistlabError, ValueError):
         return f"{counts}: narrow window, nodes or labels, or raise limit"
 
 
+@literal_text
 @checked
 def spacetime(
     trace: Any,

@@ -9,11 +9,13 @@ from .._checked import checked
 from ..errors import ParameterTypeError
 from . import _arguments as given
 from . import _style as style
+from ._text import legend, literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 
+@literal_text
 @checked
 def speed_up(
     found: Any,
@@ -65,6 +67,6 @@ def speed_up(
     if published:
         ax.plot([*published], [*published.values()], "x", color=colour, markersize=8, markeredgewidth=2)
     ax.set(xlabel="machines", ylabel="times as fast as on one machine", xlim=(0.8, most + 0.2), ylim=(0, most + 0.4))
-    ax.legend(frameon=False, loc="upper left")
+    legend(ax, frameon=False, loc="upper left")
     style.caption(ax, "crosses: published" if published else None, style.seed_text(seed))
     return ax

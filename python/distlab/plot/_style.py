@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from .._extras import MissingExtra as MissingExtra
 from .._extras import optional
 from ..errors import ParameterTypeError
+from . import _text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -131,13 +132,13 @@ def shade_faults(ax: Axes, faults: Iterable[FaultInterval | tuple[float, float, 
     seen = [it for it in known if it[0] <= right and not it[1] < left]
     starts = [max(start, left) for start, _, _ in seen]
     found = places(ax, starts, [label for _, _, label in seen])
-    nameless = f"{found.count(None)} more faults"  # said in the legend, once
+    nameless: str | None = f"{found.count(None)} more faults"  # said in the legend, once
     for (_, end, label), start, place in zip(seen, starts, found, strict=True):
         if end > start or not math.isfinite(end):
             stop = min(end, right) if math.isfinite(end) else right
             ax.axvspan(start, stop, color=ORANGE, alpha=0.16, linewidth=0, zorder=0)
         ax.axvline(start, color=ORANGE, linewidth=0.8, zorder=0.5, label=None if place else nameless)
-        nameless = nameless if place else "_"
+        nameless = nameless if place else None
         if place is not None:
             at: dict[str, Any] = {"ha": place.side, "color": BROWN, "fontsize": SMALL - 1}
             write(ax, label, (start, 1.0), (place.away, 2 + 9 * place.level), ("data", "axes fraction"), **at)
@@ -196,5 +197,4 @@ def characters(ax: Axes) -> float:
 
 def legend(ax: Axes, **options: Any) -> None:
     """A legend without a frame, if there is anything to explain."""
-    if ax.get_legend_handles_labels()[0]:
-        ax.legend(frameon=False, fontsize=SMALL, **options)
+    _text.legend(ax, frameon=False, fontsize=SMALL, **options)

@@ -11,6 +11,7 @@ from .._checked import checked
 from ..errors import ParameterError
 from . import _style as style
 from ._heatmap import heatmap
+from ._text import legend, literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -21,6 +22,7 @@ SPREAD = (10, 90)
 """Between which percentiles of the runs the shade lies."""
 
 
+@literal_text
 @checked
 def sweep(
     found: Sweep,
@@ -94,7 +96,7 @@ def sweep(
     if ticks is not None:
         ax.set_xticks(places, ticks)
     if by is not None:
-        ax.legend(frameon=False)
+        legend(ax, frameon=False)
     runs = found.runs // max(len(places) * len(lines), 1)
     style.caption(ax, f"mean of {runs:,} runs each; shaded: from the {SPREAD[0]}th to the {SPREAD[1]}th percentile")
     return ax

@@ -12,6 +12,7 @@ from .._checked import checked
 from ..errors import ParameterError
 from . import _style as style
 from ._records import LEADERSHIP, FaultInterval, column, columns_of, role_changes
+from ._text import legend, literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -33,6 +34,7 @@ THINNEST = 1.0
 """The width in points below which a bar cannot be seen."""
 
 
+@literal_text
 @checked
 def timeline(
     columns: Any,
@@ -176,4 +178,4 @@ def _explain(ax: Axes, roles: list[str], looks: dict[str, dict[str, Any]]) -> No
 
     patches = [Patch(**looks[name], label=name) for name in roles]
     if patches:
-        ax.legend(handles=patches, frameon=False, fontsize=style.SMALL, loc="center left", bbox_to_anchor=(1.0, 0.5))
+        legend(ax, handles=patches, frameon=False, fontsize=style.SMALL, loc="center left", bbox_to_anchor=(1.0, 0.5))

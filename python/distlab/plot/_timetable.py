@@ -8,6 +8,7 @@ import numpy as np
 
 from . import _arguments as given
 from . import _style as style
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from ..memory import Timetable
 
 
+@literal_text
 def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = None) -> Axes:
     """Plot which process runs on the processor over time, and when the processor is idle.
 

@@ -13,6 +13,7 @@ from typing import Any, ClassVar
 
 from .. import units
 from .._extras import MissingExtra, optional
+from .._saved import written
 from ..plot._style import figure_of
 from . import _notebook
 from ._page import page
@@ -90,10 +91,7 @@ class Picture:
         True
         """
         text = page(source(self._module), self.payload | self._values(), self.payload["title"] or self._kind)
-        if path is None:
-            return text
-        Path(path).write_text(text, encoding="utf-8")
-        return None
+        return written(text, path)
 
     def _sketch(self) -> Any:
         """The axes of a still picture that stands for this one."""

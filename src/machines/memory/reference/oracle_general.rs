@@ -84,10 +84,15 @@ impl Format for OracleGeneral {
 
 /// Of each request the number of the next for the same object, from 1 on; [`NEVER`] if there is none.
 pub fn next_requests(objects: &[u64]) -> Result<Vec<i64>, Invalid> {
+    next_requests_while(objects, &mut || true)
+}
+
+/// Like [`next_requests`], but returns early, with an empty result, once `go_on` returns `false`.
+pub fn next_requests_while(objects: &[u64], go_on: &mut dyn FnMut() -> bool) -> Result<Vec<i64>, Invalid> {
     if objects.len() >= u32::MAX as usize {
         return Err(Invalid::new("objects", format!("{} of them", objects.len()), "fewer than 4294967295"));
     }
-    let next = next_uses(objects, 0, &mut || true).expect("nobody interrupts it");
+    let next = next_uses(objects, 0, go_on).unwrap_or_default();
     Ok(next.into_iter().map(|it| if it == u32::MAX { NEVER } else { i64::from(it) + 1 }).collect())
 }
 

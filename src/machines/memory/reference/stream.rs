@@ -236,8 +236,8 @@ impl Blocks {
 /// A file that is being written, packed; it has its name only once it is whole.
 pub struct Sink {
     packed: Packed,
-    part: PathBuf,
-    path: PathBuf,
+    /// The temporary name and the final one; `None` if the file is written in place.
+    names: Option<(PathBuf, PathBuf)>,
 }
 
 enum Packed {
@@ -252,7 +252,13 @@ impl Sink {
         let mut part = path.to_path_buf().into_os_string();
         part.push(".part");
         let part = PathBuf::from(part);
-        let file = File::create(&part)?;
+        let sink = Self::in_place(&part, packing, level)?;
+        Ok(Self { names: Some((part, path.to_path_buf())), ..sink })
+    }
+
+    /// Writes directly to `path`, for a caller that renames or removes the file itself.
+    pub fn in_place(path: &Path, packing: Packing, level: i32) -> io::Result<Self> {
+        let file = File::create(path)?;
         let packed = match packing {
             Packing::Plain => Packed::Plain(file),
             Packing::Gzip => {
@@ -261,7 +267,7 @@ impl Sink {
             }
             Packing::Zstd => Packed::Zstd(zstd::stream::write::Encoder::new(file, level)?),
         };
-        Ok(Self { packed, part, path: path.to_path_buf() })
+        Ok(Self { packed, names: None })
     }
 
     /// More bytes.
@@ -275,19 +281,20 @@ impl Sink {
 
     /// Ends it, and gives it its name.
     pub fn finish(self) -> io::Result<()> {
-        match self.packed {
-            Packed::Plain(mut to) => to.flush()?,
-            Packed::Gzip(to) => drop(to.finish()?),
-            Packed::Zstd(to) => drop(to.finish()?),
-        }
-        fs::rename(self.part, self.path)
+        let ended = match self.packed {
+            Packed::Plain(mut to) => to.flush(),
+            Packed::Gzip(to) => to.finish().map(drop),
+            Packed::Zstd(to) => to.finish().map(drop),
+        };
+        let Some((part, path)) = self.names else { return ended };
+        ended.and_then(|()| fs::rename(&part, path)).inspect_err(|_| drop(fs::remove_file(&part)))
     }
 
     /// Gives it up.
     pub fn abandon(self) {
         drop(self.packed);
         // It was not wanted any more; if it stays, it stays under a name that says so.
-        let _ = fs::remove_file(self.part);
+        let _ = self.names.map(|(part, _)| fs::remove_file(part));
     }
 }
 

@@ -3,6 +3,7 @@ use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use numpy::{PyArray1, PyReadonlyArray1};
@@ -21,6 +22,7 @@ use crate::machines::memory::reference::reader::{Format, Reader, Step};
 use crate::machines::memory::reference::stream::{Blocks, Packing, Sink};
 use crate::machines::memory::reference::{Pieces, Place, References, TraceError};
 use crate::py::errors::{bad_type, class, from_invalid};
+use crate::py::patience::listening;
 use crate::sim::Invalid;
 
 /// How long to wait for a trace before Ctrl-C is heard.
@@ -367,7 +369,7 @@ fn packing(name: &str) -> Packing {
     }
 }
 
-/// Writes `count` rows, a few at a time.
+/// Writes `count` rows, a few at a time. `path` is a draft from `distlab._saved.replacing`, which renames or removes it.
 fn save(
     py: Python<'_>,
     path: &std::path::Path,
@@ -378,7 +380,7 @@ fn save(
 ) -> PyResult<()> {
     let mut interrupted = None;
     let written = py.detach(|| {
-        let mut sink = Sink::create(path, packing(packed), level)?;
+        let mut sink = Sink::in_place(path, packing(packed), level)?;
         for from in (0..count).step_by(PIECE) {
             let written = bytes(from..count.min(from + PIECE)).and_then(|it| sink.write_all(&it));
             if written.is_err() || !listen(&mut interrupted) {
@@ -445,7 +447,10 @@ fn requests_next<'py>(
     objects: PyReadonlyArray1<'py, u64>,
 ) -> PyResult<Bound<'py, PyArray1<i64>>> {
     let objects = objects.as_slice()?;
-    let next = py.detach(|| oracle_general::next_requests(objects)).map_err(|it| from_invalid(py, &it))?;
+    let next = listening(py, |cancelled| {
+        oracle_general::next_requests_while(objects, &mut || !cancelled.load(Ordering::Relaxed))
+    })?;
+    let next = next.map_err(|it| from_invalid(py, &it))?;
     Ok(PyArray1::from_vec(py, next))
 }
 

@@ -1,0 +1,153 @@
+"""Names are drawn as they are written.
+
+Matplotlib parses text between dollar signs as a formula, and leaves a label that begins with an underscore out of the
+legend. Names of nodes, keys and parameters may contain both. Every plotting function is decorated with
+:func:`literal_text`, and makes its legends with :func:`legend`. Neither changes ``rcParams`` or anything that was in
+the figure before the call.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Callable, Iterable, Mapping
+from contextvars import ContextVar
+from functools import wraps
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.legend import Legend
+    from matplotlib.text import Text
+
+_P = ParamSpec("_P")
+_A = TypeVar("_A", bound="Axes")
+
+CAPTIONS = ("title", "titles", "label", "xlabel", "ylabel", "unit")
+"""The keyword arguments in which callers pass their own captions. A valid formula in them is typeset."""
+
+_UNLABELLED = re.compile(r"_(child|container|line|collection|image)\d+|_no_?legend_")
+"""The labels that matplotlib gives to artists that have none."""
+
+_TEX_MARKUP = re.compile(r"[\\_$%&#{}^~]")
+
+_earlier: ContextVar[Mapping[int, tuple[Any, str | None]] | None] = ContextVar("earlier", default=None)
+"""During a plotting call: the artists that were in the figure before it, by id, each with its text."""
+
+
+def literal_text(draw: Callable[_P, _A]) -> Callable[_P, _A]:
+    """Make a plotting function draw all text that it adds literally, except formulas in the caller's captions."""
+
+    @wraps(draw)
+    def call(*args: _P.args, **options: _P.kwargs) -> _A:
+        if _earlier.get() is not None:  # called by another plotting function, which passes names as captions
+            return draw(*args, **options)
+        earlier = _snapshot([*args, *options.values()])
+        token = _earlier.set(earlier)
+        try:
+            ax = draw(*args, **options)
+        finally:
+            _earlier.reset(token)
+        _make_literal(ax, earlier, _formulas(options))
+        return ax
+
+    return call
+
+
+def legend(ax: Axes, handles: Iterable[Any] | None = None, **options: Any) -> Legend | None:
+    """Add a legend like ``ax.legend``, including names that begin with an underscore; None if it would be empty."""
+    hidden = [it for it in (handles or [*ax.get_children(), *ax.containers]) if _has_hidden_name(it)]
+    labels = [it.get_label() for it in hidden]
+    # Matplotlib before 3.10 drops such labels even if they are passed explicitly.
+    for artist, label in zip(hidden, labels, strict=True):
+        artist.set_label(f"\0{label}")
+        artist._is_named_by_distlab = True
+    try:
+        listed = ax.get_legend_handles_labels()[0] if handles is None else list(handles)
+        made = ax.legend(handles=listed, **options) if listed else None
+    finally:
+        for artist, label in zip(hidden, labels, strict=True):
+            artist.set_label(label)
+    for text in made.get_texts() if made else ():
+        text.set_text(text.get_text().removeprefix("\0"))
+    return made
+
+
+def _has_hidden_name(artist: Any) -> bool:
+    """Return True if a plotting function labelled the artist with a name that begins with an underscore."""
+    label = artist.get_label()
+    if not isinstance(label, str) or not label.startswith("_") or _UNLABELLED.fullmatch(label):
+        return False
+    return id(artist) not in (_earlier.get() or {}) or hasattr(artist, "_is_named_by_distlab")
+
+
+def _snapshot(arguments: Iterable[Any]) -> dict[int, tuple[Any, str | None]]:
+    """Return the artists, containers and tick formatters in the figure of the axes among the arguments."""
+    module = sys.modules.get("matplotlib.axes")
+    ax = next((it for it in arguments if module and isinstance(it, module.Axes)), None)
+    if ax is None:
+        return {}
+    from matplotlib.axis import Axis
+    from matplotlib.text import Text
+
+    artists = ax.figure.figure.findobj()
+    formatters = [it.get_major_formatter() for it in artists if isinstance(it, Axis)]
+    everything = [*artists, *ax.containers, *formatters]
+    return {id(it): (it, it.get_text() if isinstance(it, Text) else None) for it in everything}
+
+
+def _formulas(options: Mapping[str, Any]) -> list[str]:
+    """Return the caller's captions that contain a valid formula."""
+    given = [options[name] for name in CAPTIONS if name in options]
+    captions = [it for value in given for it in (value if isinstance(value, tuple | list) else [value])]
+    return [it for it in captions if isinstance(it, str) and _is_formula(it)]
+
+
+def _is_formula(text: str) -> bool:
+    from matplotlib.cbook import is_math_text
+    from matplotlib.mathtext import MathTextParser
+
+    if not is_math_text(text):
+        return False
+    try:
+        for line in text.split("\n"):
+            MathTextParser("path").parse(line)
+    except ValueError:
+        return False
+    return True
+
+
+def _make_literal(ax: Axes, earlier: Mapping[int, tuple[Any, str | None]], formulas: list[str]) -> None:
+    """Switch off markup in the texts and tick labels that were added to the figure."""
+    from matplotlib.axis import Axis
+    from matplotlib.text import Text
+    from matplotlib.ticker import FixedFormatter, FuncFormatter
+
+    artists = ax.figure.figure.findobj()
+    axes = [it for it in artists if isinstance(it, Axis)]
+    ticks = {id(it) for axis in axes for tick in (*axis.majorTicks, *axis.minorTicks) for it in tick.get_children()}
+    # A new legend repeats the labels of artists that the caller drew.
+    theirs = {label for it, _ in earlier.values() if isinstance(label := getattr(it, "_label", None), str)}
+    for text in (it for it in artists if isinstance(it, Text) and id(it) not in ticks):
+        words = text.get_text()
+        is_new = id(text) not in earlier or earlier[id(text)][1] != words
+        is_theirs = any(it in words for it in formulas) or words in theirs
+        if is_new and not (is_theirs and _is_formula(words)):
+            _without_markup(text, words)
+    for axis in axes:
+        # Other formatters write numbers, possibly as formulas.
+        formatter = axis.get_major_formatter()
+        if id(formatter) not in earlier and isinstance(formatter, FixedFormatter | FuncFormatter):
+            places = axis.get_majorticklocs()
+            words = "".join(map(str, formatter.format_ticks(list(places))))
+            for tick in axis.get_major_ticks(len(places)):
+                _without_markup(tick.label1, words)
+                _without_markup(tick.label2, words)
+
+
+def _without_markup(text: Text, words: str) -> None:
+    # Only where needed: the axes keep their title and labels, and the caller may put a formula there later.
+    if "$" in words:
+        text.set_parse_math(False)
+    if text.get_usetex() and _TEX_MARKUP.search(words):
+        text.set_usetex(False)
