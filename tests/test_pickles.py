@@ -62,10 +62,14 @@ def held(value, found, depth=0):
 def instances():
     """What people have pickled, by class."""
     found = {}
-    sys.path.insert(0, str(next(RELEASED.iterdir())))  # for classes of their own
-    for path in sorted(RELEASED.glob("*/files/pickles/*.pickle")):
-        held(pickle.loads(path.read_bytes()), found)
-    sys.path.pop(0)
+    for release in sorted(RELEASED.iterdir()):
+        sys.path.insert(0, str(release))  # each release has its own module of users' classes
+        sys.modules.pop("mine", None)
+        of_release = {}
+        for path in sorted(release.glob("files/pickles/*.pickle")):
+            held(pickle.loads(path.read_bytes()), of_release)
+        found |= of_release  # only classes of the module that was imported last can be pickled again
+        sys.path.pop(0)
     return found
 
 

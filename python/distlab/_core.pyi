@@ -694,6 +694,12 @@ def save_data(kind: str, value: Any) -> bytes:
 def load_data(kind: str, saved: bytes, nodes: Sequence[type] = ...) -> Any:
     """Decode the result of ``save_data``; ``nodes`` are the classes that the data may contain."""
 
+def saved_body(kind: str, saved: bytes) -> bytes:
+    """Return the decompressed body of a saved file."""
+
+def known_classes() -> dict[str, type]:
+    """Return the users' classes that this process has encoded or was given, by the names that files use for them."""
+
 def later_version(saved: bytes) -> str | None:
     """Return the version that saved this, if it is a later one than this."""
 

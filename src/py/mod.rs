@@ -1,16 +1,17 @@
 //! The native module of the Python package: what [`distlab_py_border`] translates, [`distlab_py_tools`] and
 //! [`distlab_py_cluster`] offer.
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use distlab_machines::text;
 use distlab_py_border::{
     duration,
     errors::class::ParameterError,
-    plain::{Plain, give, order},
+    plain::{Plain, give, known, order},
     saved,
 };
 use pyo3::prelude::*;
-use pyo3::types::PyBytes;
+use pyo3::types::{PyBytes, PyType};
 
 /// A duration in nanoseconds: float seconds, text like ``"150ms"``, or a ``timedelta``.
 #[pyfunction]
@@ -62,6 +63,18 @@ fn later_version(saved: &[u8]) -> Option<&str> {
     saved::later_version(saved)
 }
 
+/// Returns the decompressed body of a saved file.
+#[pyfunction]
+fn saved_body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
+    saved::body(kind, saved)
+}
+
+/// Returns the users' classes that this process has encoded or was given, by the names that files use for them.
+#[pyfunction]
+fn known_classes(py: Python<'_>) -> BTreeMap<String, Py<PyType>> {
+    known().iter().map(|it| (it.key.clone(), it.object.clone_ref(py))).collect()
+}
+
 /// The text of a file, whatever encoding it was saved in; `parameter` is what an error calls it.
 #[pyfunction]
 #[pyo3(signature = (bytes, parameter = "text"))]
@@ -88,6 +101,8 @@ fn core_module(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(save_data, m)?)?;
     m.add_function(wrap_pyfunction!(load_data, m)?)?;
     m.add_function(wrap_pyfunction!(later_version, m)?)?;
+    m.add_function(wrap_pyfunction!(saved_body, m)?)?;
+    m.add_function(wrap_pyfunction!(known_classes, m)?)?;
     m.add_function(wrap_pyfunction!(decode_text, m)?)?;
     m.add_function(wrap_pyfunction!(in_order, m)?)?;
     m.add_class::<distlab_py_border::content::PyContent>()?;

@@ -11,7 +11,7 @@ from typing import Any
 from .._above import above
 from ..errors import ParameterError
 
-__all__ = ["begin", "give", "preferring", "remember"]
+__all__ = ["begin", "give", "known", "preferring", "remember"]
 
 _known: dict[str, Callable[..., Any]] = {}
 """By name. Of several functions with one name, as when a notebook's cell runs again, each later one has a number."""
@@ -27,12 +27,17 @@ def remember(function: Callable[..., Any]) -> str:
     """Make a function known, and return its name."""
     name = f"{function.__module__}:{function.__qualname__}"
     number = 1
-    while (known := _known.setdefault(name, function)) is not function:
+    while (found := _known.setdefault(name, function)) is not function:
         number += 1
         name = f"{name.partition('#')[0]}#{number}"
-        if known is function:  # pragma: no cover
+        if found is function:  # pragma: no cover
             break
     return name
+
+
+def known() -> dict[str, Callable[..., Any]]:
+    """Return the functions that this process knows, by the names that saved clusters use for them."""
+    return dict(_known)
 
 
 def give(functions: Iterable[Callable[..., Any]]) -> None:

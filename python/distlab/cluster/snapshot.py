@@ -84,6 +84,17 @@ class Snapshot:
         self._found: dict[str, Any] | None = None
         self._world: World | None = None
 
+    def __getstate__(self) -> dict[str, Any]:
+        if self._world is None:
+            return vars(self)
+        holder = self.cluster.fork()  # a world is pickled only as part of a cluster
+        holder._world, holder._agenda = self._world, []
+        return {**vars(self), "_world": holder}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        holder = state["_world"]
+        vars(self).update(state, _world=None if holder is None else holder._world)
+
     @property
     def complete(self) -> bool:
         if self._found is None and self.cluster._world.is_complete(self.initiator, self.number):

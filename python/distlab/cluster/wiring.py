@@ -11,6 +11,7 @@ from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .journal import Journal, journaled
+from .pickling import Picklable
 
 if TYPE_CHECKING:
     from .._core import World
@@ -24,7 +25,7 @@ EVERYBODY = "*"
 """In a mapping of service times: all nodes, or all kinds, that are not listed."""
 
 
-class Wiring(Journal):
+class Wiring(Journal, Picklable):
     """Sets what happens to single messages, and how long nodes take to process them."""
 
     _world: World

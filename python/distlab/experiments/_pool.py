@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from .. import units
+from ..cluster.pickling import Picklable
 from ..errors import ParameterTypeError
 from ._workers import WorkerDied, Workers
 
@@ -79,6 +80,8 @@ def rows_of(
     if executor is not None and not callable(getattr(executor, "submit", None)):
         raise ParameterTypeError("executor", executor, "an executor: something with submit(), as of concurrent.futures")
     sent = None if isinstance(executor, ThreadPoolExecutor) else _sent(experiment)
+    if executor is None and sent is not None and Picklable.__module__.encode() in sent:
+        sent = None  # it holds a cluster, whose nodes may have classes that only this process knows
     own = None
     if executor is None:
         cores = min(os.cpu_count() or 1, len(runs))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeAlias, cast, overload
+from typing import Any, Self, TypeAlias, cast, overload
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -121,6 +121,13 @@ class Causality(Savable):
         For each row that is a delivery, the row of its send; -1 for others.
     unmatched : int
         How many deliveries have no send in the trace, because its oldest rows were dropped.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> order = dl.causality(dl.Raft(3, seed=7, trace="full").run_for("0.5s").trace)
+    >>> order.nodes, order.unmatched
+    (['n0', 'n1', 'n2'], 0)
     """
 
     def __init__(self, trace: Trace, memory_bytes: int = BUDGET_BYTES) -> None:
@@ -135,6 +142,14 @@ class Causality(Savable):
         node[node == _NONE], send[send == _NONE] = -1, -1
         self.node, self.place, self.send = node, place, send
         self.unmatched = self._core.unmatched
+        self._memory_bytes = memory_bytes
+
+    def _parts(self) -> dict[str, Any]:
+        return {"trace": self.trace, "memory_bytes": self._memory_bytes}
+
+    @classmethod
+    def _made_of(cls, parts: Mapping[str, Any]) -> Self:
+        return cls(**parts)
 
     def __len__(self) -> int:
         return len(self.node)

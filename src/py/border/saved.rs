@@ -36,11 +36,16 @@ pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
 /// A value from what [`save`] made.
 pub fn load_new<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
     let refused = |error: file::Refused| SaveFileError::new_err(error.to_string());
-    let body = file::open(kind, saved).map_err(refused)?;
+    let body = body(kind, saved)?;
     match (distlab_data::read_known(&body), file::later_version(saved)) {
         (Err(_) | Ok((_, false)), Some(version)) => Err(refused(file::Refused::Unknown(version.to_owned()))),
         (read, _) => read.map(|it| it.0).map_err(|error| unreadable(kind, &error)),
     }
+}
+
+/// Returns the decompressed body of a file that [`save`] made.
+pub fn body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
+    file::open(kind, saved).map_err(|error| SaveFileError::new_err(error.to_string()))
 }
 
 /// A value from the body of a file.

@@ -98,6 +98,11 @@ pub fn given(key: &str) -> Option<Arc<Class>> {
     OPENING.get().then(|| among(&REGISTRY.lock().given, key))?
 }
 
+/// Returns the class last seen under each name.
+pub fn known() -> Vec<Arc<Class>> {
+    REGISTRY.lock().by_key.values().cloned().collect()
+}
+
 /// The class last seen under a name.
 pub fn named(key: &str) -> Option<Arc<Class>> {
     let known = given(key).or_else(|| REGISTRY.lock().by_key.get(key).cloned());

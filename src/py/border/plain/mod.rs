@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::sim::Value;
 
-pub use classes::{Class, Shape, give, given, named, remember};
+pub use classes::{Class, Shape, give, given, known, named, remember};
 pub use read::{Damaged, new_object};
 pub use write::encode_object;
 

@@ -1,0 +1,48 @@
+"""Pickling of clusters, and with that of the loads, operations and clients that refer to one."""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, cast
+
+from .._core import known_classes, saved_body
+from ..mapreduce.job import functions_by_name
+from . import programs
+
+if TYPE_CHECKING:
+    from . import Cluster
+
+__all__ = ["Picklable"]
+
+
+class Picklable:
+    """Pickles a cluster as :meth:`Cluster.save` saves it, with references to the classes and functions it names."""
+
+    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        cluster = cast("Cluster", self)
+        saved = cluster.save()
+        is_saved = {"tolerance", *cluster._all_kept()}
+        attributes = {name: it for name, it in vars(self).items() if not name.startswith("_") and name not in is_saved}
+        return _unpickled, (type(self), saved, list(_references(saved))), attributes or None
+
+
+def _references(saved: bytes) -> Iterator[bytes]:
+    """Yield a pickle of each class and function that a saved cluster names.
+
+    Lambdas and local classes cannot be pickled. They are left out, as in a saved file: this process finds them by name.
+    """
+    body = saved_body("cluster", saved)
+    named = known_classes() | programs.known() | functions_by_name
+    for code in {id(it): it for name, it in named.items() if ":" in name and name.encode() in body}.values():
+        with suppress(pickle.PicklingError, AttributeError, TypeError):
+            yield pickle.dumps(code)
+
+
+def _unpickled(cls: type[Cluster], saved: bytes, references: list[bytes]) -> Cluster:
+    code = []
+    for reference in references:
+        with suppress(ImportError, AttributeError):  # the cluster reports missing code if it needs it
+            code.append(pickle.loads(reference))
+    return cls.load_from(saved, code)
