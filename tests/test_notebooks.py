@@ -29,8 +29,25 @@ def pictures(notebook):
     return [sum("image/png" in it.get("data", {}) for it in each) for each in outputs]
 
 
+def palette(colours, counts):
+    """Choose 256 colours: the 64 most frequent ones, then repeatedly the one that is farthest from all chosen so far."""
+    frequent = np.argsort(-counts, kind="stable")[:64].tolist()
+    chosen, distances = [], np.full(len(colours), np.inf)
+    while len(chosen) < 256 and distances.max() > 0:
+        chosen.append(frequent[len(chosen)] if len(chosen) < len(frequent) else distances.argmax())
+        distances = np.minimum(distances, np.square(colours - colours[chosen[-1]]).sum(1))
+    return colours[chosen]
+
+
+def test_a_rare_colour_stays_close_in_a_stored_picture():
+    greys = [[level, level, level, 255 - alpha] for level in range(256) for alpha in (0, 1)]
+    kept = palette(np.array([*greys, [255, 255, 0, 255]]), np.array([100] * len(greys) + [1]))
+    assert len(kept) == 256
+    assert [255, 255, 0, 255] in kept.tolist()
+
+
 def lighten(notebook):
-    """Keep the 256 colours that each picture has most of, as plots do with few: a notebook has a third of the size.
+    """Reduce each picture to 256 colours: a notebook has a third of the size.
 
     Widgets that run nowhere but in a live notebook are left out. They have a picture beside them.
     """
@@ -44,7 +61,7 @@ def lighten(notebook):
         if "image/png" in data:
             whole = np.asarray(Image.open(io.BytesIO(base64.b64decode(data["image/png"]))).convert("RGBA"))
             colours, places, counts = np.unique(whole.reshape(-1, 4), axis=0, return_inverse=True, return_counts=True)
-            kept = colours[np.argsort(-counts, kind="stable")[:256]].astype(int)
+            kept = palette(colours.astype(int), counts)
             nearest = [np.square(kept - colour).sum(1).argmin() for colour in colours.astype(int)]
             picture = Image.fromarray(np.array(nearest, np.uint8)[places].reshape(whole.shape[:2]), "P")
             picture.putpalette(kept.astype(np.uint8).tobytes(), "RGBA")

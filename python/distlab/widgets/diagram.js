@@ -72,8 +72,9 @@ class Diagram extends Lanes {
     g.textAlign = "left";
     g.textBaseline = "bottom";
     g.lineWidth = 3;
-    for (const [x, colour, text] of words) {
+    for (const [at, colour, text] of words) {
       const width = g.measureText(text).width + 8,
+        x = this.within(at, width),
         level = taken.filter(([from, to]) => x < to && x + width > from).length;
       taken.push([x, x + width]);
       g.strokeStyle = look.back;

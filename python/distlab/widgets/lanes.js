@@ -59,7 +59,7 @@ class Lanes extends Arrows {
       g.globalAlpha = 0.9;
       g.fillRect(Math.round(a), this.top - 12, 1, bottom - this.top + 12);
       g.globalAlpha = 1;
-      const at = Math.max(a, this.left + 2),
+      const at = this.within(Math.max(a, this.left + 2), g.measureText(label).width + 2),
         level = free.findIndex((it) => at >= it);
       if (level < 0) continue;
       g.fillStyle = look.soft;
@@ -230,14 +230,20 @@ class Lanes extends Arrows {
     if (words.length <= 80 && this.inView <= HEAD_LIMIT) this.writeNotes(words);
   }
 
+  /** Returns the start of a label of `width` at `x`, moved left if it would cross the right edge of the plot. */
+  within(x, width) {
+    return Math.max(Math.min(x, this.left + this.plot - width), Math.min(x, this.left));
+  }
+
   writeNotes(words) {
     const { g, look } = this,
       free = new Map();
     g.font = TINY;
     g.textAlign = "left";
     g.textBaseline = "bottom";
-    for (const [x, y, text] of words) {
-      const levels = free.get(y) ?? [-Infinity, -Infinity],
+    for (const [at, y, text] of words) {
+      const x = this.within(at, g.measureText(text).width + 5),
+        levels = free.get(y) ?? [-Infinity, -Infinity],
         level = levels.findIndex((it) => x >= it);
       if (level < 0) continue;
       g.strokeStyle = look.back;
