@@ -21,9 +21,10 @@ const FLOORS: [&[&str]; 9] = [
 ];
 
 /// The modules and folders of the Python package by the same rule; in one folder all may know each other.
-const PACKAGE: [&[&str]; 14] = [
+const PACKAGE: [&[&str]; 15] = [
     &["_above", "_core", "_lazy", "_moved", "_shared_lists", "notebooks"],
     &["errors"],
+    &["_room"],
     &["_extras", "_saved", "_set_warnings", "_sorted_sets", "units"],
     &["_checked", "_setting"],
     &["_arguments", "distributions", "frames"],

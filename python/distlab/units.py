@@ -19,6 +19,7 @@ from typing import Any, TypeVar
 import numpy as np
 
 from ._core import nanoseconds, signed_nanoseconds
+from ._room import collected
 from .errors import ParameterError, ParameterTypeError
 
 Duration = float | str | timedelta | np.timedelta64
@@ -181,7 +182,7 @@ def listed(value: Any, parameter: str, allowed: str) -> list[Any]:
     without = (str, bytes, bytearray, Mapping, Set)
     if not isinstance(value, Iterable) or (isinstance(value, without) and not isinstance(value, KeysView)):
         raise ParameterTypeError(parameter, value, allowed)
-    return list(value)
+    return collected(value, parameter)
 
 
 def members(value: Any, parameter: str, allowed: str) -> list[Any]:

@@ -30,6 +30,7 @@ from .._core import (
     vector_next,
     vector_relation,
 )
+from .._room import fits
 from .._saved import Savable, savable
 from ..errors import ClockError, ParameterError, ParameterTypeError
 from ..units import Duration, seconds
@@ -201,7 +202,9 @@ class Vector(Savable):
     @classmethod
     def zero(cls, processes: int) -> Vector:
         """Return the dense timestamp of ``processes`` processes before any event: all counters are 0."""
-        return cls([0] * _count(processes, "processes"))
+        count = _count(processes, "processes")
+        fits(32 * count, "processes", count)
+        return cls([0] * count)
 
     def tick(self, process: int | str) -> Vector:
         """Return the timestamp of the next event of ``process``.

@@ -14,6 +14,7 @@ import numpy as np
 from .. import units
 from .._above import above
 from .._core import nanoseconds
+from .._room import collected
 from .._setting import Setting
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
@@ -191,7 +192,7 @@ def _commands(machine: type, given: Commands | None, limit: int | None, rng: ran
     if isinstance(made, str | bytes | Mapping) or not isinstance(made, Iterable):
         raise ParameterTypeError("commands", made, allowed)
     most = MOST_COMMANDS if limit is None else units.count(limit, "limit")
-    chosen = list(made) if isinstance(made, Sequence) else list(itertools.islice(made, most))
+    chosen = collected(made if isinstance(made, Sequence) else itertools.islice(made, most), "commands")
     if not chosen:
         raise ParameterError("commands", chosen, "at least one")
     operations = [command if isinstance(command, tuple) else ("apply", command) for command in chosen]
@@ -360,7 +361,10 @@ class Load:
 
     @property
     def latency(self) -> Latency:
-        """The latencies of its operations, in seconds; nan for those without an answer."""
+        """The latencies of its operations, in seconds; nan for those without an answer.
+
+        Failed and indeterminate responses count too; ``latency.only("ok")`` leaves them out.
+        """
         columns = self.columns
         return Latency(columns["latency"], columns)
 
@@ -376,7 +380,7 @@ class Load:
         return dict(zip(("ok", "fail", "info"), found, strict=True))
 
     def within(self, duration: Duration, start: Duration = 0.0, end: Duration | None = None) -> float:
-        """Return the fraction of operations that were answered within a time: the availability that clients saw.
+        """Return the fraction of operations that succeeded within a time: the availability that clients saw.
 
         Parameters
         ----------

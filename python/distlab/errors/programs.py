@@ -203,6 +203,8 @@ class PageFault(MemoryFault):
 class OutOfMemory(DistlabError, MemoryError):
     """There is no free frame for a page, or no free slot on the swap device for a page that must leave memory.
 
+    Also raised, before anything is allocated, for an input that needs more memory than the process can have.
+
     Attributes
     ----------
     what : str

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from .. import units
 from .._checked import checked
 from .._core import nanoseconds
+from .._room import fits
 from ..cluster.network import Disk, Exponential, Network
 from ..systems.raft import Raft
 from ..units import Duration
@@ -72,7 +73,7 @@ def election_times(
     >>> bool(0.1 < np.median(times) < 0.3)
     True
     """
-    units.count(count, "count")
+    fits(200 * units.count(count, "count"), "count", count)
     begun = _Begun.of(timeout, servers, latency, sync, heartbeat, unequal_logs, units.seed(seed))
     first = seed * count
     took = begun.trials([it % 2**64 for it in range(first, first + count)], deadline)

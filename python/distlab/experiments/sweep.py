@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import itertools
+import math
 import os
 import time
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
@@ -16,6 +17,7 @@ from numpy.typing import NDArray
 from .. import units
 from .._above import above
 from .._checked import checked
+from .._room import collected, fits
 from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns, alike
 from ..judging.records import table
@@ -29,6 +31,9 @@ Experiment = Callable[..., Any]
 
 FIRST_BATCH = 256
 """How many runs of a built-in experiment go at once at first."""
+
+RUN_BYTES = 500
+"""The memory that a point of the grid, or the row of a run of a Python function, takes at least."""
 
 BATCH_SECONDS = 0.3
 """How long they should take at least: then it costs nothing to look up in between."""
@@ -180,9 +185,13 @@ def sweep(
     if not callable(experiment):
         raise ParameterTypeError("experiment", experiment, "a callable")
     varied, chosen = _grid(grid or {}), _seeds(seeds)
+    combinations = math.prod(len(values) for values in varied.values())
+    is_native = hasattr(experiment, "of_seeds") and keep is None and executor is None
+    total = combinations * len(chosen)
+    fits(RUN_BYTES * combinations + (64 if is_native else RUN_BYTES) * total, "grid points * seeds", total)
     points = [dict(zip(varied, it, strict=True)) for it in itertools.product(*varied.values())]
     _takes(experiment, points[0])
-    if hasattr(experiment, "of_seeds") and keep is None and executor is None:
+    if is_native:
         with progress_bar(progress, len(points) * len(chosen), "run") as tick:
             first = FIRST_BATCH if progress else len(chosen)
             found = [_batches(experiment.of_seeds, point, chosen, first, tick) for point in points]
@@ -267,7 +276,7 @@ def _grid(grid: Mapping[str, Iterable[Any]]) -> dict[str, list[Any]]:
     for name, values in grid.items():
         if not isinstance(name, str) or isinstance(values, str) or not isinstance(values, Iterable):
             raise ParameterTypeError(f"grid[{name!r}]", values, "a list of values")
-        found[name] = [it.item() if isinstance(it, np.generic) else it for it in values]
+        found[name] = [it.item() if isinstance(it, np.generic) else it for it in collected(values, f"grid[{name!r}]")]
         if not found[name]:
             raise ParameterError(f"grid[{name!r}]", values, "at least one value")
     if "seed" in found:
@@ -278,10 +287,13 @@ def _grid(grid: Mapping[str, Iterable[Any]]) -> dict[str, list[Any]]:
 def _seeds(seeds: Iterable[int] | int) -> list[int]:
     allowed = "whole numbers from 0 to 2**64 - 1, none twice, or how many there are"
     if isinstance(seeds, int | np.integer) and not isinstance(seeds, bool):
-        return list(range(units.count(int(seeds), "seeds")))
+        return collected(range(units.count(int(seeds), "seeds")), "seeds")
     if isinstance(seeds, str) or not isinstance(seeds, Iterable):
         raise ParameterTypeError("seeds", seeds, allowed)
-    found = [int(it) if isinstance(it, int | np.integer) and not isinstance(it, bool) else -1 for it in seeds]
+    found = [
+        int(it) if isinstance(it, int | np.integer) and not isinstance(it, bool) else -1
+        for it in collected(seeds, "seeds")
+    ]
     if not found or len(set(found)) != len(found) or not all(0 <= it < 2**64 for it in found):
         raise ParameterError("seeds", seeds, allowed)
     return found

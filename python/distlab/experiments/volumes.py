@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from .. import units
 from .._checked import checked
 from .._core import nanoseconds, volumes_throughput, volumes_unavailable
+from .._room import fits
 from .._saved import savable
 from ..errors import ParameterError
 from ..units import Duration
@@ -83,6 +84,7 @@ def unavailability_times(
     """
     setup = _setup(servers, replicas, volumes, placement, copy, reboot)
     first = units.seed(seed) * units.count(count, "count")
+    fits(100 * count, "count", count)
     seeds = [it % 2**64 for it in range(first, first + count)]
     found = volumes_unavailable(setup, units.positive(mtbf, "mtbf"), units.positive(deadline, "deadline"), seeds)
     return found / units.SECOND

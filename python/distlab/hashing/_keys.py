@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import numpy.typing as npt
 
+from .._room import collected
 from ..errors import ParameterError, ParameterTypeError
 
 Key: TypeAlias = int | str | bytes | bytearray | uuid.UUID | np.integer[Any]
@@ -38,7 +39,7 @@ def column(keys: Keys, parameter: str = "keys") -> Column:
         to_numpy = getattr(keys, "to_numpy", None)
         if not callable(to_numpy):
             try:
-                return "list", list(keys), 0
+                return "list", collected(keys, parameter), 0
             except TypeError:
                 raise ParameterTypeError(parameter, keys, _ALLOWED) from None
         keys = to_numpy()

@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 import numpy as np
 
 from .. import units
+from .._room import collected, fits
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..units import text
 
@@ -21,12 +22,16 @@ Servers: TypeAlias = tuple[list[str], list[float], list[str | None]]
 
 _ALLOWED = "names as strings, a mapping of names to weights, or how many"
 _COUNT = "from 1 to 2^31 - 1 nodes"
+_SERVER_BYTES = 400
+"""The memory that a server takes while a placement is made, approximately."""
 
 
 def names_of(nodes: Nodes, parameter: str = "nodes") -> list[str]:
     """The names alone."""
     if isinstance(nodes, Integral) and not isinstance(nodes, bool):
-        return [f"n{i}" for i in range(units.whole(nodes, parameter, _COUNT, least=1, most=2**31 - 1))]
+        count = units.whole(nodes, parameter, _COUNT, least=1, most=2**31 - 1)
+        fits(_SERVER_BYTES * count, parameter, count)
+        return [f"n{i}" for i in range(count)]
     if isinstance(nodes, str):
         return [text(nodes, parameter, _ALLOWED)]
     names = list(nodes) if isinstance(nodes, Mapping) else units.members(nodes, parameter, _ALLOWED)
@@ -104,7 +109,7 @@ def _each(names: list[str], given: Any, parameter: str, default: Any) -> list[An
     if isinstance(given, (str, bytes, bytearray, int, float, np.number)):
         return [given] * len(names)
     try:
-        found = list(given)
+        found = collected(given, parameter)
     except TypeError:
         raise ParameterTypeError(parameter, given, "a mapping by name, or one for every node") from None
     if len(found) != len(names):

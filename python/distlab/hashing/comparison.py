@@ -12,6 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from .._above import above
+from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from ..units import choice
@@ -163,6 +164,7 @@ def _tried(keys: Any, seed: int | None) -> Any:
     """The keys that placements are tried with: given ones, or random integers."""
     if isinstance(keys, int | np.integer) and not isinstance(keys, bool):
         count = whole(keys, "keys", 1, 2**31 - 1)
+        fits(48 * count, "keys", count)
         drawn = np.random.default_rng(whole(0 if seed is None else seed, "seed", 0, 2**64 - 1))
         return drawn.integers(0, 2**64, count, np.uint64)
     if seed is not None:

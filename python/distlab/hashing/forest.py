@@ -11,6 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from .. import _core
+from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, TreeMismatch, UnknownNode
 from ..frames import Columns
@@ -164,6 +165,7 @@ class MerkleForest(Savable):
         self._ends = np.unique(ring.positions)
         holders = _holders(ring, self._ends, self.copies)
         self._holders = [[ring.nodes[it] for it in row] for row in holders.tolist()]
+        fits(64 * leaves * sum(node in it for it in self._holders), "leaves", leaves)  # two hashes for each leaf
         self.trees: dict[Range, MerkleTree] = {}
         self._by_index: dict[int, MerkleTree] = {}
         ends = [int(it) for it in self._ends]

@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from .._room import fits
 from .._saved import Savable
 from ..errors import UnknownNode
 
@@ -170,6 +171,7 @@ def movement(before: _Side, after: _Side) -> Movement:
     number = {name: i for i, name in enumerate(nodes)}
     sides = [np.array([number[name] for name in side[0]], np.int32)[side[2]] for side in (before, after)]
     count = len(nodes)
+    fits(16 * count * count, "the number of nodes", count)  # a matrix of all pairs
     pairs = np.bincount(sides[0].astype(np.int64) * count + sides[1], minlength=count * count)
     matrix = pairs.reshape(count, count)
     share = np.zeros((2, count))

@@ -11,6 +11,7 @@ import numpy.typing as npt
 
 from .. import _core
 from .._above import above
+from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..units import choice, flag, text
@@ -377,7 +378,9 @@ class HashRing(Placement):
 
     def preference_lists(self, keys: Keys, n: int, racks: bool = True) -> npt.NDArray[np.int32]:
         """Return the preference lists of many keys: indices into ``nodes``, in an array of shape ``(len(keys), n)``."""
-        return self._native.preference_lists(*column(keys), self._copies(n), flag(racks, "racks"))
+        (kind, data, width), copies = column(keys), self._copies(n)
+        fits(4 * copies * (len(data) // max(width, 1)), "n", copies)
+        return self._native.preference_lists(kind, data, width, copies, flag(racks, "racks"))
 
     def _copies(self, n: int) -> int:
         return whole(n, "n", 1, len(self))

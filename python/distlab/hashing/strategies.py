@@ -12,6 +12,7 @@ import numpy.typing as npt
 
 from .. import _core
 from .._above import above
+from .._room import collected
 from .._saved import Savable, savable
 from ..errors import ParameterError, ParameterTypeError
 from ..units import text
@@ -347,7 +348,7 @@ def _several(given: Any, parameter: str, usual: list[int] | None = None) -> list
     if isinstance(given, str | bytes | bytearray):
         raise ParameterTypeError(parameter, given, "several whole numbers")
     try:
-        found = list(given)
+        found = collected(given, parameter)
     except TypeError:
         raise ParameterTypeError(parameter, given, "several whole numbers") from None
     if not found:

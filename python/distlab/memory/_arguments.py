@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .._core import nanoseconds
+from .._room import range_fits
 from ..distributions import Constant, Distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import choice as choice
@@ -77,6 +78,7 @@ def row(values: Any, parameter: str, allowed: str) -> NDArray[Any]:
     Of a list that has numbers from 2^63 on among smaller ones numpy makes floating-point numbers, which do not hold
     them: such lists are taken number by number.
     """
+    range_fits(values, parameter)
     try:
         found: NDArray[Any] = np.asarray(values)
         listed = found.dtype.kind == "O" or (found.dtype.kind == "f" and not isinstance(values, np.ndarray))

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .._core import emat_parts, emat_solve, emat_times
+from .._room import fits
 from .._saved import savable
 from ..errors import ParameterTypeError
 from . import _arguments as arguments
@@ -275,6 +276,7 @@ def _columns(terms: dict[str, ArrayLike], *more: ArrayLike) -> tuple[list[_Float
     except ValueError as error:
         shapes = ", ".join(f"{name} {it.shape}" for (name, _), it in zip(named, arrays, strict=True) if it.shape)
         raise ParameterTypeError("terms", shapes, "arrays whose shapes can be broadcast") from error
+    fits(8 * np.prod(shape, dtype=float) * (1 + sum(it.ndim > 0 for it in arrays)), "the broadcast shape", shape)
     flat = [it.reshape(1) if it.ndim == 0 else np.broadcast_to(it, shape).ravel() for it in arrays]
     return flat, shape
 

@@ -13,6 +13,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
 from .._above import above
+from .._room import range_fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
@@ -294,7 +295,10 @@ def _shared_out(levels: int, page_bits: int, address_bits: int) -> Geometry:
 def _several(given: Any, parameter: str, *, optional: bool = False) -> list[Any]:
     """One number at least, and not too many; None where that means something."""
     allowed = f"from 1 to {_MOST} whole numbers"
-    if isinstance(given, str | bytes) or not isinstance(given, Sequence | np.ndarray) or np.ndim(given) != 1:
+    if isinstance(given, str | bytes) or not isinstance(given, Sequence | np.ndarray):
+        raise ParameterTypeError(parameter, given, allowed)
+    range_fits(given, parameter)
+    if np.ndim(given) != 1:
         raise ParameterTypeError(parameter, given, allowed)
     if not 1 <= len(given) <= _MOST:
         raise ParameterError(parameter, given, allowed)

@@ -18,6 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core
+from .._room import fits
 from ..errors import ParameterError
 from . import _arguments as arguments
 
@@ -272,7 +273,9 @@ def _integer(value: Any, parameter: str) -> int:
 
 
 def _count(value: Any, parameter: str = "count") -> int:
-    return arguments.whole(value, parameter, "a whole number from 0 to 2^48", most=2**48)
+    count = arguments.whole(value, parameter, "a whole number from 0 to 2^48", most=2**48)
+    fits(8 * count, parameter, count)
+    return count
 
 
 def _positive(value: Any, parameter: str) -> int:

@@ -77,5 +77,6 @@ pub fn trials(
     seeds: &[u64],
     go_on: &(dyn Fn() -> bool + Sync),
 ) -> Vec<Option<Time>> {
-    seeds.par_iter().map(|&seed| until_unavailable(setup, mean, deadline, seed, go_on)).collect()
+    let trial = |&seed| go_on().then(|| until_unavailable(setup, mean, deadline, seed, go_on)).flatten();
+    seeds.par_iter().map(trial).collect()
 }

@@ -230,6 +230,17 @@ pub enum Order {
 /// When each transfer starts and stops, in seconds, if every server sends one at a time and receives one at a
 /// time, at no more than its rates in bytes a second, and none waits that could start.
 pub fn schedule(transfers: &[Transfer], order: Order, send: &[f64], receive: &[f64]) -> Vec<(f64, f64)> {
+    schedule_while(transfers, order, send, receive, &|| true)
+}
+
+/// Like [`schedule`], but returns early, with an incomplete result, once `go_on` returns `false`.
+pub fn schedule_while(
+    transfers: &[Transfer],
+    order: Order,
+    send: &[f64],
+    receive: &[f64],
+    go_on: &dyn Fn() -> bool,
+) -> Vec<(f64, f64)> {
     let mut rank: Vec<usize> = (0..transfers.len()).collect();
     let largest = |it: &usize| (std::cmp::Reverse(transfers[*it].bytes), *it);
     match order {
@@ -249,8 +260,11 @@ pub fn schedule(transfers: &[Transfer], order: Order, send: &[f64], receive: &[f
     let (mut sending, mut receiving) = (vec![false; send.len()], vec![false; send.len()]);
     let mut running: Vec<(f64, usize)> = Vec::new();
     let mut now = 0.0;
-    loop {
-        let mut heads: Vec<usize> = waiting.values().filter_map(|it| it.last().copied()).collect();
+    while go_on() {
+        let idle = waiting
+            .iter()
+            .filter(|((source, target), _)| !sending[*source as usize] && !receiving[*target as usize]);
+        let mut heads: Vec<usize> = idle.filter_map(|(_, queue)| queue.last().copied()).collect();
         heads.sort_unstable_by_key(|it| place[*it]);
         for transfer in heads {
             let Transfer { source, target, bytes, .. } = transfers[transfer];
@@ -270,7 +284,7 @@ pub fn schedule(transfers: &[Transfer], order: Order, send: &[f64], receive: &[f
                 }
             }
         }
-        let Some(next) = running.iter().map(|it| it.0).reduce(f64::min) else { return times };
+        let Some(next) = running.iter().map(|it| it.0).reduce(f64::min) else { break };
         now = next;
         running.retain(|(stop, transfer)| {
             if *stop <= now {
@@ -280,6 +294,7 @@ pub fn schedule(transfers: &[Transfer], order: Order, send: &[f64], receive: &[f
             *stop > now
         });
     }
+    times
 }
 
 #[cfg(test)]

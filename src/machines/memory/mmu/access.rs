@@ -529,6 +529,7 @@ impl Machine {
         done: &mut Done,
         watch: &mut W,
     ) -> Result<(), Error> {
+        self.check_size(0)?;
         let id = self.tables.get(place).page;
         let page = *self.pages.get(id);
         let mut frame = page.frame;

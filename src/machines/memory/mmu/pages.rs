@@ -68,6 +68,11 @@ impl Pages {
         self.pages.len() as u32 - 1
     }
 
+    /// Returns the bytes that the simulator needs for all pages.
+    pub(super) fn simulator_bytes(&self) -> usize {
+        size_of_val(&self.pages[..]) + size_of_val(&self.links[..])
+    }
+
     /// A page.
     #[inline]
     pub fn get(&self, id: PageId) -> &Page {

@@ -43,6 +43,9 @@ impl Mapping {
 /// How many pages one call brings in or shares at most: a slip of the pen must not take all memory.
 const MOST_AT_ONCE: u64 = 1 << 24;
 
+/// The most bytes that the simulator uses for the page tables and pages of one machine.
+const MOST_BYTES: usize = 750_000_000;
+
 fn at_once(range: Range, level: usize, machine: &Machine) -> Result<(), Error> {
     let pages = (range.end - range.first) >> machine.tables.shift(level);
     if pages > MOST_AT_ONCE {
@@ -57,11 +60,27 @@ impl Machine {
         self.spaces.get(space as usize).filter(|it| it.alive).ok_or(Error::NoProcess(space))
     }
 
+    /// Fails if the simulator's own memory for page tables and pages, with `more` bytes, exceeds its limit.
+    #[inline]
+    pub(super) fn check_size(&self, more: usize) -> Result<(), Error> {
+        if self.tables.simulator_bytes() + self.pages.simulator_bytes() + more > MOST_BYTES {
+            return Err(Error::OutOfMemory { what: "memory for simulated page tables (at most 750 MB)" });
+        }
+        Ok(())
+    }
+
     /// A new process with an empty address space.
     pub fn add_space(&mut self) -> Result<SpaceId, Invalid> {
         let id = self.spaces.len() as u32;
         if id >= MOST_SPACES {
             return Err(Invalid::new("processes", id + 1, "at most 65,536 in all"));
+        }
+        if self.check_size(0).is_err() {
+            return Err(Invalid::new(
+                "processes",
+                id + 1,
+                "as many as fit into 750 MB of simulated page tables",
+            ));
         }
         let root = self.tables.add(id, 0, 0, NONE);
         self.spaces.push(Space { root, regions: Default::default(), alive: true });
@@ -194,6 +213,7 @@ impl Machine {
         mapping: Mapping,
         frame: Option<u32>,
     ) -> Result<(), Error> {
+        self.check_size(0)?;
         let level = mapping.level;
         let id = self.pages.add(mapping.backing);
         let frame = match frame {
@@ -458,6 +478,7 @@ impl Machine {
         let region = self.spaces[space as usize].region(page);
         let (flags, backing) =
             region.map_or((all, self.demand.unwrap_or(Backing::Zero)), |it| (it.flags, it.backing));
+        self.check_size(0)?;
         let place = self.way_to(space, page, self.last)?;
         let id = self.pages.add(backing);
         self.tables.set(place, Entry { page: id, flags, ..Entry::EMPTY });
@@ -468,6 +489,7 @@ impl Machine {
     /// A copy of an address space. Pages that may be written are lent to both, until one of them writes.
     pub fn fork(&mut self, parent: SpaceId) -> Result<SpaceId, Error> {
         let regions = self.alive(parent)?.regions.clone();
+        self.check_size(self.tables.bytes_of_copy(self.spaces[parent as usize].root))?;
         let child = self.add_space()?;
         self.spaces[child as usize].regions = regions;
         let (from, to) = (self.spaces[parent as usize].root, self.spaces[child as usize].root);

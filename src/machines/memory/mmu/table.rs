@@ -134,6 +134,23 @@ impl Tables {
         self.tables.len() as u32 - 1
     }
 
+    /// Returns the bytes that the simulator needs for the entries in use and for its directory of them.
+    pub(super) fn simulator_bytes(&self) -> usize {
+        (self.pieces.len() - self.free_pieces.len()) * PIECE * size_of::<Entry>()
+            + size_of_val(&self.directory[..])
+    }
+
+    /// Returns the bytes that the simulator needs for a copy of a table and of all tables below it.
+    pub(super) fn bytes_of_copy(&self, id: TableId) -> usize {
+        let used = self.used(id);
+        let pieces = used.chunk_by(|a, b| a >> PIECE_BITS == b >> PIECE_BITS).count();
+        let directory = self.cuts[self.table_level(id)].pieces as usize * size_of::<u32>();
+        let below = used.iter().map(|place| self.get(*place)).filter(|entry| entry.page == NONE);
+        pieces * PIECE * size_of::<Entry>()
+            + directory
+            + below.map(|it| self.bytes_of_copy(it.target)).sum::<usize>()
+    }
+
     /// Gives a table back, whose entries have all been cleared.
     pub fn release(&mut self, id: TableId) {
         let table = &self.tables[id as usize];

@@ -9,6 +9,9 @@ use crate::py::errors::{bad_type, bad_value};
 /// How many keys are handled between two looks at Ctrl-C.
 pub const CHUNK: usize = 1 << 13;
 
+/// The most steps, such as hashes, between two checks for Ctrl-C.
+const CHUNK_STEPS: usize = 1 << 23;
+
 const KINDS: &str = "int, str, bytes, bytearray or uuid.UUID";
 const INTEGERS: &str = "an integer from -2^63 to 2^128 - 1";
 
@@ -74,13 +77,24 @@ impl<'py> Column<'py> {
     pub fn chunks<E: Send>(
         &self,
         py: Python<'py>,
+        each: impl FnMut(&Keys<'_>, usize, usize, usize) -> Result<(), E> + Send,
+        complain: impl Fn(Python<'py>, E) -> PyErr,
+    ) -> PyResult<()> {
+        self.costly_chunks(py, 1, each, complain)
+    }
+
+    /// Like [`Self::chunks`], with smaller chunks if each key takes many `steps`.
+    pub fn costly_chunks<E: Send>(
+        &self,
+        py: Python<'py>,
+        steps: usize,
         mut each: impl FnMut(&Keys<'_>, usize, usize, usize) -> Result<(), E> + Send,
         complain: impl Fn(Python<'py>, E) -> PyErr,
     ) -> PyResult<()> {
-        let total = self.len();
+        let (total, chunk) = (self.len(), (CHUNK_STEPS / steps.max(1)).clamp(1, CHUNK));
         let mut gathered = Gathered::default();
-        for at in (0..total).step_by(CHUNK) {
-            let to = total.min(at + CHUNK);
+        for at in (0..total).step_by(chunk) {
+            let to = total.min(at + chunk);
             let done = match self {
                 Self::Ints(it, signed) => {
                     let keys = Keys::Ints { bits: it.as_slice()?, signed: *signed };

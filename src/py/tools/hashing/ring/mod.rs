@@ -97,6 +97,11 @@ fn ring(scheme: &Scheme) -> Result<&HashRing, Error> {
     scheme.ring().ok_or_else(|| no(scheme, "a ring"))
 }
 
+/// Returns the hashes that one lookup takes, where that grows with the number of servers.
+fn steps_per_key(scheme: &Scheme) -> usize {
+    if matches!(scheme, Scheme::Rendezvous(_)) { scheme.placement().servers().len() } else { 1 }
+}
+
 fn bounded(scheme: &mut Scheme) -> Result<&mut BoundedRing, Error> {
     match scheme {
         Scheme::Bounded(it) => Ok(it),
@@ -158,7 +163,7 @@ impl Placement {
         let assign = |keys: &Keys<'_>, from: usize, to: usize, at: usize| {
             scheme.placement().assign(keys, from, &mut tally, &mut out[at..at + to - from])
         };
-        keys.chunks(py, assign, invalid)?;
+        keys.costly_chunks(py, steps_per_key(&scheme), assign, invalid)?;
         drop(write);
         Ok(found)
     }
@@ -182,7 +187,7 @@ impl Placement {
             found.iter().for_each(|it| counts[*it as usize] += 1);
             Ok(())
         };
-        keys.chunks(py, assign, invalid)?;
+        keys.costly_chunks(py, steps_per_key(&scheme), assign, invalid)?;
         Ok(PyArray1::from_vec(py, counts))
     }
 
@@ -222,7 +227,7 @@ impl Placement {
         let assign = |keys: &Keys<'_>, from: usize, to: usize, at: usize| {
             ring.preferences(keys, from, &walk, &mut out[at * n..(at + to - from) * n])
         };
-        keys.chunks(py, assign, invalid)?;
+        keys.costly_chunks(py, n, assign, invalid)?;
         drop(write);
         Ok(found)
     }

@@ -1,10 +1,13 @@
 //! What has to be copied when a ring changes.
+use std::sync::atomic::Ordering;
+
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use super::{Column, Numbers, Placement, complain, ring};
-use crate::machines::hashing::ring::plan::{Content, Moves, Order, Transfer, Wanted, moves, schedule};
+use crate::machines::hashing::ring::plan::{Content, Moves, Order, Transfer, Wanted, moves, schedule_while};
+use crate::py::patience::listening;
 
 /// Transfers from one ring to another, as columns; `bytes` on the ring evenly, or keys with their sizes.
 #[pyfunction]
@@ -82,7 +85,9 @@ fn transfer_times<'py>(
         "ring" => Order::Ring,
         _ => Order::Endangered,
     };
-    let times = py.detach(|| schedule(&all, order, &send, &receive));
+    let times = listening(py, |cancelled| {
+        schedule_while(&all, order, &send, &receive, &|| !cancelled.load(Ordering::Relaxed))
+    })?;
     Ok((
         PyArray1::from_iter(py, times.iter().map(|it| it.0)),
         PyArray1::from_iter(py, times.iter().map(|it| it.1)),
