@@ -1,11 +1,12 @@
 """What is saved: again, over an earlier file, by a later version, and with all that objects hold."""
 
-import importlib
+import importlib.util
 import pickle
 import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+from types import FunctionType
 
 import pytest
 
@@ -17,9 +18,11 @@ RELEASED = sorted((Path(__file__).parent / "released").glob("*/files/saves/*.dis
 
 @pytest.mark.parametrize("path", RELEASED, ids=lambda path: path.stem)
 def test_clusters_of_released_versions_are_saved_again(path, monkeypatch):
-    monkeypatch.syspath_prepend(path.parents[2])
-    mine = importlib.import_module("mine")
-    own = [it for it in vars(mine).values() if isinstance(it, type) and it.__module__ == "mine"]
+    spec = importlib.util.spec_from_file_location("mine", path.parents[2] / "mine.py")  # each release has its own
+    mine = importlib.util.module_from_spec(spec)
+    monkeypatch.setitem(sys.modules, "mine", mine)
+    spec.loader.exec_module(mine)
+    own = [it for it in vars(mine).values() if isinstance(it, type | FunctionType) and it.__module__ == "mine"]
     opened = dl.load(path, nodes=own)
     again = dl.load(opened.save(), nodes=own)
     if "by-hand" not in path.stem:

@@ -186,15 +186,15 @@ def sweep(
         raise ParameterTypeError("experiment", experiment, "a callable")
     varied, chosen = _grid(grid or {}), _seeds(seeds)
     combinations = math.prod(len(values) for values in varied.values())
-    is_native = hasattr(experiment, "of_seeds") and keep is None and executor is None
+    native = getattr(experiment, "of_seeds", None) if keep is None and executor is None else None
     total = combinations * len(chosen)
-    fits(RUN_BYTES * combinations + (64 if is_native else RUN_BYTES) * total, "grid points * seeds", total)
+    fits(RUN_BYTES * combinations + (RUN_BYTES if native is None else 64) * total, "grid points * seeds", total)
     points = [dict(zip(varied, it, strict=True)) for it in itertools.product(*varied.values())]
     _takes(experiment, points[0])
-    if is_native:
+    if native is not None:
         with progress_bar(progress, len(points) * len(chosen), "run") as tick:
             first = FIRST_BATCH if progress else len(chosen)
-            found = [_batches(experiment.of_seeds, point, chosen, first, tick) for point in points]
+            found = [_batches(native, point, chosen, first, tick) for point in points]
         return Sweep._of_batches(varied, chosen, points, found)
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
     done = Done(keep, experiment, points)

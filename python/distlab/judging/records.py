@@ -33,7 +33,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     Statistics, ``repr`` and all plots of latency count the same operations: every one that got a response, whether its
     status is ``"ok"``, ``"fail"`` or ``"info"``. Use :meth:`only` to choose by status. Quantiles are interpolated
-    linearly, as :func:`numpy.quantile` does by default.
+    linearly, as ``numpy.quantile`` does by default.
 
     Attributes
     ----------
