@@ -22,11 +22,11 @@ const FLOORS: [&[&str]; 9] = [
 
 /// The modules and folders of the Python package by the same rule; in one folder all may know each other.
 const PACKAGE: [&[&str]; 15] = [
-    &["_above", "_core", "_lazy", "_moved", "_shared_lists", "notebooks"],
+    &["_above", "_core", "_lazy", "_moved", "_shared_lists"],
     &["errors"],
     &["_room"],
     &["_extras", "_saved", "_set_warnings", "_sorted_sets", "units"],
-    &["_checked", "_setting"],
+    &["_checked", "_setting", "notebooks"],
     &["_arguments", "distributions", "frames"],
     &["arrow", "clocks"],
     &["concurrency", "hashing", "judging", "mapreduce", "memory"],

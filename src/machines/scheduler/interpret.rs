@@ -180,6 +180,7 @@ impl Machine {
             let mut regs = Registers(&mut stack[base as usize..]);
             let leaves = self.straight_on::<STEPWISE>(here, &function.code, &mut regs, &mut frame.pc, reach);
             let base = base + own as u32;
+            let called = |function| Frame { function, pc: 0, base, unwinds: false };
             match leaves {
                 Leaves::Call(_) if reach.is_out() => return Paused::Stop(Stop::Tired),
                 Leaves::Call(_) | Leaves::By(Flow::Enter(..) | Flow::EnterAgain(..))
@@ -190,21 +191,11 @@ impl Machine {
                 }
                 Leaves::Call(function) => {
                     frame.pc += 1;
-                    self.heap.spend(enter(
-                        program,
-                        stack,
-                        frames,
-                        Frame { function, pc: 0, base, unwinds: false },
-                    ));
+                    self.heap.spend(enter(program, stack, frames, called(function)));
                 }
                 Leaves::By(flow @ (Flow::Enter(function, at) | Flow::EnterAgain(function, at))) => {
                     frame.pc += u32::from(matches!(flow, Flow::Enter(..)));
-                    self.heap.spend(enter(
-                        program,
-                        stack,
-                        frames,
-                        Frame { function, pc: 0, base, unwinds: false },
-                    ));
+                    self.heap.spend(enter(program, stack, frames, called(function)));
                     let first = base as usize + usize::from(at);
                     stack[first..first + self.handed.len()].copy_from_slice(&self.handed);
                     self.handed.clear();

@@ -108,10 +108,6 @@ impl Machine {
     }
 
     fn bare(&self, program: &Program, out: &mut String, (of, word): (TypeId, Word), verb: Verb, depth: u32) {
-        // Values that share their parts can have a text of exponential length.
-        if out.len() > MOST_BYTES {
-            return;
-        }
         let Type { name, shape } = &program.types[of as usize];
         if verb.letter == 'T' {
             match (shape, self.heap.get(word)) {
@@ -122,7 +118,7 @@ impl Machine {
             }
             return;
         }
-        if depth > DEEPEST {
+        if depth > DEEPEST || out.len() > MOST_BYTES {
             return out.push_str("...");
         }
         let inner = |out: &mut String, value| self.bare(program, out, value, verb, depth + 1);
@@ -213,6 +209,9 @@ impl Machine {
         out.push('[');
         if let Object::Cells(cells) = self.heap.get(first) {
             for (at, word) in cells.words[place(first)..][..count].iter().enumerate() {
+                if out.len() > MOST_BYTES {
+                    break; // values that share their parts can have a text of exponential length
+                }
                 out.push_str(if at > 0 { " " } else { "" });
                 self.bare(program, out, (cells.of, *word), verb, depth + 1);
             }
