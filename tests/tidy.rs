@@ -21,11 +21,12 @@ const FLOORS: [&[&str]; 9] = [
 ];
 
 /// The modules and folders of the Python package by the same rule; in one folder all may know each other.
-const PACKAGE: [&[&str]; 14] = [
-    &["_above", "_core", "_lazy", "_moved", "_shared_lists", "notebooks"],
+const PACKAGE: [&[&str]; 15] = [
+    &["_above", "_core", "_lazy", "_moved", "_shared_lists"],
     &["errors"],
+    &["_room"],
     &["_extras", "_saved", "_set_warnings", "_sorted_sets", "units"],
-    &["_checked", "_setting", "_watchdog"],
+    &["_checked", "_setting", "_watchdog", "notebooks"],
     &["_arguments", "distributions", "frames"],
     &["arrow", "clocks"],
     &["concurrency", "hashing", "judging", "mapreduce", "memory"],

@@ -2,8 +2,9 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
+use super::calls::MOST_BYTES;
 use super::heap::{Cells, Form, Key, Object};
-use super::machine::{Done, Here, Machine, Registers};
+use super::machine::{Done, Here, Machine, Registers, Trouble};
 use super::program::{Piece, Program, Shape, Type, TypeId, Verb};
 use super::races::Manner;
 use super::word::{NIL, Word, literal_index, place};
@@ -55,32 +56,36 @@ impl Machine {
     // --- what is printed ------------------------------------------------------------------------------
 
     /// All pieces together.
-    pub(super) fn format(&mut self, here: Here, regs: &Registers, pieces: &[Piece]) -> String {
+    pub(super) fn format(&mut self, here: Here, regs: &Registers, pieces: &[Piece]) -> Done<String> {
         let mut text = String::new();
         for piece in pieces {
             match piece {
                 Piece::Text(it) => text.push_str(it),
                 Piece::Value { from, of, verb } => {
-                    self.note_printed(here, *of, regs[*from]);
+                    self.note_printed(here, *of, regs[*from])?;
                     self.value(here.program, &mut text, (*of, regs[*from]), *verb);
                 }
             }
         }
-        text
+        if text.len() > MOST_BYTES {
+            return Err(self.fail(Trouble::Limit("bytes of output", MOST_BYTES as u64)));
+        }
+        Ok(text)
     }
 
     /// What is printed is read: the elements of a slice, and what a pointer to a struct points at.
-    fn note_printed(&mut self, here: Here, of: TypeId, word: Word) {
+    fn note_printed(&mut self, here: Here, of: TypeId, word: Word) -> Done {
         let (at, count) = match (here.program.shape(of), self.heap.get(word)) {
             (Shape::Slice { .. }, Object::Slice(slice)) => (slice.array, slice.length as usize),
             (Shape::Pointer { .. }, Object::Cells(Cells { form: Form::Struct, words, .. })) => {
                 (word, words.len())
             }
-            _ => return,
+            _ => return Ok(()),
         };
         if self.races.on && self.births.len() > 1 {
-            (0..count).for_each(|it| self.note(here, at, place(at) + it, Manner::Read));
+            (0..count).try_for_each(|it| self.note(here, at, place(at) + it, Manner::Read))?;
         }
+        Ok(())
     }
 
     /// One value, with its width.
@@ -113,7 +118,7 @@ impl Machine {
             }
             return;
         }
-        if depth > DEEPEST {
+        if depth > DEEPEST || out.len() > MOST_BYTES {
             return out.push_str("...");
         }
         let inner = |out: &mut String, value| self.bare(program, out, value, verb, depth + 1);
@@ -204,6 +209,9 @@ impl Machine {
         out.push('[');
         if let Object::Cells(cells) = self.heap.get(first) {
             for (at, word) in cells.words[place(first)..][..count].iter().enumerate() {
+                if out.len() > MOST_BYTES {
+                    break; // values that share their parts can have a text of exponential length
+                }
                 out.push_str(if at > 0 { " " } else { "" });
                 self.bare(program, out, (cells.of, *word), verb, depth + 1);
             }
