@@ -216,3 +216,8 @@ def wait_for(condition: Callable[[], bool]) -> None:
     while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.001)
+
+
+def test_ctrl_c_ends_a_trial_that_has_no_end() -> None:
+    raft = dl.Raft(3)
+    assert interrupted(lambda: raft._world.trials([1, 2], "a note that never comes", 10**18)) > 0

@@ -62,7 +62,7 @@ pub use protocol::{
 pub use rng::{Probability, Purpose, Rng};
 pub use sorted::{SortedMap, SortedSet};
 pub use trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
-pub use trials::{Plan, Trial, trials};
+pub use trials::{Plan, Trial, cancellable_trials, trials};
 pub use value::Value;
 pub use world::{
     ArmedTimer, Config, Invariants, Limits, Moment, NodeMoment, Pending, PendingKind, Restored, Service,

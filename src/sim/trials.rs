@@ -1,5 +1,7 @@
 //! The same situation again and again under other chances: forks of one world, each with its own seed, on all
 //! cores.
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use distlab_data::{Deserialize, Serialize};
 use rayon::prelude::*;
 
@@ -46,10 +48,28 @@ pub struct Trial {
 /// # Errors
 /// As [`World::run_until`], of the first seed that has one.
 pub fn trials<P: Protocol>(world: &World<P>, seeds: &[u64], plan: &Plan<P>) -> Result<Vec<Trial>, Error> {
-    seeds.par_iter().with_min_len(16).map(|&seed| trial(world, seed, plan)).collect()
+    cancellable_trials(world, seeds, plan, &AtomicBool::new(false))
 }
 
-fn trial<P: Protocol>(world: &World<P>, seed: u64, plan: &Plan<P>) -> Result<Trial, Error> {
+/// As [`trials`], but each trial stops after its next event once `cancelled` is set. The results are then meaningless.
+///
+/// # Errors
+/// As [`trials`].
+pub fn cancellable_trials<P: Protocol>(
+    world: &World<P>,
+    seeds: &[u64],
+    plan: &Plan<P>,
+    cancelled: &AtomicBool,
+) -> Result<Vec<Trial>, Error> {
+    seeds.par_iter().with_min_len(16).map(|&seed| trial(world, seed, plan, cancelled)).collect()
+}
+
+fn trial<P: Protocol>(
+    world: &World<P>,
+    seed: u64,
+    plan: &Plan<P>,
+    cancelled: &AtomicBool,
+) -> Result<Trial, Error> {
     let mut fork = world.clone();
     fork.reseed(seed);
     let begin = fork.now();
@@ -65,7 +85,7 @@ fn trial<P: Protocol>(world: &World<P>, seed: u64, plan: &Plan<P>) -> Result<Tri
     let deadline = begin.saturating_add(plan.deadline);
     let found = fork.run_while(deadline, u64::MAX, &mut 0, |world| {
         last = world.last_node();
-        noted(world) == start
+        noted(world) == start && !cancelled.load(Ordering::Relaxed)
     })?;
     Ok(Trial {
         seed,

@@ -23,6 +23,7 @@ from .observed import Observed
 from .operation import Op
 from .options import ClusterOptions, TraceLevel, as_data, closed, hand_on, spell_out
 from .own_nodes import OwnNodes
+from .pickling import Picklable
 from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
 from .provocation import Limit, Provocation
@@ -42,7 +43,7 @@ __all__ = ["Cluster", "Op"]
 _ZONES = "lists of names of nodes"
 
 
-class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable):
+class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable):
     """A simulated cluster: nodes, their network and disks, and a clock. The same seed gives the same run.
 
     Create one with a protocol's class, such as :class:`distlab.Raft`, or with :meth:`of` from your own nodes.

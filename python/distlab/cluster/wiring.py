@@ -11,7 +11,6 @@ from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .journal import Journal, journaled
-from .pickling import Picklable
 
 if TYPE_CHECKING:
     from .._core import World
@@ -25,7 +24,7 @@ EVERYBODY = "*"
 """In a mapping of service times: all nodes, or all kinds, that are not listed."""
 
 
-class Wiring(Journal, Picklable):
+class Wiring(Journal):
     """Sets what happens to single messages, and how long nodes take to process them."""
 
     _world: World

@@ -18,7 +18,7 @@ from ..cluster.invariants import Invariants
 from ..cluster.journal import Diary
 from ..cluster.plan import Plan, brief
 from ..errors import (
-    ConsistencyViolation,
+    ConsistencyViolation, DistlabError,
     InvariantViolation,
     ParameterError,
     UnknownNode,
@@ -187,7 +187,7 @@ class Run:
         """Return this run, or one that refuses to be repeated if its functions cannot be pickled."""
         try:
             pickle.dumps(self)
-        except (pickle.PicklingError, AttributeError, TypeError):
+        except (pickle.PicklingError, AttributeError, TypeError, DistlabError):
             return Run(_not_pickled, self.healed)
         return self
 

@@ -5,7 +5,7 @@ extern crate self as py;
 
 use distlab_machines as machines;
 use distlab_protocols as protocols;
-use distlab_py_border::{bridge, duration, errors, fault, guard, plain, saved, value};
+use distlab_py_border::{bridge, duration, errors, fault, guard, patience, plain, saved, value};
 use distlab_sim as sim;
 
 mod check {

@@ -20,6 +20,7 @@ use super::errors::{bad_type, bad_value, from_engine};
 use super::explore;
 use super::fault;
 use super::guard::guarded;
+use super::patience::listening;
 use super::plain::{Plain, give};
 use super::plans::{self, Planned, PyOrdeal};
 use super::shown;
@@ -28,7 +29,7 @@ use crate::protocols::invariants_of;
 use crate::sim::workload::Workload;
 use crate::sim::{
     Config, Fault, Invariants, Nemesis, NodeId, OpId, Pending, PendingKind, Protocol, Service, Time, World,
-    trials,
+    cancellable_trials,
 };
 pub use columns::history;
 use engine::Engine;
@@ -531,17 +532,22 @@ impl PyWorld {
     ) -> PyResult<Bound<'py, PyDict>> {
         let plan = self.0.open()?.read_plan(until_note, deadline_ns, &faults, &messages)?;
         let (mut rows, mut done) = (Vec::with_capacity(seeds.len()), 0);
+        let mut interrupt = None;
         self.0.run(
             py,
             |world, most| {
                 let chunk = &seeds[done..seeds.len().min(done + most as usize / 64 + 16)];
                 done += chunk.len();
-                rows.extend(trials(world, chunk, &plan)?);
-                Ok(done < seeds.len())
+                match Python::attach(|py| listening(py, |stop| cancellable_trials(world, chunk, &plan, stop)))
+                {
+                    Ok(found) => rows.extend(found?),
+                    Err(error) => interrupt = Some(error),
+                }
+                Ok(done < seeds.len() && interrupt.is_none())
             },
             || Ok(()),
         )?;
-        columns::trials(py, &rows)
+        interrupt.map_or_else(|| columns::trials(py, &rows), Err)
     }
 
     fn channels<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
