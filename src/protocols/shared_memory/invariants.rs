@@ -107,8 +107,7 @@ fn one_writer(view: &View<'_, Machine>, id: NodeId, page: u32, report: &mut Vec<
     }
     for other in (0..view.len).map(NodeId).filter(|it| *it != id) {
         if access(other).is_some_and(|it| it.access != Access::None) {
-            let detail =
-                format!("page {page}: machine {} may write, and machine {} may use it", id.0, other.0);
+            let detail = format!("{id:?} may write to page {page} while {other:?} has access to it");
             broken(report, "OneWriter", detail);
         }
     }
@@ -118,10 +117,9 @@ impl Monitor {
     fn lock_exclusive(&mut self, id: NodeId, machine: &Machine, report: &mut Vec<Broken>) {
         for (number, lock) in &machine.locks {
             let holder = self.holders.get(number).copied();
-            if lock.held && holder.is_some_and(|it| it != id) {
+            if let Some(other) = holder.filter(|it| lock.held && *it != id) {
                 let name = machine.config.locks.get(*number as usize).cloned().unwrap_or_default();
-                let other = holder.map_or(0, |it| it.0);
-                broken(report, "LockExclusive", format!("{name} is held by machines {other} and {}", id.0));
+                broken(report, "LockExclusive", format!("lock {name} is held by {other:?} and {id:?}"));
             }
             if lock.held {
                 self.holders.insert(*number, id);
@@ -136,13 +134,12 @@ impl Monitor {
         let before = self.vectors.insert(id, (vector.clone(), is_open));
         let Some((before, was_open)) = before.filter(|(it, _)| it.len() == vector.len()) else { return };
         if before.iter().zip(vector).any(|(it, now)| it > now) {
-            broken(report, "VectorsGrow", format!("machine {}: {before:?}, then {vector:?}", id.0));
+            broken(report, "VectorsGrow", format!("the vector of {id:?} went from {before:?} to {vector:?}"));
         }
         let same = before.get(id.index()) == vector.get(id.index());
         if is_open && was_open && same && before != *vector {
             let detail = format!(
-                "machine {}: {before:?} became {vector:?} within an interval in which it writes",
-                id.0
+                "the vector of {id:?} went from {before:?} to {vector:?} within an interval in which it writes"
             );
             broken(report, "VectorsGrow", detail);
         }
@@ -184,13 +181,12 @@ impl Monitor {
                         *known = Word { value, writer: id.0 + 1, epoch: *epoch, raced };
                     } else if known.writer > 0 && ordered && !known.raced && known.value != value {
                         let (old, new) = (i32::from_le_bytes(value), i32::from_le_bytes(known.value));
-                        let writer = known.writer - 1;
+                        let writer = NodeId(known.writer - 1);
                         broken(
                             report,
                             "NoStaleAfterAcquire",
                             format!(
-                                "machine {} reads {old} at byte {from} of page {page}, where machine {writer} wrote {new} before",
-                                id.0
+                                "{id:?} reads {old} at byte {from} of page {page}, where {writer:?} wrote {new} before"
                             ),
                         );
                         return;

@@ -141,7 +141,9 @@ impl Machine {
             return Provided::Refused(Reason::NotHeld, detail.into());
         }
         if self.config.protocol == Kind::Eager && self.phase == Phase::Begins && self.tell_all(cx) {
-            return Provided::Awaited;
+            let Some(lost) = self.refuse_if_lost() else { return Provided::Awaited };
+            let _ = self.end(cx); // a machine that has crashed would never acknowledge the update
+            return lost;
         }
         self.phase = Phase::Begins;
         self.close();

@@ -22,7 +22,7 @@ use super::owned::Managed;
 use super::programs::{Here, Next, Program};
 use super::requests::{Pending, Served};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
+use crate::sim::{Aside, Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
 
 /// How long after a crash the others notice.
 const NOTICED: Time = 100_000_000;
@@ -96,6 +96,29 @@ pub struct Machine {
     /// What all this has cost.
     #[serde(default)]
     pub counts: Counts,
+    /// Rebuilt from `config` when it is first needed.
+    #[serde(skip)]
+    index: Aside<Arc<Index>>,
+}
+
+/// The addresses of variables and the numbers of locks, by name.
+#[derive(Debug, Default)]
+struct Index {
+    /// The configuration that it was built from.
+    of: Option<Arc<Config>>,
+    variables: SortedMap<Arc<str>, u64>,
+    locks: SortedMap<Arc<str>, u32>,
+}
+
+impl Index {
+    fn of(config: &Arc<Config>) -> Self {
+        let variables = config.variables.iter().cloned().collect();
+        Self { of: Some(config.clone()), variables, locks: config.locks.iter().cloned().zip(0..).collect() }
+    }
+
+    fn is_of(&self, config: &Arc<Config>) -> bool {
+        self.of.as_ref().is_some_and(|it| Arc::ptr_eq(it, config))
+    }
 }
 
 /// What a machine has done so far.
@@ -205,6 +228,7 @@ impl Machine {
             arriving,
             lost: None,
             counts: Counts::default(),
+            index: Aside::default(),
         }
     }
 
@@ -245,6 +269,9 @@ impl Machine {
 
     /// A message has come. Some take time to receive, one after another.
     pub(super) fn comes(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
+        if self.lost == Some(self.me) {
+            return; // it has restarted without its pages and locks; the sender is notified of the crash
+        }
         let takes = if from == self.me { 0 } else { self.takes(&msg) };
         if takes == 0 && (self.arriving.is_empty() || from == self.me) {
             return self.take_in(cx, from, msg);
@@ -306,9 +333,8 @@ impl Machine {
                 place.page
             }
             Msg::Forward(_, place) | Msg::Invalidate(_, place) => place.page,
-            Msg::Fetch(_, sent) => {
-                return !self.claims(sent.page) && !self.uses(sent.page);
-            }
+            Msg::Fetch(_, sent) if self.claims(sent.page) || self.awaits_claim(sent) => return false,
+            Msg::Fetch(_, sent) => sent.page,
             _ => return true,
         };
         !self.uses(page)
@@ -369,6 +395,12 @@ impl Machine {
         match call {
             Call::Grow { content, item } => {
                 self.memory.grow(&self.config, self.me, &content, item);
+                cx.reply_at_once(op, Reply::Done);
+            }
+            Call::Declare { variables, locks } => {
+                let config = Arc::make_mut(&mut self.config);
+                config.variables.extend(variables);
+                config.locks.extend(locks);
                 cx.reply_at_once(op, Reply::Done);
             }
             Call::Stop { op: program, why } => {
@@ -495,9 +527,11 @@ impl Machine {
         if matches!(call, Call::Run { .. }) {
             self.memory.log.cut();
         }
-        let place =
-            |key: &Arc<str>| self.config.variables.iter().find(|(name, _)| name == key).map(|it| it.1);
-        let lock = |key: &Arc<str>| self.config.locks.iter().position(|it| it == key).map(|it| it as u32);
+        if !self.index.is_of(&self.config) {
+            *self.index = Arc::new(Index::of(&self.config));
+        }
+        let place = |key: &Arc<str>| self.index.variables.get(key).copied();
+        let lock = |key: &Arc<str>| self.index.locks.get(key).copied();
         let (task, need) = match &call {
             Call::Read { key } => (place(key).map(|at| Task::Read(at, 8, true)), None),
             Call::Write { key, value } => {
@@ -511,7 +545,7 @@ impl Machine {
             Call::Barrier => (Some(Task::Plain), Some(Next::Barrier)),
             Call::Work { time } => (Some(Task::Plain), Some(Next::Work(*time))),
             Call::Run { program } => (Some(Task::Run(program.clone())), None),
-            Call::Stop { .. } | Call::Grow { .. } => (None, None),
+            Call::Stop { .. } | Call::Grow { .. } | Call::Declare { .. } => (None, None),
         };
         let is_there = |task: &Task| match task {
             Task::Read(at, len, _) => at.checked_add(*len).is_some_and(|end| end <= self.memory.len()),

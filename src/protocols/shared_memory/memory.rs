@@ -146,9 +146,27 @@ pub struct Page {
     /// How many bytes an item on it has, if that is less than a word: 1 or 2.
     #[serde(default)]
     pub item: u8,
+    /// With a single writer, while `home` is only a guess: the latest machine that is known to have owned the page.
+    #[serde(default)]
+    pub confirmed: Option<NodeId>,
 }
 
 impl Page {
+    /// Returns the latest machine that is known to have owned the page.
+    pub(super) fn last_owner(&self) -> NodeId {
+        self.confirmed.unwrap_or(self.home)
+    }
+
+    /// Records that a machine owns the page, or did.
+    pub(super) fn set_owner(&mut self, owner: NodeId) {
+        (self.home, self.confirmed) = (owner, None);
+    }
+
+    /// Records whom to ask next for the page, without evidence that it is a later owner.
+    pub(super) fn guess_owner(&mut self, guess: NodeId) {
+        (self.home, self.confirmed) = (guess, Some(self.last_owner()));
+    }
+
     /// What is known of a machine's writes.
     pub fn writer(&mut self, machine: NodeId) -> &mut Writer {
         let at = self.writers.binary_search_by_key(&machine, |it| it.machine).unwrap_or_else(|at| {

@@ -205,7 +205,7 @@ pub struct Found {
 pub struct Sent {
     /// The page.
     pub page: u32,
-    /// Its version.
+    /// Its version; in a `Fetch`, the oldest version that the asker accepts.
     pub version: u64,
     /// Its bytes; none: the other one has them, or nobody.
     pub content: Option<Content>,
@@ -397,6 +397,13 @@ pub enum Call {
         /// How many bytes an item in it has, if that is less than a word: 1 or 2.
         #[serde(default)]
         item: u8,
+    },
+    /// Add variables and locks, at once: all machines are told in one moment.
+    Declare {
+        /// The variables, each with the address of its 8 bytes.
+        variables: Vec<(Arc<str>, u64)>,
+        /// The locks.
+        locks: Vec<Arc<str>>,
     },
 }
 

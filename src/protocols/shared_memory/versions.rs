@@ -6,6 +6,13 @@
 //! ```
 //! Several may want to write at a time. Only the owner can give a page away, and it does so once: whoever has asked all and
 //! was not given the page asks whose it is, and begins anew.
+//!
+//! Two rules keep that safe when messages are reordered:
+//!
+//! 1. A machine that has acknowledged a claim on version v accepts only later versions. Otherwise it could fetch v again from an
+//!    owner that the claim has not reached yet, and keep a copy beside the new writer ([`Machine::awaits_claim`]).
+//! 2. A machine guesses that a claimant is the next owner, but passes on only confirmed owners, and never guesses itself. Each
+//!    former owner knows a later one, so a search for the owner ends.
 use std::sync::Arc;
 
 use super::config::Kind;
@@ -23,6 +30,12 @@ impl Machine {
         matches!(&self.pending, Some(pending) if matches!(pending.what, What::Claim(it, ..) if it == page))
     }
 
+    /// Returns `true` if this machine owns the page and the asker has acknowledged a claim that has not arrived here yet.
+    pub(super) fn awaits_claim(&self, wanted: &Sent) -> bool {
+        let page = &self.memory.pages[wanted.page as usize];
+        page.home == self.me && wanted.version > page.version.max(page.claimed)
+    }
+
     /// Gets the last version of a page, or the right to write the next one.
     pub(super) fn catch_up(&mut self, cx: &mut Cx<'_, Self>, number: u32, write: bool) -> Provided {
         let page = &self.memory.pages[number as usize];
@@ -30,6 +43,7 @@ impl Machine {
         if page.access == Access::None {
             // The owner keeps the versions that others had. Here who asks brings its own, which weighs nothing.
             let content = (!page.frame.is_missing()).then(|| page.frame.content());
+            let version = version.max(page.claimed);
             let tag = self.begin(cx, What::Fetch(number, false), [home].into());
             self.say(cx, home, Msg::Fetch(tag, Arc::new(Sent { page: number, version, content })));
             return Provided::Awaited;
@@ -59,11 +73,14 @@ impl Machine {
         if granted || (page.home != me && page.version <= place.version) {
             page.access = Access::None;
             // Of several who want to write the same version, the owner knows who does, and the others are asked in vain.
-            if !claims && page.claimed <= place.version {
-                (page.home, page.claimed) = (tag.machine, place.version + 1);
+            if granted {
+                page.set_owner(tag.machine);
+            } else if !claims && page.claimed <= place.version {
+                page.guess_owner(tag.machine);
             }
+            page.claimed = page.claimed.max(place.version + 1);
         }
-        let answer = Answer { page: place.page, granted, owner: page.home };
+        let answer = Answer { page: place.page, granted, owner: page.last_owner() };
         self.say(cx, from, Msg::Invalidated(tag, answer));
     }
 
@@ -85,8 +102,9 @@ impl Machine {
             && let Some(What::Claim(number, granted, next)) = self.end(cx)
         {
             let page = &mut self.memory.pages[number as usize];
-            (page.access, page.home) = if granted { (Access::Write, self.me) } else { (Access::None, next) };
-            page.claimed = page.version + 1;
+            page.access = if granted { Access::Write } else { Access::None };
+            page.set_owner(if granted { self.me } else { next });
+            page.claimed = page.claimed.max(page.version + 1);
             self.memory.log.push(Event::Own(number));
             self.go_on(cx);
         }
@@ -95,8 +113,9 @@ impl Machine {
     /// Somebody wants the last version of a page.
     pub(super) fn on_fetch(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, sent: &Sent) {
         let page = &mut self.memory.pages[sent.page as usize];
-        let (owner, mut change) = (page.home, Change::Elsewhere);
+        let (owner, mut change) = (page.last_owner(), Change::Elsewhere);
         if owner == self.me {
+            page.version = page.version.max(page.claimed); // it may have claimed the page and then not written
             page.access = Access::Read;
             change = match &sent.content {
                 Some(old) => Change::Diff(Arc::new(Diff::between(&old.to_vec(), &page.frame.bytes(), 0))),
@@ -116,7 +135,10 @@ impl Machine {
         let Some(What::Fetch(number, is_old)) = self.end(cx) else { return };
         match &fetched.change {
             _ if is_old => {}
-            Change::Elsewhere => self.memory.pages[number as usize].home = fetched.owner,
+            Change::Elsewhere => {
+                let page = &mut self.memory.pages[number as usize];
+                page.guess_owner(if fetched.owner == self.me { page.last_owner() } else { fetched.owner });
+            }
             change => {
                 match change {
                     Change::Diff(diff) => self.memory.apply(number, diff),
@@ -124,7 +146,8 @@ impl Machine {
                     Change::Elsewhere => {}
                 }
                 let page = &mut self.memory.pages[number as usize];
-                (page.access, page.version, page.home) = (Access::Read, fetched.version, fetched.owner);
+                (page.access, page.version) = (Access::Read, fetched.version);
+                page.set_owner(fetched.owner);
             }
         }
         self.go_on(cx);
