@@ -82,7 +82,7 @@ def files_in_a_storm(seed):
     return gfs
 
 
-FILES = {0: 0x7A263C263A23E257, 1: 0x2F2A75BD8654D87}
+FILES = {0: 0x5EFADA40B014C9E4, 1: 0xCA454AE7001F4194}
 
 
 @pytest.mark.parametrize("seed", FILES)

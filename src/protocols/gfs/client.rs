@@ -141,9 +141,7 @@ impl Client {
             Call::Append { data, .. } if data.len() > self.config.record_limit => {
                 return refuse(cx, Reason::TooLarge);
             }
-            Call::Install { .. } | Call::Damage { .. } | Call::Promote | Call::HandOver { .. } => {
-                return refuse(cx, Reason::Missing);
-            }
+            call if !call.is_for_client() => return refuse(cx, Reason::Missing),
             _ => {}
         }
         let lane = self.idle.pop().unwrap_or_else(|| {
@@ -299,7 +297,7 @@ impl Client {
             Call::Stat { path } | Call::Read { path, .. } => (path.clone(), Purpose::Read),
             Call::Write { path, .. } => (path.clone(), Purpose::Write),
             Call::Append { path, .. } => (path.clone(), Purpose::Append),
-            Call::Install { .. } | Call::Damage { .. } | Call::Promote | Call::HandOver { .. } => return,
+            _ => return,
         };
         let lookup = Lookup { tag, path, index: job.index, purpose, failed: job.failed, logged };
         cx.send(master, Msg::Lookup(Arc::new(lookup)));

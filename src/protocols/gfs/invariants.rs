@@ -21,9 +21,9 @@ use smallvec::SmallVec;
 use super::client::Landed;
 use super::message::Tag;
 use super::names::{Handle, Names};
-use super::{Client, Disk, Master, Node, Replica, Server, Write};
+use super::{Client, Disk, Master, Node, Replica, Role, Server, Write};
 use crate::machines::content::Content;
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
+use crate::sim::{self, Aside, Broken, NodeId, NodeView, SortedMap, Step, StepKind, View};
 
 /// How many changes of a chunk are remembered.
 const REMEMBERED: usize = 64;
@@ -41,6 +41,58 @@ pub struct Monitor {
     landed: SortedMap<NodeId, Tag>,
     /// The longest log that an answer rested on.
     logged: u64,
+    #[serde(skip)]
+    index: Aside<Index>,
+}
+
+/// Tells the checks which nodes to look at, so that a step does not cost as much as there are nodes.
+#[derive(Clone, Debug, Default)]
+struct Index {
+    /// The number of nodes that have been classified.
+    nodes: u32,
+    masters: SmallVec<[NodeId; 4]>,
+    /// Servers, and nodes that were down when they were classified.
+    servers: Vec<NodeId>,
+    /// For the chunks that were looked up so far: all servers that have a replica, and perhaps some that had one.
+    holders: SortedMap<Handle, SmallVec<[NodeId; 4]>>,
+}
+
+impl Index {
+    fn update(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>) {
+        if step.kind != StepKind::Handler || self.nodes < view.len {
+            self.holders.clear(); // disks may have changed without a write
+        }
+        for id in (self.nodes..view.len).map(NodeId) {
+            match (view.get)(id) {
+                Some(node) if node.disk.journal.epoch > 0 || node.disk.raft.is_some() => {
+                    self.masters.push(id)
+                }
+                Some(NodeView { state: Some(Node::Client(_)), .. }) | None => {}
+                Some(_) => self.servers.push(id),
+            }
+        }
+        self.nodes = view.len;
+        (step.writes)(&mut |write| match write {
+            Write::Replica(handle, _) => {
+                if let Some(holders) = self.holders.get_mut(handle).filter(|it| !it.contains(&step.node)) {
+                    holders.push(step.node);
+                }
+            }
+            Write::Replicas(_) => self.holders.clear(),
+            _ => {}
+        });
+    }
+
+    fn holders(&mut self, view: &View<'_, Node>, handle: Handle) -> SmallVec<[NodeId; 4]> {
+        let has = |it: &(NodeId, NodeView<'_, Node>)| it.1.disk.replicas.get(&handle).is_some();
+        let find = || among(view, &self.servers).filter(has).map(|it| it.0).collect();
+        self.holders.entry(handle).or_insert_with(find).clone()
+    }
+}
+
+/// Returns the nodes with these ids.
+fn among<'a>(view: &View<'a, Node>, ids: &[NodeId]) -> impl Iterator<Item = (NodeId, NodeView<'a, Node>)> {
+    ids.iter().filter_map(|id| Some((*id, (view.get)(*id)?)))
 }
 
 impl sim::Monitor<Node> for Monitor {
@@ -57,11 +109,22 @@ impl sim::Monitor<Node> for Monitor {
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {
         let Some(node) = (view.get)(step.node) else { return };
+        let is_first = self.index.nodes == 0;
+        self.index.update(view, step);
         match node.state {
             Some(Node::Client(client)) => self.check_answers(view, step.node, client, report),
             Some(Node::Server(server)) => {
-                self.check_leads(view, step.node, server, node.reading, report);
-                self.check_order(step.node, server, report);
+                let mut check = |handle: Handle, role: &Role, mutations: usize| {
+                    if role.leads(node.reading) {
+                        self.check_lead(view, step.node, handle, role, report);
+                    }
+                    self.check_order(step.node, handle, role, mutations, report);
+                };
+                if is_first || step.kind != StepKind::Handler {
+                    server.roles.iter().for_each(|(handle, role)| check(*handle, role, usize::MAX));
+                } else {
+                    touched(server).for_each(|(handle, role)| check(handle, role, 1));
+                }
             }
             Some(Node::Master(master)) => check_told(view, master, report),
             None => {}
@@ -69,7 +132,7 @@ impl sim::Monitor<Node> for Monitor {
         if self.logged > 0 && !matches!(node.state, Some(Node::Server(_))) {
             self.check_log(view, report);
         }
-        let Some(names) = names(view) else { return };
+        let Some(names) = self.names(view) else { return };
         (step.writes)(&mut |inverse| {
             if let Write::Replica(handle, before) = inverse {
                 let now = node.disk.replicas.get(handle);
@@ -80,47 +143,47 @@ impl sim::Monitor<Node> for Monitor {
 }
 
 impl Monitor {
-    /// Nobody leads a chunk while somebody else does, and whoever is next has a later version.
-    fn check_leads(
+    /// Checks that no other server is the primary of a chunk, and that each new primary has a later version.
+    fn check_lead(
         &mut self,
         view: &View<'_, Node>,
         id: NodeId,
-        server: &Server,
-        now: Option<sim::Reading>,
+        handle: Handle,
+        role: &Role,
         report: &mut Vec<Broken>,
     ) {
-        for (handle, role) in server.roles.iter().filter(|(_, it)| it.leads(now)) {
-            let last = self.leaders.insert(*handle, (role.version, id));
-            let Some((version, other)) = last.filter(|it| *it != (role.version, id)) else { continue };
-            let both = other != id && leads(view, other, *handle);
-            if both {
-                let detail = format!("nodes {} and {} lead chunk {handle}", other.0, id.0);
-                report.push(broken("OnePrimary", detail));
-            }
-            if role.version <= version && !both {
-                let detail = format!(
-                    "node {} leads chunk {handle} with version {}, after {version}",
-                    id.0, role.version
-                );
-                report.push(broken("VersionsGrow", detail));
-            }
+        let last = self.leaders.insert(handle, (role.version, id));
+        let Some((version, other)) = last.filter(|it| *it != (role.version, id)) else { return };
+        if other != id && leads(view, other, handle) {
+            let detail = format!("{other:?} and {id:?} are both primary of chunk {handle}");
+            report.push(broken("OnePrimary", detail));
+        } else if role.version <= version {
+            let now = role.version;
+            let detail =
+                format!("{id:?} is primary of chunk {handle} with version {now}, after version {version}");
+            report.push(broken("VersionsGrow", detail));
         }
     }
 
-    /// A change of a number is in the same place everywhere.
-    fn check_order(&mut self, id: NodeId, server: &Server, report: &mut Vec<Broken>) {
-        for (handle, role) in &server.roles {
-            for (serial, at) in role.carried_out() {
-                let places = self.places.entry(*handle).or_default();
-                let place = *places.entry((role.version, serial)).or_insert(at);
-                if place != at {
-                    let what = format!("change {serial} of chunk {handle}, version {}", role.version);
-                    let detail = format!("node {} has {what} at {at}, others at {place}", id.0);
-                    report.push(broken("SameOrder", detail));
-                }
-                while places.len() > REMEMBERED {
-                    places.pop_first();
-                }
+    /// Checks that a mutation has the same offset on all replicas, for the `most` latest mutations of a role.
+    fn check_order(
+        &mut self,
+        id: NodeId,
+        handle: Handle,
+        role: &Role,
+        most: usize,
+        report: &mut Vec<Broken>,
+    ) {
+        for (serial, at) in role.carried_out().rev().take(most) {
+            let places = self.places.entry(handle).or_default();
+            let place = *places.entry((role.version, serial)).or_insert(at);
+            if place != at {
+                let what = format!("mutation {serial} of chunk {handle}, version {}", role.version);
+                let detail = format!("{id:?} has {what} at offset {at}, other replicas at {place}");
+                report.push(broken("SameOrder", detail));
+            }
+            while places.len() > REMEMBERED {
+                places.pop_first();
             }
         }
     }
@@ -142,13 +205,14 @@ impl Monitor {
         if *appended {
             self.note_record(*handle, *at, content, report);
         }
-        let Some(names) = names(view) else { return };
+        let Some(names) = self.names(view) else { return };
+        let holders = self.index.holders(view, *handle);
         let version = names.chunk(*handle).version;
-        let all = view.nodes().filter_map(|(id, node)| Some((id, node.disk.replicas.get(handle)?)));
+        let all = among(view, &holders).filter_map(|(id, node)| Some((id, node.disk.replicas.get(handle)?)));
         let counts: Vec<_> = all.filter(|(_, it)| it.version >= version).collect();
         if *appended {
             counts.iter().for_each(|(id, it)| self.check_records(*id, *handle, it, report));
-        } else if let Some((latest, members)) = settled(view, *handle) {
+        } else if let Some((latest, members)) = settled(view, &holders, *handle) {
             // Whatever the order was, it was the same for all.
             let part = |it: &Replica| it.data.slice(*at..at + content.len());
             let belongs = |id: &NodeId, it: &Replica| it.version == latest && members.contains(id);
@@ -157,10 +221,8 @@ impl Monitor {
             if let Some((first, one)) = whole.next()
                 && let Some((other, _)) = whole.find(|(_, it)| part(it) != part(one))
             {
-                let detail = format!(
-                    "nodes {} and {} have other bytes in chunk {handle} from {at} on",
-                    first.0, other.0
-                );
+                let detail =
+                    format!("{first:?} and {other:?} have different bytes in chunk {handle} at offset {at}");
                 report.push(broken("SameOrder", detail));
             }
         }
@@ -172,7 +234,7 @@ impl Monitor {
         if let Some((before, it)) = records.range(..=at).next_back().map(|(before, it)| (*before, it.clone()))
         {
             if before + it.len() > at {
-                let detail = format!("two records of chunk {handle} have byte {at}");
+                let detail = format!("two records of chunk {handle} overlap at offset {at}");
                 report.push(broken("OffsetsOnce", detail));
                 return;
             }
@@ -192,7 +254,8 @@ impl Monitor {
         for (at, content) in self.records.get(&handle).into_iter().flatten() {
             let to = at + content.len();
             if is_sound(replica, *at, to) && replica.data.slice(*at..to) != *content {
-                let detail = format!("node {} lacks records of chunk {handle} from {at} on", id.0);
+                let detail =
+                    format!("{id:?} lacks acknowledged records of chunk {handle} from offset {at} on");
                 report.push(broken("AcknowledgedEverywhere", detail));
             }
         }
@@ -217,12 +280,11 @@ impl Monitor {
             && before.data != now.data
             && is_sound(now, 0, now.size())
         {
-            let detail =
-                format!("node {} has changed chunk {handle}, which several files share", step.node.0);
+            let detail = format!("{:?} has changed chunk {handle}, which several files share", step.node);
             report.push(broken("SnapshotUnchanged", detail));
         }
         if before.is_some_and(|it| it.version > now.version) && step.kind == StepKind::Handler {
-            let detail = format!("node {} has an older version of chunk {handle} than before", step.node.0);
+            let detail = format!("{:?} has an older version of chunk {handle} than before", step.node);
             report.push(broken("VersionsGrow", detail));
         }
         // Writes of ranges may go over records: nobody promises those any more.
@@ -243,21 +305,21 @@ impl Monitor {
 
     /// Every record that an answer rested on is in the log, and in its copies.
     fn check_log(&self, view: &View<'_, Node>, report: &mut Vec<Broken>) {
+        let masters = || among(view, &self.index.masters);
         let elected: SmallVec<[u64; 8]> =
-            view.nodes().filter_map(|(_, it)| Some(it.disk.raft.as_ref()?.log.last_index())).collect();
+            masters().filter_map(|(_, it)| Some(it.disk.raft.as_ref()?.log.last_index())).collect();
         if !elected.is_empty() {
             let have = elected.iter().filter(|last| **last >= self.logged).count();
             if 2 * have <= elected.len() {
                 let (all, logged) = (elected.len(), self.logged);
                 let detail =
-                    format!("{have} of {all} masters have record {logged}, and a client knows of it");
+                    format!("{have} of {all} masters have log record {logged}, but a client has seen it");
                 report.push(broken("LoggedBeforeAnswered", detail));
             }
             return;
         }
-        let masters =
-            view.nodes().filter(|(id, it)| it.disk.journal.epoch > 0 && it.disk.journal.master == *id);
-        let Some((id, master)) = masters.max_by_key(|(_, it)| it.disk.journal.epoch) else { return };
+        let leaders = masters().filter(|(id, it)| it.disk.journal.epoch > 0 && it.disk.journal.master == *id);
+        let Some((id, master)) = leaders.max_by_key(|(_, it)| it.disk.journal.epoch) else { return };
         let shadows = master.disk.journal.shadows.iter().filter_map(|it| Some((*it, (view.get)(*it)?)));
         let all: Vec<_> =
             [(id, master.disk)].into_iter().chain(shadows.map(|(id, it)| (id, it.disk))).collect();
@@ -267,22 +329,27 @@ impl Monitor {
         let is_excused = |disk: &Disk| kept && disk.journal.last() == 0;
         if let Some((id, disk)) = all.iter().find(|(_, disk)| is_short(disk) && !is_excused(disk)) {
             let (last, logged) = (disk.journal.last(), self.logged);
-            let detail = format!("node {} has {last} records, and a client knows of record {logged}", id.0);
+            let detail = format!("{id:?} has {last} log records, but a client has seen record {logged}");
             report.push(broken("LoggedBeforeAnswered", detail));
         }
     }
+
+    /// Returns the master's namespace, if it is up.
+    fn names<'a>(&self, view: &View<'a, Node>) -> Option<&'a Names> {
+        // One that sleeps, or is cut off, may not know of a later one.
+        let latest = among(view, &self.index.masters).map(|(_, node)| node.disk.epoch_of_log()).max();
+        among(view, &self.index.masters).find_map(|(_, node)| match node.state {
+            Some(Node::Master(master)) if master.leads && Some(node.disk.epoch_of_log()) == latest => {
+                Some(&master.names)
+            }
+            _ => None,
+        })
+    }
 }
 
-/// What the master remembers, if it is up.
-fn names<'a>(view: &View<'a, Node>) -> Option<&'a Names> {
-    // One that sleeps, or is cut off, may not know of a later one.
-    let latest = view.nodes().map(|(_, node)| node.disk.epoch_of_log()).max();
-    view.nodes().find_map(|(_, node)| match node.state {
-        Some(Node::Master(master)) if master.leads && Some(node.disk.epoch_of_log()) == latest => {
-            Some(&master.names)
-        }
-        _ => None,
-    })
+/// Returns the roles that a server's last message may have changed.
+fn touched(server: &Server) -> impl Iterator<Item = (Handle, &Role)> {
+    server.touched.iter().filter_map(|handle| Some((*handle, server.roles.get(handle)?)))
 }
 
 /// Whether a server leads a chunk now.
@@ -294,8 +361,8 @@ fn leads(view: &View<'_, Node>, id: NodeId, handle: Handle) -> bool {
 }
 
 /// The version of a chunk and who has it, if no change is under way and none has failed.
-fn settled<'a>(view: &View<'a, Node>, handle: Handle) -> Option<(u32, &'a [NodeId])> {
-    let roles = view.nodes().filter_map(|(_, node)| match node.state {
+fn settled<'a>(view: &View<'a, Node>, holders: &[NodeId], handle: Handle) -> Option<(u32, &'a [NodeId])> {
+    let roles = among(view, holders).filter_map(|(_, node)| match node.state {
         Some(Node::Server(server)) => server.roles.get(&handle),
         _ => None,
     });
@@ -318,8 +385,8 @@ fn check_told(view: &View<'_, Node>, master: &Master, report: &mut Vec<Broken>) 
             (view.get)(*id).and_then(|it| it.disk.replicas.get(handle)).filter(|it| it.version < *version);
         if let Some(stale) = stale {
             let detail = format!(
-                "clients are sent to node {}, which has version {} of chunk {handle} and not {version}",
-                id.0, stale.version
+                "clients are sent to {id:?}, which has version {} of chunk {handle} and not {version}",
+                stale.version
             );
             report.push(broken("StaleNotServed", detail));
         }

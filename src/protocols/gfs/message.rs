@@ -121,7 +121,7 @@ pub enum Msg {
     Stock(Arc<Stock>),
     /// The master's log, or some of it, for a shadow.
     Log(Arc<Logs>),
-    /// A shadow has it up to a record.
+    /// From a shadow: it has the log up to a record. From the master: all shadows have it, so it is committed.
     Logged {
         /// In which epoch.
         epoch: u32,
@@ -568,6 +568,58 @@ pub enum Call {
         /// Who.
         to: NodeId,
     },
+    /// The master: as `Install`, but replies with the `Store` calls for the servers instead of sending messages.
+    Allocate {
+        /// The files, with their contents.
+        files: Vec<(Arc<str>, Content)>,
+        /// The servers that may get replicas.
+        servers: Vec<NodeId>,
+    },
+    /// A server: store replicas of installed files.
+    Store {
+        /// Its share of each file.
+        parts: Arc<Vec<Part>>,
+    },
+    /// The master: reply with the `Receive` calls that bring the logs of the other masters up to date.
+    Replicate,
+    /// A master or shadow: handle a message now, and reply with the resulting messages to other masters.
+    Receive {
+        /// The sender.
+        from: NodeId,
+        /// The message.
+        msg: Arc<Msg>,
+    },
+}
+
+impl Call {
+    /// Returns `true` if this is an operation on files, which a client executes.
+    pub fn is_for_client(&self) -> bool {
+        matches!(
+            self,
+            Self::Names(_) | Self::Stat { .. } | Self::Read { .. } | Self::Write { .. } | Self::Append { .. }
+        )
+    }
+}
+
+/// The chunks of an installed file that one server stores.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Part {
+    /// The whole file.
+    pub content: Content,
+    /// The handle of the file's first chunk; the others follow without a gap.
+    pub first: Handle,
+    /// The indices of the chunks within the file.
+    pub chunks: Vec<u64>,
+}
+
+impl Part {
+    /// Returns the handle and the bytes of each chunk.
+    pub fn replicas(&self, chunk_size: u64) -> impl Iterator<Item = (Handle, Content)> {
+        self.chunks.iter().map(move |index| {
+            let from = index.saturating_mul(chunk_size);
+            (self.first.saturating_add(*index), self.content.slice(from..from.saturating_add(chunk_size)))
+        })
+    }
 }
 
 /// What the asker is told.
@@ -608,4 +660,6 @@ pub enum Reply {
         /// Why.
         reason: Reason,
     },
+    /// It is done here; the caller is to make these calls next, each at its node.
+    Forward(Vec<(NodeId, Call)>),
 }

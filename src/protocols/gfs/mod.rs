@@ -27,8 +27,8 @@
 //! - a lease counts from when it was asked for, less what clocks may differ         (1: `server/mod.rs`)
 //! - a change that was overtaken changes only what no later one has changed         (2: `server/changes.rs`)
 //! - whoever goes on without somebody has a new version, which that one cannot have (3, 5, 6: `master/leases.rs`)
-//! - answers wait until the log is where it belongs: with all shadows, or, where
-//!   Raft keeps it, with a majority of masters that cannot have another one yet     (7: `master/log.rs`, `master/elected.rs`)
+//! - master and shadows answer from committed records only: all shadows have them,
+//!   or, with Raft, a majority of masters that cannot have elected another one yet  (7: `master/log.rs`, `master/elected.rs`)
 //! - before a snapshot leases end, and shared chunks are copied before a write      (8: `master/lookups.rs`)
 //!
 //! # Deviations from the paper
@@ -138,9 +138,8 @@ impl Protocol for Node {
                 ("write", path, [*offset, data.len()].map(whole).into_iter().collect())
             }
             Call::Append { path, data, .. } => ("append", path, whole(data.len())),
-            Call::Install { .. } | Call::Damage { .. } | Call::Promote | Call::HandOver { .. } => {
-                return Operation { kind: crate::sim::label(call).into(), ..Operation::default() };
-            }
+            Call::Allocate { .. } => return Operation { kind: "install".into(), ..Operation::default() },
+            _ => return Operation { kind: crate::sim::label(call).into(), ..Operation::default() },
         };
         let result = match reply {
             Some(Reply::Written(it) | Reply::Offset(it)) => whole(*it),

@@ -182,6 +182,11 @@ pub enum Call {
     Files(gfs::Call),
     /// The coordinator: run a job.
     Submit(Arc<Job>),
+    /// As `Files`, for the set-up of an experiment. All of these are of one kind, so that one service time applies to them.
+    SetUp {
+        /// The call to the file system.
+        call: gfs::Call,
+    },
 }
 
 /// What the asker is told.

@@ -174,8 +174,10 @@ impl Protocol for Node {
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
         let refused = Reply::Files(gfs::Reply::Refused { reason: gfs::Reason::Missing });
         match (self, call) {
-            (Self::Files(node), Call::Files(call)) => with_files(cx, |cx| node.on_call(cx, op, call)),
-            (Self::Machine(machine), Call::Files(call)) => {
+            (Self::Files(node), Call::Files(call) | Call::SetUp { call }) => {
+                with_files(cx, |cx| node.on_call(cx, op, call))
+            }
+            (Self::Machine(machine), Call::Files(call) | Call::SetUp { call }) => {
                 with_files(cx, |cx| machine.server.on_call(cx, op, call));
             }
             (Self::Coordinator(coordinator), Call::Submit(job)) => coordinator.submit(cx, op, job),
@@ -198,7 +200,7 @@ impl Protocol for Node {
 
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         match call {
-            Call::Files(call) => {
+            Call::Files(call) | Call::SetUp { call } => {
                 let reply = reply.and_then(|it| if let Reply::Files(it) = it { Some(it) } else { None });
                 gfs::Node::describe(call, reply)
             }

@@ -23,13 +23,14 @@ from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...exploring.exploration import Exploration
 from ...judging.history import History
 from ...units import Duration
+from .._setup import call_now, exempt_from_service
 from .chunks import Chunk, Region, regions
 from .client import GfsClient, GfsOp, as_content, checked_path
 from .stale import stale_reads
 
 __all__ = ["Chunk", "Gfs", "GfsClient", "GfsOp", "Region"]
 
-ADMINISTRATION = ("install", "damage", "promote", "hand_over")
+ADMINISTRATION = ("install", "store", "replicate", "receive", "damage", "promote", "hand_over")
 """Calls to nodes that are not operations on files."""
 
 ABOUT_FILES = (
@@ -38,8 +39,14 @@ ABOUT_FILES = (
 )
 """The kinds of messages that carry out what clients ask for."""
 
-INSTALLS = ("stock", "log", "append_entries")
-"""The kinds of messages with which files are installed, on chunkservers and in the logs of other masters."""
+MOST_SERVERS = 100_000
+"""The most chunkservers. Every shadow tracks them all, so shadows times chunkservers is limited to ten times this."""
+
+MOST_CHUNKS, MOST_REPLICAS = 2_000_000, 5_000_000
+"""The most chunks, and replicas of them, that installed files may bring a cluster to: about 1 GB of memory."""
+
+LONGEST_RECOVERY_NS = 365 * 86_400 * units.SECOND
+"""The most time that a fault run waits for recovery, however long the timeouts are."""
 
 NOWHERE = 2**32 - 1
 """The rack of whoever is in none."""
@@ -153,6 +160,8 @@ class Gfs(Cluster):
     _prefix: ClassVar[str] = "c"  # of the names of chunkservers
     _others: ClassVar[tuple[str, ...]] = ()  # nodes that are neither for files nor clients
     _administration: ClassVar[tuple[str, ...]] = ADMINISTRATION
+    # The kinds of calls that take no simulated time.
+    _instant: ClassVar[tuple[str, ...]] = ("allocate", "store", "replicate", "receive", "damage", "promote")
     _kept: ClassVar[tuple[str, ...]] = ("_config", "_racks", "_recorded_so_far", "_servers")
     _recorded_so_far = 0
     mutants: ClassVar[tuple[str, ...]] = (
@@ -208,7 +217,7 @@ class Gfs(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        count = units.count(chunkservers, "chunkservers", most=units.MOST_NAMES)
+        count = units.count(chunkservers, "chunkservers", most=MOST_SERVERS)
         copies = units.count(replicas, "replicas", most=2**31)
         if copies > count:
             raise ParameterError("replicas", replicas, f"no more than there are chunkservers ({count})")
@@ -216,7 +225,8 @@ class Gfs(Cluster):
         limit = max(size // 4, 1) if record_limit is None else units.size(record_limit, "record_limit")
         if limit > size:
             raise ParameterError("record_limit", record_limit, f"no more than a chunk has ({size} bytes)")
-        masters = ["master", *(f"shadow{i}" for i in range(units.count(shadows, "shadows", least=0, most=1_000)))]
+        others = units.count(shadows, "shadows", least=0, most=min(1_000, 10 * MOST_SERVERS // count))
+        masters = ["master", *(f"shadow{i}" for i in range(others))]
         self._servers = servers = [f"{self._prefix}{i}" for i in range(count)]
         self._racks = _racks(racks, servers)
         self._config: dict[str, Any] = {
@@ -247,6 +257,13 @@ class Gfs(Cluster):
         if isinstance(network, Network):
             options["network"] = replace(network, count_kinds=True)
         super().__init__(nodes, **options)
+        exempt_from_service(self, options.get("service"), self._instant)
+        if (heals := self._recovery_ns()) > nanoseconds(self.tolerance.heals, "heals"):
+            self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, LONGEST_RECOVERY_NS)))
+
+    def _recovery_ns(self) -> int:
+        """Return the time that recovery may take: leases expire, servers report, and requests are retried."""
+        return int(2 * self._config["lease"] + 20 * self._config["beat"] + 40 * self._config["retry"])
 
     # -- who there is ---------------------------------------------------------------------------------
 
@@ -255,6 +272,10 @@ class Gfs(Cluster):
         for name in reversed(self._within):
             data = {name: data}
         return data
+
+    def _setup_call(self, call: Any) -> Any:
+        """Return a call to the file system that takes no simulated time, as its node understands it."""
+        return self._wrapped(call)
 
     def _unwrapped(self, data: Any) -> Any:
         """What a node says of the file system."""
@@ -313,11 +334,18 @@ class Gfs(Cluster):
     def client(self, name: str) -> GfsClient:
         """Return the client with this name. The first call with a name adds it to the cluster."""
         units.name(name, "name", "the name of a client")
-        if name not in self._world.names:
-            self._join({name: self._wrapped({"client": {"config": self._config, "rack": self._rack(name)}})})
-        elif name not in self.clients:
-            raise ParameterError("name", name, "a name that no server has")
+        self._add_clients([name])
         return GfsClient(self, name)
+
+    def _add_clients(self, names: Sequence[str]) -> None:
+        """Add those of these clients that do not exist yet."""
+        known = self._world.names
+        if taken := {*names}.intersection(known[: self._first_client]):
+            raise ParameterError("name", min(taken), "a name that no server has")
+        if new := {*names}.difference(known):
+            racks = {name: self._rack(name) for name in names if name in new}
+            alike = {it: self._wrapped({"client": {"config": self._config, "rack": it}}) for it in {*racks.values()}}
+            self._join({name: alike[rack] for name, rack in racks.items()})
 
     def _next_record(self) -> int:
         """A number for a record that no other one has."""
@@ -514,20 +542,49 @@ class Gfs(Cluster):
 
     def _at_once(self, node: str, call: Any) -> Any:
         """Has a node carry out something now, in no time; returns its answer, also if that waits for the disk."""
-        number = self._world.call(node, self._wrapped(call))
-        waiting = [it["id"] for it in self._world.pending(False) if it["kind"] == "call" and it["dst"] == node]
-        self._world.deliver(waiting[-1])
+        (number,) = call_now(self, [(node, self._setup_call(call))])
         reply = self._world.op(number)["reply"]
         return "done" if reply is None else self._unwrapped(reply)  # refusals wait for nothing
+
+    def _is_running(self, node: str) -> bool:
+        return self.up(node) and not self._world.is_paused(node)
+
+    def _relay(self, node: str, call: Any) -> None:
+        """Execute a call now, and then the calls that the replies ask for. All their writes are durable at once."""
+        calls = [(node, call)]
+        while calls := [it for it in calls if self._is_running(it[0])]:
+            numbers = call_now(self, [(name, self._setup_call(it)) for name, it in calls])
+            for name in dict.fromkeys(name for name, _ in calls):
+                self._world.edit(name)  # syncs its disk
+            asked = (number for number, (_, it) in zip(numbers, calls, strict=True) if "store" not in it)
+            replies = (self._unwrapped(self._world.op(number)["reply"]) for number in asked)
+            calls = [it for reply in replies for it in reply.get("forward", ())]
+
+    def _check_size(self, size: int, chunks: int, parameter: str, existing: int = 0) -> None:
+        """Refuse data that would need too many chunks."""
+        most = min(MOST_CHUNKS, MOST_REPLICAS // self._config["replicas"]) - existing
+        if chunks > most:
+            allowed = f"at most {max(most, 0):,} chunks"
+            problem = f"{size:,} bytes in {chunks:,} chunks: use a larger chunk_size than {self._config['chunk_size']}"
+            raise ParameterError(parameter, size, allowed, f"expected {allowed}, got {problem}")
 
     @journaled
     def install(self, files: Mapping[str, Any]) -> Gfs:
         """Put files on the chunkservers at once, in no simulated time. Returns the cluster.
 
+        The files do not pass through the network, and are durable at once. Chunkservers that are down or paused get no
+        replicas.
+
         Parameters
         ----------
         files : mapping of str to bytes
             The contents by path. :class:`distlab.Generated` takes almost no memory. Missing directories are created.
+
+        Raises
+        ------
+        ParameterError
+            If a path exists, no master is running, or the cluster would have more than 2,000,000 chunks or
+            5,000,000 replicas.
 
         Examples
         --------
@@ -539,8 +596,14 @@ class Gfs(Cluster):
         if not isinstance(files, Mapping):
             raise ParameterTypeError("files", files, "a mapping of paths to bytes")
         given = [(checked_path(path, "files"), as_content(it, f"files[{path!r}]")) for path, it in files.items()]
-        up = [name for name in self._servers if self.up(name)]
+        up = [name for name in self._servers if self._is_running(name)]
         master = self._leading()
+        if not self._is_running(master):
+            raise ParameterError("gfs", self, "one whose master is not paused")
+        sizes = [len(content) for _, content in given]
+        chunks = sum(-(-size // self._config["chunk_size"]) for size in sizes)
+        stored = sum(self.status(name)["replicas"] for name in self._servers) // self._config["replicas"]
+        self._check_size(sum(sizes), chunks, "files", stored)
         if len(up) < self._config["replicas"]:
             raise ParameterError("gfs", self, f"one with at least {self._config['replicas']} chunkservers that are up")
         paths = {path for path, _ in given}
@@ -553,10 +616,10 @@ class Gfs(Cluster):
             raise ParameterError("files", taken, "paths that do not exist yet")
         if blocked := sorted(above & (paths | {path for path, it in known.items() if it != "folder"})):
             raise ParameterError("files", blocked, "no files below other files")
-        self._at_once(master, {"install": {"files": given, "servers": up}})
-        for waiting in self._world.pending(False):
-            if waiting["label"] in INSTALLS:
-                self._world.deliver(waiting["id"])
+        self._relay(master, {"allocate": {"files": given, "servers": up}})
+        if len(self._config["masters"]) > 1:
+            self._relay(master, "replicate")
+            self._relay(master, "replicate")  # Raft's followers learn of the commit with the next AppendEntries
         return self
 
     @journaled
@@ -590,8 +653,8 @@ class Gfs(Cluster):
         if node is None:
             node = chunk.primary or next(iter(chunk.replicas), None)
         name = self._chunkserver(node, "node")
-        if not self.up(name):
-            raise ParameterError("node", name, "a chunkserver that is up")
+        if not self._is_running(name):
+            raise ParameterError("node", name, "a chunkserver that is up and not paused")
         if self._at_once(name, {"damage": {"handle": chunk.handle, "at": at}}) != "done":
             raise ParameterError("offset", offset, f"the place of a byte that {name} has")
         return self
@@ -676,7 +739,10 @@ class Gfs(Cluster):
         >>> gfs.run_for("10s").now, load.counts()["ok"]
         (10.0, 200)
         """
-        names = [self.client(name).name for name in units.names(clients, "clients", "user")]
+        names = units.names(clients, "clients", "user")
+        if len(names) > MOST_SERVERS:
+            raise ParameterError("clients", len(names), f"at most {MOST_SERVERS:,}")
+        self._add_clients(names)
         if commands is None:
             if not self._ask_master({"names": {"names": {"/load": True}}})["names"]["names"]:
                 self.install({"/load": b""})

@@ -200,6 +200,7 @@ class GfsClient:
         """
         content = as_content(data)
         offset = units.count(offset, "offset", least=0, most=2**62 - len(content))
+        self._cluster._check_size(len(content), len(content) // self._cluster._config["chunk_size"], "data")
         return self._ask({"write": {"path": checked_path(path), "offset": offset, "data": content}})
 
     def append(self, path: str, data: Any, *, attempts: int | None = None) -> GfsOp:

@@ -60,6 +60,20 @@ impl Elected {
         let until = disk.and_then(|it| server.lease_until(cx.id, it));
         if until.is_some_and(|until| cx.now() < until) { server.commit } else { 0 }
     }
+
+    /// Returns an AppendEntries with all entries after the commit index; `None` if it is not the leader.
+    pub fn uncommitted(&self, cx: &Cx<'_, Node>) -> Option<Msg> {
+        let (server, disk) = (self.server(), cx.disk().raft.as_deref()?);
+        let raft::Role::Leader(leader) = &server.role else { return None };
+        Some(Msg::Raft(Box::new(raft::Msg::AppendEntries {
+            term: disk.term,
+            prev_log_index: server.commit,
+            prev_log_term: disk.log.term_at(server.commit)?,
+            entries: disk.log.run(server.commit + 1, usize::MAX),
+            leader_commit: server.commit,
+            round: leader.round,
+        })))
+    }
 }
 
 impl Master {
@@ -75,7 +89,12 @@ impl Master {
         self.lift(cx, Protocol::on_start);
         if is_new && first == Some(me) {
             self.lift(cx, |node, cx| node.on_message(cx, me, raft::Msg::TimeoutNow { term: 0 }));
-            self.hear_all(cx, |_| raft::Msg::RequestVoteReply { term: 1, vote_granted: true });
+            let vote = |_| raft::Msg::RequestVoteReply { term: 1, vote_granted: true };
+            self.hear_all(cx, vote);
+            if !self.leads {
+                // With fewer than two shadows its own vote is needed, which would count only after a disk sync.
+                self.lift(cx, |node, cx| node.on_message(cx, me, vote(0)));
+            }
             let (hint_index, hint_term) = (0, 0);
             self.hear_all(cx, |round| raft::Msg::AppendEntriesReply {
                 term: 1,
@@ -121,7 +140,7 @@ impl Master {
         let is_known = |it: &&mut Elected| it.master().is_some_and(|master| leads || master != me);
         let Some(elected) = self.elected.as_mut().filter(is_known) else { return };
         for (from, msg) in std::mem::take(&mut elected.early) {
-            self.on_message(cx, from, msg);
+            self.handle(cx, from, msg);
         }
     }
 

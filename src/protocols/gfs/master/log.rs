@@ -1,5 +1,8 @@
 //! The log, and its copies with the shadows: whoever is told of a record may rely on all of them.
 //!
+//! A record is committed once every shadow that counts has it. A single shadow knows that when it gets the record. With several,
+//! the master tells them, and they apply a record only then: otherwise a reader could see a record that a failover loses.
+//!
 //! A shadow that was away is sent everything, and then counts again. One that is promoted begins a new epoch: servers and the
 //! other masters obey nobody of an earlier one any more.
 use super::*;
@@ -30,12 +33,39 @@ impl Remote {
     }
 }
 
+/// The progress of a shadow through a shipped log, as numbers of records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Progress {
+    /// The last record that is applied to its namespace.
+    pub applied: u64,
+    /// The last record that is known to be committed. Responses are held while this is below `applied`.
+    pub committed: u64,
+}
+
+/// Returns the records after `after`; the whole log if that is `None`, or if a checkpoint has replaced some of them.
+fn log_after(journal: &Journal, after: Option<u64>, at: Reading) -> Msg {
+    let epoch = journal.epoch;
+    Msg::Log(Arc::new(match after.filter(|it| *it >= journal.before) {
+        Some(after) => {
+            let records = journal.records.iter_from((after - journal.before) as usize).cloned().collect();
+            Logs { epoch, journal: None, at, after, records }
+        }
+        None => {
+            let whole = Some(Arc::new(journal.clone()));
+            Logs { epoch, journal: whole, at, after: journal.last(), records: Vec::new() }
+        }
+    }))
+}
+
 impl Master {
     /// Up to which record everybody who counts has the log.
     pub(super) fn shipped(&self, cx: &Cx<'_, Node>) -> u64 {
         if let Some(elected) = &self.elected {
             // What a shadow knows is committed.
             return if self.leads { elected.committed(cx) } else { u64::MAX };
+        }
+        if let Some(progress) = self.progress {
+            return progress.committed;
         }
         let counts = self.remotes.iter().filter(|it| it.counts);
         counts.map(|it| it.acked.unwrap_or(0)).min().unwrap_or(u64::MAX)
@@ -76,20 +106,16 @@ impl Master {
             return;
         }
         let journal = cx.disk().journal.clone();
-        let (epoch, last, at) = (journal.epoch, journal.last(), cx.now());
+        let (last, at) = (journal.last(), cx.now());
         for remote in self.remotes.iter_mut().filter(|it| again || it.sent != Some(last)) {
-            let after = remote.sent.filter(|it| *it >= journal.before);
-            let records = |after: u64| journal.records.iter_from((after - journal.before) as usize).cloned();
-            let logs = match after {
-                Some(after) => Logs { epoch, journal: None, at, after, records: records(after).collect() },
-                None => {
-                    let whole = Some(Arc::new(journal.clone()));
-                    Logs { epoch, journal: whole, at, after: last, records: Vec::new() }
-                }
-            };
-            remote.sent = Some(last);
-            cx.send(remote.node, Msg::Log(Arc::new(logs)));
+            let after = remote.sent.replace(last);
+            cx.send(remote.node, log_after(&journal, after, at));
         }
+    }
+
+    /// Returns, for each shadow, a message with the records that it has not acknowledged.
+    pub(super) fn unacknowledged(&self, cx: &Cx<'_, Node>) -> impl Iterator<Item = (NodeId, Msg)> {
+        self.remotes.iter().map(|it| (it.node, log_after(&cx.disk().journal, it.acked, cx.now())))
     }
 
     /// What was sent and not acknowledged may be lost.
@@ -130,17 +156,50 @@ impl Master {
                 self.names = journal.names();
                 self.places = Chunked::default(); // servers will tell
                 cx.write(Write::Journal(journal.clone()));
+                self.await_commit(cx);
             }
             None if logs.epoch == epoch && logs.after <= last => {
+                let all = Progress { applied: last, committed: last };
+                let committed = self.progress.get_or_insert(all).committed;
                 for record in logs.records.iter().skip((last - logs.after) as usize) {
-                    self.follow(record);
                     cx.write(Write::Record(record.clone()));
                 }
+                self.commit(cx, if self.has_several_shadows() { committed } else { u64::MAX });
             }
             None => return,
         }
         let last = cx.disk().journal.last();
         cx.send(from, Msg::Logged { epoch: logs.epoch, last, at: logs.at });
+    }
+
+    fn has_several_shadows(&self) -> bool {
+        self.config.masters.len() > 2
+    }
+
+    /// Holds responses until the log is committed, after a shadow has rebuilt its namespace from all of it.
+    pub(super) fn await_commit(&mut self, cx: &Cx<'_, Node>) {
+        let applied = cx.disk().journal.last();
+        self.progress = self.has_several_shadows().then_some(Progress { applied, committed: 0 });
+        self.held.clear(); // they may rest on records that the new log lacks
+    }
+
+    /// Handles the master's notice that the log is committed up to record `last`.
+    pub(super) fn on_committed(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32, last: u64) {
+        let journal = &cx.disk().journal;
+        if (journal.epoch, journal.master) == (epoch, from) {
+            self.commit(cx, last);
+        }
+    }
+
+    /// Applies the records up to `committed` on a shadow, and sends the responses that waited for them.
+    fn commit(&mut self, cx: &mut Cx<'_, Node>, committed: u64) {
+        let Some(before) = self.progress else { return };
+        let (journal, committed) = (&cx.disk().journal, committed.max(before.committed));
+        let applied = committed.min(journal.last()).max(before.applied);
+        let pending = journal.records.iter_from(before.applied.saturating_sub(journal.before) as usize);
+        pending.take((applied - before.applied) as usize).for_each(|it| self.follow(it));
+        self.progress = Some(Progress { applied, committed });
+        self.say_what_was_held(cx);
     }
 
     /// Carries out what another master has put in the log.
@@ -162,9 +221,10 @@ impl Master {
     ) {
         let journal = &cx.disk().journal;
         let last = journal.last();
-        if !self.leads || epoch != journal.epoch || has > last {
+        if epoch != journal.epoch || has > last {
             return;
         }
+        let before = self.shipped(cx).min(last);
         let Some(remote) = self.remotes.iter_mut().find(|it| it.node == from) else { return };
         remote.acked = remote.acked.max(Some(has));
         remote.heard = remote.heard.max(Some(at));
@@ -174,6 +234,13 @@ impl Master {
             shadows.push(from);
             let journal = Journal { shadows, ..journal.clone() };
             cx.write(Write::Journal(Arc::new(journal)));
+        }
+        if self.has_several_shadows() {
+            // The sender is told in any case: an earlier notice may have been lost.
+            let committed = self.shipped(cx).min(last);
+            for remote in self.remotes.iter().filter(|it| committed > before || it.node == from) {
+                cx.send(remote.node, Msg::Logged { epoch, last: committed, at });
+            }
         }
         self.say_what_was_held(cx);
     }
@@ -193,6 +260,9 @@ impl Master {
 
     /// A shadow becomes the master, and says so to everybody who obeyed the old one.
     pub(super) fn promote(&mut self, cx: &mut Cx<'_, Node>) {
+        self.held.clear();
+        self.commit(cx, u64::MAX);
+        self.progress = None;
         let epoch = cx.disk().journal.epoch + 1;
         let journal = Journal { epoch, master: cx.id, shadows: Vec::new(), ..cx.disk().journal.clone() };
         cx.write(Write::Journal(Arc::new(journal)));

@@ -7,6 +7,7 @@
 //!             '--copied [on_beat]-- cloned to where it lacks [order_copy]            its holder is silent: wait
 //! ```
 mod elected;
+mod install;
 mod leases;
 mod log;
 mod lookups;
@@ -24,13 +25,13 @@ use super::disk::{Disk, Journal, Write};
 use super::message::{Call, Msg, Place, Reply, Timer};
 use super::names::{Handle, Names, Reason, Record};
 use crate::machines::locks::LockTable;
-use crate::sim::{Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
+use crate::sim::{Aside, Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
 
 use elected::Elected;
 pub use leases::Lease;
 use leases::{Asker, Round};
 pub use log::MOST_RECORDS;
-use log::Remote;
+use log::{Progress, Remote};
 use lookups::Request;
 use upkeep::{Cloning, Known, Need};
 
@@ -101,12 +102,18 @@ pub struct Master {
     /// What rests on records that may still be lost, and so waits.
     #[serde(default)]
     held: VecDeque<(u64, NodeId, Msg)>,
+    /// As a shadow of a shipped log: its progress. `None`: the whole log is committed and applied.
+    #[serde(default)]
+    progress: Option<Progress>,
     /// Its part in Raft, if that keeps the log.
     #[serde(default)]
     elected: Option<Elected>,
     /// The chunk that a client was last told of, and who has it.
     #[serde(default)]
     pub told: Option<(Handle, u32, Vec<NodeId>)>,
+    /// Ghost state for invariants: the paths that the last message or timer has created, deleted or renamed.
+    #[serde(skip)]
+    pub changed: Aside<Vec<Arc<str>>>,
 }
 
 impl Master {
@@ -135,8 +142,10 @@ impl Master {
             last: 0,
             remotes: Vec::new(),
             held: VecDeque::new(),
+            progress: None,
             elected: None,
             told: None,
+            changed: Aside::default(),
         }
     }
 
@@ -166,6 +175,8 @@ impl Master {
         let leads = journal.master == cx.id;
         if leads {
             self.take_over(cx);
+        } else {
+            self.await_commit(cx);
         }
     }
 
@@ -199,7 +210,9 @@ impl Master {
             return; // Raft knows better
         }
         cx.note("deposed", epoch.into());
+        let progress = Progress { applied: self.last(cx), committed: self.shipped(cx) };
         self.lay_down(cx);
+        self.progress = Some(progress);
     }
 
     /// It is the master no more, and forgets what only a master knows.
@@ -214,6 +227,11 @@ impl Master {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        self.changed.clear();
+        self.handle(cx, from, msg);
+    }
+
+    fn handle(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         if !self.leads && self.defers(cx, from, &msg) {
             return;
         }
@@ -227,12 +245,14 @@ impl Master {
             Msg::Ask(ask) => self.on_ask(cx, from, ask),
             Msg::Granted { handle, version, ok } => self.on_granted(cx, from, handle, version, ok),
             Msg::Revoked { handle, version } => self.on_revoked(cx, from, handle, version),
+            Msg::Logged { epoch, last, .. } if !self.leads => self.on_committed(cx, from, epoch, last),
             Msg::Logged { epoch, last, at } => self.on_logged(cx, from, epoch, last, at),
             _ => cx.note("message for another role", 0),
         }
     }
 
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
+        self.changed.clear();
         match timer {
             Timer::Upkeep => self.look_after(cx),
             Timer::Raft(timer) => self.lift(cx, |node, cx| node.on_timer(cx, timer)),
@@ -252,7 +272,16 @@ impl Master {
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
         match call {
-            Call::Install { files, servers } if self.leads => self.install(cx, &files, servers),
+            Call::Install { files, servers } if self.leads => self.install(cx, &files, &servers),
+            Call::Allocate { files, servers } if self.leads => {
+                let next = self.allocate(cx, &files, &servers);
+                return cx.reply_at_once(op, Reply::Forward(next));
+            }
+            Call::Replicate if self.leads => return cx.reply_at_once(op, Reply::Forward(self.replicate(cx))),
+            Call::Receive { from, msg } => {
+                let next = self.intercepted(cx, |it, cx| it.on_message(cx, from, Arc::unwrap_or_clone(msg)));
+                return cx.reply_at_once(op, Reply::Forward(next));
+            }
             Call::Promote if !self.leads && self.elected.is_none() => self.promote(cx),
             Call::HandOver { to } if self.leads && self.elected.is_some() => {
                 return self.hand_over(cx, op, to);
@@ -277,6 +306,10 @@ impl Master {
     /// Puts a record in the log, and does what it says.
     fn log(&mut self, cx: &mut Cx<'_, Node>, record: Record) {
         self.names.apply(&record);
+        if let Record::Change(change) = &record {
+            let (path, to) = change.verb.names();
+            self.changed.extend([path].into_iter().chain(to).cloned());
+        }
         if self.elected.is_some() {
             return self.propose(cx, record);
         }
@@ -295,7 +328,11 @@ impl Master {
 
     /// The number of the last record that has led to what it knows.
     fn last(&self, cx: &Cx<'_, Node>) -> u64 {
-        self.elected.as_ref().map_or_else(|| cx.disk().journal.last(), |it| it.known)
+        match (&self.elected, self.progress) {
+            (Some(elected), _) => elected.known,
+            (None, Some(progress)) => progress.applied,
+            (None, None) => cx.disk().journal.last(),
+        }
     }
 
     /// Who has a chunk.

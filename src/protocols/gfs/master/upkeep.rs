@@ -2,9 +2,8 @@
 //!
 //! Everything is said in heartbeats, and ordered in the answers to them.
 use super::*;
-use crate::gfs::message::{Beat, Orders, Origin, Stock};
+use crate::gfs::message::{Beat, Orders, Origin};
 use crate::gfs::names::Trashed;
-use crate::machines::content::Content;
 
 /// After so many heartbeats without a word a server is lost.
 pub const SILENT: u32 = 5;
@@ -425,13 +424,13 @@ impl Master {
     }
 
     /// Whether some servers are not all in one rack.
-    fn are_apart(&self, servers: &[NodeId]) -> bool {
+    pub(super) fn are_apart(&self, servers: &[NodeId]) -> bool {
         servers.windows(2).any(|it| self.place(it[0]).rack != self.place(it[1]).rack)
     }
 
     /// Those who get a new chunk: chance decides, but everybody has a turn before anybody has another one. If they are `apart`,
     /// not all of them are in one rack.
-    fn deal(&mut self, cx: &mut Cx<'_, Node>, among: &[NodeId], apart: bool) -> Vec<NodeId> {
+    pub(super) fn deal(&mut self, cx: &mut Cx<'_, Node>, among: &[NodeId], apart: bool) -> Vec<NodeId> {
         let count = self.config.replicas as usize;
         if among.len() <= count {
             return among.to_vec();
@@ -454,37 +453,5 @@ impl Master {
             }
         }
         hand
-    }
-
-    /// Files are there from now on, on some servers.
-    pub(super) fn install(
-        &mut self,
-        cx: &mut Cx<'_, Node>,
-        files: &[(Arc<str>, Content)],
-        servers: Vec<NodeId>,
-    ) {
-        let chunk_size = self.config.chunk_size;
-        let chunks = |content: &Content| content.len().div_ceil(chunk_size);
-        let mut handle = self.names.chunks.len() as Handle;
-        let records = files.iter().map(|(path, content)| (path.clone(), chunks(content))).collect();
-        self.log(cx, Record::Install { files: records });
-        self.deck.clear();
-        let apart = self.are_apart(&servers);
-        let mut stock: SortedMap<NodeId, Vec<(Handle, Content)>> = SortedMap::new();
-        for (_, content) in files {
-            for index in 0..chunks(content) {
-                let part = content.slice(index * chunk_size..(index + 1) * chunk_size);
-                let holders = self.deal(cx, &servers, apart);
-                for holder in &holders {
-                    stock.entry(*holder).or_default().push((handle, part.clone()));
-                }
-                self.set_holders(handle, holders);
-                handle += 1;
-            }
-        }
-        self.deck.clear();
-        for (server, replicas) in stock {
-            cx.send_at_once(server, Msg::Stock(Arc::new(Stock(replicas)))); // in no time
-        }
     }
 }

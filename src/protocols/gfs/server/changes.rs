@@ -40,7 +40,7 @@ impl Lead {
 
 impl Role {
     /// Changes that were carried out last, by number, and where.
-    pub fn carried_out(&self) -> impl Iterator<Item = (u64, u64)> {
+    pub fn carried_out(&self) -> impl DoubleEndedIterator<Item = (u64, u64)> {
         let led = self.lead.iter().flat_map(|it| &it.open).map(|(serial, open)| (*serial, open.at));
         led.chain(self.recent.iter().map(|it| (it.0, it.1)))
     }

@@ -21,7 +21,7 @@ use super::disk::{Replica, Write};
 use super::message::{Call, Data, DataId, Grant, Msg, Origin, Pushing, Read, Reply, Tag, Timer};
 use super::names::{Handle, Reason};
 use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
+use crate::sim::{Aside, Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
 
 pub use changes::Lead;
 use upkeep::Making;
@@ -65,6 +65,9 @@ pub struct Server {
     /// How much that has been.
     #[serde(default)]
     works: u64,
+    /// Ghost state: the chunks whose role the last message may have changed. The invariants check only these.
+    #[serde(skip)]
+    pub(super) touched: Aside<Vec<Handle>>,
 }
 
 /// What a server may do with a chunk, since it has a version of it.
@@ -106,6 +109,7 @@ impl Server {
             reported: 0,
             working,
             works: 0,
+            touched: Aside::default(),
         }
     }
 
@@ -115,6 +119,13 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        self.touched.clear();
+        match &msg {
+            Msg::Commit(commit) => self.touched.push(commit.handle),
+            Msg::Apply(apply) => self.touched.push(apply.handle),
+            Msg::Orders(orders) => self.touched.extend(&orders.extended),
+            _ => {}
+        }
         match msg {
             Msg::Push(pushing) => self.on_push(cx, &pushing),
             Msg::Commit(commit) => self.on_commit(cx, from, &commit),
@@ -128,11 +139,7 @@ impl Server {
             Msg::Orders(orders) => self.on_orders(cx, from, &orders),
             Msg::Copy(copying) => self.on_copy(cx, from, &copying),
             Msg::Copied(copied) => self.on_copied(cx, from, &copied),
-            Msg::Stock(stock) => {
-                let replica = |(handle, data)| (handle, Some(Replica { version: 1, data, marks: None }));
-                let all = Arc::unwrap_or_clone(stock).0;
-                cx.write(Write::Replicas(all.into_iter().map(replica).collect()));
-            }
+            Msg::Stock(stock) => store(cx, Arc::unwrap_or_clone(stock).0),
             Msg::Moved { epoch, .. } => {
                 if self.obeys(cx, from, epoch) {
                     self.tell(cx, true);
@@ -165,9 +172,18 @@ impl Server {
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
-        let Call::Damage { handle, at } = call else {
-            return cx.reply_at_once(op, Reply::Refused { reason: Reason::Missing });
-        };
+        match call {
+            Call::Damage { handle, at } => self.damage(cx, op, handle, at),
+            Call::Store { parts } => {
+                store(cx, parts.iter().flat_map(|it| it.replicas(self.config.chunk_size)));
+                cx.reply_at_once(op, Reply::Done);
+            }
+            _ => cx.reply_at_once(op, Reply::Refused { reason: Reason::Missing }),
+        }
+    }
+
+    /// Flips a bit in byte `at` of a replica, without updating its checksum.
+    fn damage(&self, cx: &mut Cx<'_, Node>, op: OpId, handle: Handle, at: u64) {
         let Some(mut replica) = cx.disk().replicas.get(&handle).filter(|it| at < it.size()).cloned() else {
             return cx.reply_at_once(op, Reply::Refused { reason: Reason::Missing });
         };
@@ -287,4 +303,10 @@ impl Server {
         }
         epoch >= known
     }
+}
+
+/// Writes the first version of installed replicas.
+fn store(cx: &mut Cx<'_, Node>, replicas: impl IntoIterator<Item = (Handle, Content)>) {
+    let replica = |(handle, data)| (handle, Some(Replica { version: 1, data, marks: None }));
+    cx.write(Write::Replicas(replicas.into_iter().map(replica).collect()));
 }
