@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Sequence
+from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
+from collections.abc import Callable, Iterable, Sequence, Sized
 from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import Any
@@ -13,10 +14,16 @@ from .._core import decode
 from ..errors import ParameterError, ParameterTypeError
 from .keys import Pair, fresh, travelled
 
-__all__ = ["FORMATS", "File", "Split", "given_pairs", "splits_of"]
+__all__ = ["FORMATS", "File", "Split", "check_input_size", "given_pairs", "splits_of"]
 
 FORMATS = ("lines", "file", "pairs")
 """What the records of files are."""
+
+MOST_TASKS = 1_000_000
+"""The most map tasks of a job, and the most reduce tasks."""
+
+MOST_INPUT = 2**30
+"""The most bytes of input of a job with data, whose records are all kept in memory."""
 
 PADDING = re.compile(rb"(?:\A|(?<=\n))\0+")
 """Zeros before a line: a chunk was filled with them when the next record did not fit."""
@@ -85,16 +92,27 @@ def _names(files: Sequence[File]) -> list[str]:
     return ["/".join(it[shared:]) for it in parts]
 
 
+def check_input_size(contents: Iterable[Sized], parameter: str) -> None:
+    """Refuse files that are too large to be read into memory."""
+    if (size := sum(map(len, contents))) > MOST_INPUT:
+        raise ParameterError(parameter, size, f"at most {MOST_INPUT:,} bytes in all; Job.modelled has no such limit")
+
+
 def splits_of(files: Iterable[File], form: str, chunk_size: int) -> list[Split]:
     """Split files: a task for each chunk; or for each file, if its records are pairs or its whole text."""
     splits: list[Split] = []
     files = list(files)
+    if form == "lines" and sum(-(-len(it.data) // chunk_size) for it in files) > MOST_TASKS:
+        raise ParameterError("chunk_size", chunk_size, f"a size that gives at most {MOST_TASKS:,} map tasks")
     for file, name in zip(files, _names(files), strict=True):
+        if file.data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) and b"\0" in file.data:
+            problem = f"{file.path} starts with the byte order mark of UTF-16 or UTF-32: save it as UTF-8"
+            raise ParameterError("data", file.path, "text in UTF-8", problem)
         if form == "lines":
             splits += _lines(file, chunk_size, len(splits))
         elif form == "file":
             where = f"map task {len(splits)} ({file.path})"
-            text = PADDING.sub(b"", file.data)
+            text = PADDING.sub(b"", file.data.removeprefix(BOM_UTF8))
             records = [(name, text)]
             identity = ("file", name, text)
             splits.append(Split(where, records, identity, file.path, 0, len(file.data), True))
@@ -117,8 +135,9 @@ def _lines(file: File, chunk_size: int, before: int) -> list[Split]:
         records: list[Pair] = []
         for line in () if block is None else block.split(b"\n"):
             text = line.lstrip(b"\0")  # as PADDING says
-            if text or not line:
-                records.append((first + len(line) - len(text), text[:-1] if text.endswith(b"\r") else text))
+            if (text or not line) and data != BOM_UTF8:
+                value = text.removesuffix(b"\r")
+                records.append((first + len(line) - len(text), value if first else value.removeprefix(BOM_UTF8)))
             first += len(line) + 1
         where = f"map task {before + number} ({file.path}, chunk {number})"
         identity = ("nothing",) if block is None else ("lines", records[0][0] if records else 0, block)
@@ -134,17 +153,19 @@ def stored_pairs(file: File, number: int = 0) -> Split:
     """
     where, records, offset = f"map task {number} ({file.path})", list[Pair](), 0
     for line in file.data.splitlines(keepends=True):
+        offset += len(line)
+        if not (entry := line.removeprefix(BOM_UTF8).lstrip(b"\0").strip()):
+            continue
         try:
-            key, value, *exact = json.loads(line.lstrip(b"\0"))
+            key, value, *exact = json.loads(entry)
             if exact:
                 (text,) = exact
                 key, value = decode(bytes.fromhex(text))
         except Exception:
             allowed = "a file with a JSON list [key, value] in each line"
-            problem = f"{where}, byte {offset}: expected {allowed}, got {line!r}"
+            problem = f"{where}, byte {offset - len(line)}: expected {allowed}, got {line!r}"
             raise ParameterError("data", file.path, allowed, problem) from None
         records.append((key, value))
-        offset += len(line)
     return Split(where, records, ("pairs", repr(records)), file.path, 0, len(file.data))
 
 

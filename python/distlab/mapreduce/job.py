@@ -19,13 +19,14 @@ from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, SerializationError
 from ..units import Duration
 from .builtin import built_in
-from .inputs import FORMATS, File, Split, given_pairs, splits_of
+from .inputs import FORMATS, MOST_TASKS, File, Split, check_input_size, given_pairs, splits_of
 from .keys import Pair, copied, order
 from .tasks import PAIRS, Chance, Mapped, Program, Reduced, map_task, reduce_task, tried
 
 __all__ = ["Job", "LocalRun", "Model", "checked_executor", "each", "partitions", "summed"]
 
-MOST_TASKS = 1_000_000
+MOST_PIECES = 5_000_000
+"""The most map tasks times reduce tasks of a job with data: each pair has a list of its own."""
 MOST_BYTES = 2**62
 """As much as all tasks of a job may read, send or write."""
 BACKUPS = 0.03
@@ -384,10 +385,17 @@ class Job(Savable):
 
     def _run(self, splits: list[Split], executor: Any = None) -> LocalRun:
         """Run the job on the input of its map tasks, in this process."""
+        self._check_size(splits)
         mapped = self._mapped(splits, executor)
         reduced = [self._reduced(it, [task.pieces[it] for task in mapped]) for it in range(self.reduces)]
         self._check(splits, mapped, reduced)
         return LocalRun(splits, mapped, reduced)
+
+    def _check_size(self, splits: list[Split]) -> None:
+        """Refuse a number of tasks whose intermediate results would exhaust memory."""
+        if len(splits) * self.reduces > MOST_PIECES:
+            allowed = f"at most {MOST_PIECES // len(splits):,}, with {len(splits):,} map tasks"
+            raise ParameterError("reduces", self.reduces, allowed)
 
     def _splits(self, data: Any, form: str | None, chunk_size: int) -> list[Split]:
         """Return the input of each map task."""
@@ -399,6 +407,7 @@ class Job(Savable):
             return partitions(data.output)
         form = form or self.format
         if isinstance(data, Mapping):
+            check_input_size((it for it in data.values() if isinstance(it, Content)), "data")
             files = [File(units.text(name, "data", "names of files"), _bytes(it)) for name, it in data.items()]
             return splits_of(sorted(files, key=lambda it: it.path), form or "lines", chunk_size)
         return given_pairs(units.listed(data, "data", "a mapping of names to texts, a list of pairs, or a LocalRun"))

@@ -90,6 +90,7 @@ class Plan:
     """
 
     def __init__(self, job: Job, splits: list[Split], executor: Any = None, seed: int = 0) -> None:
+        job._check_size(splits)
         self.job, self.splits, self.seed = job, splits, seed
         if job.deterministic:
             self._compute_once(executor)
