@@ -13,24 +13,67 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 
 use super::job::Made;
-use super::known::Submitted;
+use super::known::Kept;
 use super::message::{AttemptId, Write};
 use super::{Coordinator, Course, Machine, Node, Stage};
 use crate::gfs;
 use crate::machines::content::Content;
-use crate::sim::{self, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, View};
+use crate::sim::{self, Aside, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     files: gfs::Monitor,
-    /// Files of outputs that were found to be whole.
+    /// Unused; saved clusters have it.
     whole: SortedSet<Arc<str>>,
     /// Jobs whose end was looked at.
     over: SortedSet<u32>,
     /// By job and reduce task the attempt whose output has its name.
     #[serde(default)]
     named: SortedMap<u32, SortedMap<u32, AttemptId>>,
+    /// By job. Only saves time: without it all map tasks are checked.
+    #[serde(skip)]
+    checked: Aside<SortedMap<u32, Checked>>,
+}
+
+/// The map outputs of a job that have been checked, so that a step does not cost as much as there are map tasks.
+#[derive(Clone, Debug, Default)]
+struct Checked {
+    /// For each machine: whether it was up, its era, and the number of map outputs that it kept.
+    machines: Vec<(bool, u32, usize)>,
+    /// The map tasks that have finished at least once.
+    finished: SortedSet<u32>,
+    /// Whether a reduce task still needed them.
+    needs_pieces: bool,
+}
+
+impl Checked {
+    /// Catches up with a job. Returns `true` if all map tasks must be checked again; `false` if nothing has changed, except
+    /// that tasks finished for the first time, each on a machine that is up and is recorded as its winner.
+    fn update(&mut self, coordinator: &Coordinator, course: &Course) -> bool {
+        let mut recheck = self.machines.is_empty();
+        self.machines.resize(course.kept.len(), (false, 0, 0));
+        let machines = coordinator.state.machines.iter().zip(&course.kept).zip(&mut self.machines);
+        for (machine, ((seen, kept), before)) in (0..).zip(machines) {
+            let now = (seen.up, seen.era, kept.maps().len());
+            if now == *before {
+                continue;
+            }
+            let has_grown = (before.0, before.1) == (true, seen.era) && seen.up && before.2 < now.2;
+            recheck |= !has_grown;
+            for made in kept.after(if has_grown { before.2 as u32 } else { 0 }) {
+                recheck |= !self.finished.insert(made.task) || !has_won(course, machine, made);
+            }
+            *before = now;
+        }
+        recheck
+    }
+}
+
+/// Returns `true` if a map output that a machine keeps is that of its task's winning attempt.
+fn has_won(course: &Course, machine: u32, made: &Made) -> bool {
+    let won = course.maps[made.task as usize].winner.as_ref();
+    won.is_some_and(|it| (it.machine, it.number) == (machine, made.attempt))
 }
 
 impl sim::Monitor<Node> for Monitor {
@@ -51,15 +94,14 @@ impl sim::Monitor<Node> for Monitor {
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {
         self.check_files(view, step, report);
+        if step.kind != StepKind::Handler {
+            self.checked.clear();
+        }
         match (view.get)(step.node).and_then(|it| it.state) {
             Some(Node::Coordinator(coordinator)) => self.check_tasks(view, coordinator, report),
             Some(Node::Machine(machine)) => check_pieces(step.node, machine, report),
             Some(Node::Files(gfs::Node::Master(master))) if master.leads => {
-                let mut changed = false;
-                (step.writes)(&mut |_| changed = true);
-                if changed {
-                    self.check_outputs(view, master, report);
-                }
+                master.changed.iter().for_each(|path| check_output(view, master, path, report));
             }
             _ => {}
         }
@@ -92,19 +134,24 @@ impl Monitor {
 
     fn check_tasks(&mut self, view: &View<'_, Node>, coordinator: &Coordinator, report: &mut Vec<Broken>) {
         for (number, course) in &coordinator.state.jobs {
-            let several = self.several_winners(*number, course);
+            let checked = self.checked.entry(*number).or_default();
+            let needs_pieces = course.reduces.iter().any(|it| it.winner.is_none());
+            let recheck = checked.update(coordinator, course)
+                | (std::mem::replace(&mut checked.needs_pieces, needs_pieces) != needs_pieces);
+            let several = recheck.then(|| several_map_winners(course)).flatten();
+            let several = several.or_else(|| self.several_reduce_winners(*number, course));
             report.extend(several.map(|it| broken("OneWinner", format!("{it} of job {number}"))));
-            if course.reduces.iter().all(|it| it.winner.is_some()) {
-                continue; // nobody needs the pieces any more
+            if !recheck || !needs_pieces {
+                continue;
             }
             let lost = |machine: u32| !coordinator.state.machines[machine as usize].up;
             let winners =
                 (0_u32..).zip(&course.maps).filter_map(|(task, it)| Some((task, it.winner.as_ref()?)));
             for (task, won) in winners {
                 if lost(won.machine) {
-                    let node = coordinator.config.node(won.machine as usize).0;
+                    let node = coordinator.config.node(won.machine as usize);
                     let detail = format!(
-                        "map task {task} of job {number} is done, and node {node} is lost that has its pieces"
+                        "map task {task} of job {number} counts as done, but its output is on {node:?}, which is lost"
                     );
                     report.push(broken("NothingLost", detail));
                 }
@@ -112,6 +159,7 @@ impl Monitor {
         }
         for (number, job) in &coordinator.state.over {
             let Some(job) = job.as_ref().filter(|_| self.over.insert(*number)) else { continue };
+            self.checked.remove(number);
             let Some(master) = master(view) else { continue };
             let missing = (0..job.reduces).filter_map(|it| job.path(it));
             if let Some(path) = missing.into_iter().find(|it| master.names.file(it).is_none()) {
@@ -120,58 +168,55 @@ impl Monitor {
         }
     }
 
-    /// A task of which another attempt counts than the one whose pieces are kept, or whose output has its name.
-    fn several_winners(&mut self, number: u32, course: &Course) -> Option<String> {
-        for (machine, kept) in (0..).zip(&course.kept) {
-            for Made { task, attempt } in kept.maps() {
-                let won = course.maps[*task as usize].winner.as_ref();
-                if won.is_none_or(|it| (it.machine, it.number) != (machine, *attempt)) {
-                    return Some(format!("attempt {attempt} counts beside another one of map task {task}"));
-                }
-            }
-        }
+    /// Describes a reduce task whose winner is not the attempt whose output was published.
+    fn several_reduce_winners(&mut self, number: u32, course: &Course) -> Option<String> {
         let named = self.named.entry(number).or_default();
-        for (task, it) in (0..).zip(&course.reduces).filter(|it| it.1.published) {
-            let Some(won) = &it.winner else { continue };
-            if *named.entry(task).or_insert(won.id) != won.id {
+        let mut known = named.iter().peekable();
+        let mut new = Vec::new();
+        for (task, it) in (0..).zip(&course.reduces) {
+            let first = known.next_if(|it| *it.0 == task).map(|it| *it.1);
+            let Some(won) = it.winner.as_ref().filter(|_| it.published) else { continue };
+            if first.is_none() {
+                new.push((task, won.id));
+            } else if first != Some(won.id) {
                 return Some(format!(
                     "attempt {} counts beside the output of reduce task {task}",
                     won.number
                 ));
             }
         }
+        named.extend(new);
         None
     }
+}
 
-    /// Files that have the name of an output are whole.
-    fn check_outputs(&mut self, view: &View<'_, Node>, master: &gfs::Master, report: &mut Vec<Broken>) {
-        let coordinators = view.nodes().filter_map(|(_, node)| match node.state {
-            Some(Node::Coordinator(coordinator)) => Some(coordinator),
-            _ => None,
-        });
-        let jobs: Vec<Submitted> =
-            coordinators.flat_map(|it| it.state.jobs.values()).map(|it| it.job.clone()).collect();
-        self.whole.retain(|it| master.names.file(it).is_some()); // another job may write it anew
-        for job in jobs {
-            for (reduce, path) in (0..job.reduces).filter_map(|it| Some((it, job.path(it)?))) {
-                let Some(file) = master.names.file(&path).filter(|_| !self.whole.contains(&path)) else {
-                    continue;
-                };
-                let held: Option<Vec<Content>> =
-                    file.chunks.iter().map(|handle| on_disk(view, *handle)).collect();
-                let Some(held) = held else { continue }; // its disks are lost
-                let all = held.iter().fold(Content::default(), |all, it| all.then(it));
-                // What has lost or doubled a piece says so, and is another matter.
-                let written = all.to_vec();
-                let says_so = written.starts_with(b"made of ") && written.ends_with(b"\n");
-                if all != job.content(reduce, None) && !says_so {
-                    let detail = format!("{path} has its name, and {} bytes", all.len());
-                    report.push(broken("OutputAtomic", detail));
-                }
-                self.whole.insert(path);
-            }
-        }
+/// Checks that a file is complete if it has just got the name of a job's output.
+fn check_output(view: &View<'_, Node>, master: &gfs::Master, path: &Arc<str>, report: &mut Vec<Broken>) {
+    let Some(reduce) = path.rsplit_once("/part-").and_then(|it| it.1.parse::<u32>().ok()) else { return };
+    let Some(file) = master.names.file(path) else { return };
+    let mut jobs = view.nodes().flat_map(|(_, node)| node.disk.open.values()).map(|it| &it.job);
+    let Some(job) = jobs.find(|it| reduce < it.reduces && it.path(reduce).as_ref() == Some(path)) else {
+        return;
+    };
+    let held: Option<Vec<Content>> = file.chunks.iter().map(|handle| on_disk(view, *handle)).collect();
+    let Some(held) = held else { return }; // its disks are lost
+    let all = held.iter().fold(Content::default(), |all, it| all.then(it));
+    // An output that has lost or duplicated a piece says so; another invariant covers that.
+    let written = all.to_vec();
+    let says_so = written.starts_with(b"made of ") && written.ends_with(b"\n");
+    if all != job.content(reduce, None) && !says_so {
+        let detail = format!("{path} was published incomplete, with {} bytes", all.len());
+        report.push(broken("OutputAtomic", detail));
     }
+}
+
+/// Describes a map task whose winner is not the attempt whose output is kept.
+fn several_map_winners(course: &Course) -> Option<String> {
+    let lost = |(machine, kept): (u32, &Arc<Kept>)| {
+        kept.maps().iter().find(|it| !has_won(course, machine, it)).copied()
+    };
+    let Made { task, attempt } = (0..).zip(&course.kept).find_map(lost)?;
+    Some(format!("attempt {attempt} counts beside another one of map task {task}"))
 }
 
 /// A reduce task that sorts has had one piece of every map task.
@@ -183,7 +228,7 @@ fn check_pieces(id: NodeId, machine: &Machine, report: &mut Vec<Broken>) {
         let task = running.attempt.task;
         if let Some(map) = (0..running.maps()).find(|it| counts.get(it) != Some(&1)) {
             let count = counts.get(&map).copied().unwrap_or(0);
-            let detail = format!("reduce task {task} at node {} has {count} pieces of map task {map}", id.0);
+            let detail = format!("reduce task {task} on {id:?} has {count} pieces of map task {map}");
             report.push(broken("EveryPartitionOnce", detail));
         }
     }

@@ -80,6 +80,9 @@ pub struct Running {
     pub stage: Stage,
     /// From which machines it has read how many bytes.
     read: Vec<(NodeId, u64)>,
+    /// Whether it has asked the master about input that was reported missing.
+    #[serde(default)]
+    has_confirmed: bool,
 }
 
 /// What an attempt is doing.
@@ -270,7 +273,13 @@ impl Machine {
         if self.running.contains_key(&id) || self.ended.iter().any(|it| it.1.attempt.id == id) {
             return;
         }
-        let running = Running { attempt, job: job.clone(), stage: Stage::Launch, read: Vec::new() };
+        let running = Running {
+            attempt,
+            job: job.clone(),
+            stage: Stage::Launch,
+            read: Vec::new(),
+            has_confirmed: false,
+        };
         self.running.insert(id, running);
         cx.arm(Timer::Step(id), Span::exactly(self.config.costs.launch));
     }
@@ -402,6 +411,7 @@ impl Machine {
     /// The file system has answered.
     pub(super) fn on_answer(&mut self, cx: &mut Cx<'_, Node>, op: OpId, reply: gfs::Reply) {
         let id = op.0;
+        let has_shadows = matches!(&self.client, gfs::Node::Client(it) if it.config.masters.len() > 1);
         let Some(running) = self.running.get_mut(&id) else { return };
         let (attempt, job) = (running.attempt, running.job.clone());
         let refused = match &reply {
@@ -420,6 +430,14 @@ impl Machine {
                 }
                 self.compute(cx, id);
             }
+            // A shadow that lags may not know the file yet. Only the master lists names, and after its response the
+            // client accepts no older state.
+            (Stage::Read, _) if refused == Some(Reason::Missing) && has_shadows && !running.has_confirmed => {
+                running.has_confirmed = true;
+                let Some(path) = job.split(attempt.task).path else { return };
+                self.ask(cx, OpId(id), gfs::Call::Names(Verb::List { path }));
+            }
+            (Stage::Launch, _) if running.has_confirmed => self.go_on(cx, id), // reads again
             (Stage::Create(had), _) if refused.is_none_or(|it| it == Reason::Exists) => {
                 let data = job.content(attempt.task, had.as_ref().map(|it| &***it));
                 running.stage = Stage::Store(had);

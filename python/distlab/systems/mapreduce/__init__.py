@@ -18,13 +18,14 @@ from ...cluster.provocation import Limit, Provocation
 from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...errors import ParameterError, ParameterTypeError
 from ...mapreduce import Job
-from ...mapreduce.inputs import FORMATS, File, Split, given_pairs, splits_of
+from ...mapreduce.inputs import FORMATS, File, Split, check_input_size, given_pairs, splits_of
 from ...mapreduce.job import checked_executor, partitions
 from ...mapreduce.memo import recalled
 from ...mapreduce.plan import Plan
 from ...units import Duration
-from ..gfs import ADMINISTRATION, NOWHERE, Gfs, GfsOptions
+from ..gfs import ADMINISTRATION, MOST_SERVERS, NOWHERE, Gfs, GfsOptions
 from ..gfs.client import checked_path
+from .fault_runs import check_jobs, plan_jobs
 from .run import JobOp, Rates, Tasks
 
 __all__ = ["JobOp", "MapReduce", "Rates", "Tasks"]
@@ -99,6 +100,7 @@ class MapReduce(Gfs):
     _prefix = "m"
     _others = ("coordinator",)
     _administration = (*ADMINISTRATION, "submit")
+    _instant = ("set_up",)
     _kept = ("_setup", "_saved_jobs")
     mutants = ("keep_finished", "trust_the_dead", "count_again", "final_name", "count_pieces")
     tolerance = Tolerance(
@@ -132,7 +134,7 @@ class MapReduce(Gfs):
     ) -> None:
         self._jobs: dict[int, Submitted] = {}
         self._saved_jobs: dict[int, Any] = {}  # what a saved cluster remembers of them
-        count = units.count(machines, "machines", most=units.MOST_NAMES)
+        count = units.count(machines, "machines", most=MOST_SERVERS)
         options.setdefault("replicas", min(3, count))
 
         def rate(value: Any, name: str) -> int | None:
@@ -181,7 +183,31 @@ class MapReduce(Gfs):
         super()._restore()
         self._jobs = {}
 
+    # -- fault runs -----------------------------------------------------------------------------------
+
+    def _recovery_ns(self) -> int:
+        costs = self._setup["costs"]
+        tasks = 60 * (costs["launch"] + 10 * costs["record"])  # all jobs of a fault run, on one machine
+        return int(super()._recovery_ns() + tasks + 2 * costs["startup"])
+
+    def _put_clients(self, start: float, until: float) -> None:
+        super()._put_clients(start, until)
+        plan_jobs(self, start, until)
+
+    def _submit_planned(self, saved: Mapping[str, Any], spec: Any) -> None:
+        """Submit a job of a fault run. The journal does not record it: replaying the fault run submits it again."""
+        if self.up("coordinator"):
+            number = self._world.call("coordinator", {"map_reduce": {"submit": spec}})
+            self._saved_jobs = {**self._saved_jobs, number: {**saved, "planned": True}}
+
+    def _promised(self) -> str | None:
+        check_jobs(self)  # the result of a job is not in the history, so no consistency model covers it
+        return super()._promised()
+
     # -- who there is ---------------------------------------------------------------------------------
+
+    def _setup_call(self, call: Any) -> Any:
+        return {"map_reduce": {"set_up": {"call": call}}}
 
     def _server_node(self, rack: int) -> Any:
         client = {"client": {"config": self._config, "rack": rack}}
@@ -287,16 +313,25 @@ class MapReduce(Gfs):
         data = self._output_of(after) if input is None and after is not None else self._given(input)
         if form not in (None, "pairs") and (isinstance(data, int) or not all(isinstance(it, str) for it in data)):
             raise ParameterError("format", format, '"pairs", if the input is no files')
+        submitted = self._planned_job(job, data, form, executor)
+        return self._entered(submitted, self._spec_with_output(submitted, folder, after))
+
+    def _planned_job(self, job: Job, data: Any, form: str | None = None, executor: Any = None) -> Submitted:
+        """Return a job with its input and the results of its tasks."""
         submitted = Submitted(job, data, form)
-        submitted.plan = plan = self._computed(submitted, executor)
-        number = None if after is None else after.number
-        spec = {
+        submitted.plan = self._computed(submitted, executor)
+        return submitted
+
+    def _spec_with_output(self, submitted: Submitted, folder: str, after: JobOp | None) -> dict[str, Any]:
+        """Return the description of a job that writes its output to ``folder``."""
+        plan = submitted.plan
+        assert plan is not None
+        return {
             **self._spec_of(plan, submitted),
             "fails": plan.fails,
             "output": {"files": {"folder": folder, "contents": plan.contents}},
-            "after": number,
+            "after": None if after is None else after.number,
         }
-        return self._entered(submitted, spec)
 
     def _output_of(self, after: JobOp) -> int:
         """The number of a job whose output can be the input of another one."""
@@ -309,15 +344,19 @@ class MapReduce(Gfs):
 
     def _entered(self, submitted: Submitted, spec: Any) -> JobOp:
         """Gives a job to the coordinator."""
-        job = submitted.job
-        spec = {"reduces": job.reduces, "backups": job.backups, "exact": job.exact, **spec}
+        saved, spec = self._as_data(submitted, spec)
         number = self.call("coordinator", {"map_reduce": {"submit": spec}}).number
         # New dicts: forks have the old ones.
         self._jobs = {**self._jobs, number: submitted}
-        folder = spec["output"].get("files", {}).get("folder")
-        saved = {"job": job._to_data(), "data": submitted.data, "form": submitted.form, "folder": folder}
         self._saved_jobs = {**self._saved_jobs, number: saved}
         return JobOp(self, number)
+
+    @staticmethod
+    def _as_data(submitted: Submitted, spec: Any) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return what a saved cluster keeps of a job, and the coordinator's complete description of it."""
+        job, folder = submitted.job, spec["output"].get("files", {}).get("folder")
+        saved = {"job": job._to_data(), "data": submitted.data, "form": submitted.form, "folder": folder}
+        return saved, {"reduces": job.reduces, "backups": job.backups, "exact": job.exact, **spec}
 
     def _submit_model(self, job: Job, data: Any, output: Any, after: JobOp | None) -> JobOp:
         """A job of which only sizes are known: its input is pseudorandom bytes, and its output is not kept."""
@@ -328,6 +367,7 @@ class MapReduce(Gfs):
         files, number = set(self.files), len(self._saved_jobs)
         while (path := f"/modelled-{number}") in files:
             number += 1
+        self._check_size(count * size, -(-count * size // self._config["chunk_size"]), "job")
         self.install({path: Generated(count * size) if count else b""})
         spec = {
             "input": {"parts": {"path": path, "count": count, "bytes": size}},
@@ -417,20 +457,20 @@ class MapReduce(Gfs):
         patterns = [data] if isinstance(data, str) else units.listed(data, "input", "paths of files, pairs, or a job")
         if not patterns or not all(isinstance(it, str) for it in patterns):
             return [tuple(it) if isinstance(it, list) else it for it in patterns]
-        files, found = self.files, list[str]()
+        files, found = dict.fromkeys(self.files), dict[str, None]()
         for pattern in patterns:
             checked_path(pattern, "input")
             fits = [pattern] if pattern in files else [it for it in files if _fits(it, pattern)]
             if not fits:
                 raise ParameterError("input", pattern, "the path of a file that exists, or of several")
-            found += [it for it in fits if it not in found]
+            found |= dict.fromkeys(fits)
         for path in found:
             if (maker := self._maker(path)) is not None and not maker["job"]["options"]["deterministic"]:
                 allowed = (
                     "the job itself, as after=job: its functions are not deterministic, and no file has its output"
                 )
                 raise ParameterError("input", path, allowed)
-        return found
+        return list(found)
 
     def _computed(self, submitted: Submitted, executor: Any) -> Plan:
         """What the tasks of a job make. It is computed once for the same functions and input, in whatever cluster."""
@@ -460,6 +500,7 @@ class MapReduce(Gfs):
                 return partitions(output)
             if isinstance(given, str):
                 return given_pairs(data)
+            check_input_size(contents.values(), "input")
             files = [File(path, bytes(it)) for path, it in contents.items()]
             return splits_of(files, form, self._config["chunk_size"])
 

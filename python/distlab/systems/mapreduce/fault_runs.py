@@ -1,0 +1,90 @@
+"""The jobs that :func:`distlab.endure` runs on a MapReduce cluster, and the check of their output."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import count
+from typing import TYPE_CHECKING
+
+from ... import units
+from ...cluster.faults import Call
+from ...mapreduce import Job
+from ...mapreduce.plan import written
+from .run import JobOp
+
+if TYPE_CHECKING:
+    from . import MapReduce
+
+__all__ = ["check_jobs", "plan_jobs"]
+
+PREFIX = "/load-"
+"""The start of the paths of their input and output."""
+
+TEXTS = ("to be or not to be", "that is the question", "to sleep to dream", "or not to dream at all")
+"""The input, with a map task for each."""
+
+MOST_JOBS = 6
+"""The most jobs that are submitted while there are faults."""
+
+LEAST_GAP_NS = 2 * units.SECOND
+"""The shortest time between two of these."""
+
+
+def plan_jobs(mr: MapReduce, start: float, until: float) -> None:
+    """Plan word counts from ``start`` on, and a last one half a second before ``until``, after the repair.
+
+    A cluster that has a pending job of its own gets only the last one.
+    """
+    taken = {it.split("/")[1].partition(".")[0] for it in mr.files}
+    base = next(it for number in count() if (it := f"{PREFIX}{number}")[1:] not in taken)
+    inputs = {f"{base}/{number}": text for number, text in enumerate(TEXTS)}
+    mr.install(inputs)
+    first, last = round(start * units.SECOND), round(until * units.SECOND) - units.SECOND // 2
+    times = range(first, last - units.SECOND // 2, max(LEAST_GAP_NS, -(-(last - first) // MOST_JOBS)))
+    has_work = any(it.status == "pending" for it in mr.jobs)
+    submitted = mr._planned_job(Job("word_count", reduces=2, format="file"), list(inputs))
+    for number, time in enumerate([*(() if has_work else times), last]):
+        folder = f"{base}.{'last' if time == last else number}"
+        saved, spec = mr._as_data(submitted, mr._spec_with_output(submitted, folder, None))
+        mr._plan(time, Call("_submit_planned", (saved, spec)))
+
+
+def check_jobs(mr: MapReduce) -> None:
+    """Raise an error if a job of :func:`plan_jobs` has failed without cause, or if its output is wrong."""
+    for number, saved in mr._saved_jobs.items():
+        if not saved.get("planned"):
+            continue
+        job, folder = JobOp(mr, number), saved["folder"]
+        if job.status == "ok":
+            _check_output(mr, job, folder)
+        elif folder.endswith(".last") or not _is_lost_with_coordinator(mr, job):
+            reason = job.reason or "it has no response"
+            raise mr._complained("jobs complete", f"the job that writes {folder} has not succeeded: {reason}")
+
+
+def _is_lost_with_coordinator(mr: MapReduce, job: JobOp) -> bool:
+    """Return True if a crash of the coordinator explains why a job has not succeeded."""
+    return job.status == "pending" or (job.reason == "forgotten" and mr._setup["checkpoint"] is None)
+
+
+def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:
+    output = job.output or []
+    found, expected = sorted(pair for part in output for pair in part), sorted(Counter(" ".join(TEXTS).split()).items())
+    if found != expected:
+        raise mr._complained("correct output", f"the job that writes {folder} counted {found}, not {expected}")
+    for number, pairs in enumerate(output):
+        path = f"{folder}/part-{number:05}"
+        if (stored := _stored(mr, path)) != written(pairs):
+            raise mr._complained("correct output", f"{path} contains {stored!r}, not {written(pairs)!r}")
+
+
+def _stored(mr: MapReduce, path: str) -> bytes | None:
+    """Return a file as the machines' disks have it, from the latest version of each chunk; None if it is missing."""
+    if path not in mr.files:
+        return None
+    parts = []
+    for chunk in mr.chunks(path):
+        # A master that has just started may not know the locations yet.
+        held = (mr._held(node).get(chunk.handle) for node in chunk.replicas or mr.machines)
+        parts.append(next((bytes(it["data"]) for it in held if it and it["version"] >= chunk.version), b""))
+    return b"".join(parts)
