@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import inspect
+import itertools
+import math
 import random
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -29,14 +31,16 @@ from ...errors import ParameterError, ParameterTypeError
 from ...exploring.exploration import Exploration
 from ...judging.history import History
 from ...units import Duration
+from .._setup import call_now, exempt_from_service
 from . import speed
 from .arrays import Array, belongs
 from .costs import TREADMARKS, Costs
-from .histories import judged
+from .histories import AT_ONCE, judged
 from .machine import DsmMachine, DsmOp, known, word
 from .programs import BUILT_IN, LOCKS, ProgramMachine, given
 from .races import EVENT, Race, events
 from .run import Run
+from .sections import STEPS, critical_sections
 from .speed import SpeedUp
 
 __all__ = [
@@ -56,7 +60,13 @@ __all__ = [
 PROTOCOLS = ("swap", "ivy", "single_writer", "treadmarks", "eager")
 STARTS = ("everywhere", "divided", "first")
 MOST_PAGES = 1 << 22
-"""The most pages of a memory."""
+"""The most pages times machines: each machine has an entry for every page. The same holds for variables and locks."""
+
+WEAK = ("treadmarks", "eager")
+"""The protocols that are lazy-release consistent; the others are linearizable."""
+
+_LOADED_MACHINES = 8
+"""The most machines that run the workload of a fault run."""
 
 _COMMANDS = 10_000
 """After so many operations a workload begins anew with the same ones."""
@@ -134,7 +144,7 @@ class Dsm(Cluster):
     """
 
     _protocol = "shared_memory"
-    _limit = Limit(("crash",), check=lambda dsm: _complete(dsm))
+    _limit = Limit(("crash",))
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
     _programs: Mapping[str, Callable[..., Any]] = {}
     """The functions that it was started or loaded with, by name. Forks share it."""
@@ -142,7 +152,9 @@ class Dsm(Cluster):
         *("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order"),
     )
     tolerance = Tolerance(
-        hazards=(*DELAYS[:2], "lossy", "duplicates", "corrupt", "partition", "isolate", "omit"), heals="200s"
+        hazards=(*DELAYS[:2], "lossy", "duplicates", "corrupt", "partition", "isolate", "omit"),
+        heals="1h",
+        load={"rate": 40.0, "locked": True},
     )
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         name: Provocation(
@@ -198,6 +210,9 @@ class Dsm(Cluster):
         listed = [units.name(it, "locks") for it in units.listed(locks, "locks", "a list of names")]
         if len({*listed}) < len(listed):
             raise ParameterError("locks", locks, "a list of distinct names")
+        for parameter, number in (("variables", len(self._places)), ("locks", len(listed))):
+            if number * count > MOST_PAGES:
+                raise ParameterError(parameter, number, f"at most {MOST_PAGES // count:,}, on {count} machines")
         self._declared = listed
         self._locks = [*listed, *(it for it in LOCKS if it not in listed)]
         self._arrays: dict[str, list[Any]] = {}
@@ -222,18 +237,22 @@ class Dsm(Cluster):
             "replay_limit": units.size(replay_limit, "replay_limit"),
             "mutant": mutant,
         }
-        first = {"config": self._config, "initial": self._first_content(initial)}
-        super().__init__({f"m{it}": {"shared_memory": first} for it in range(count)}, **options)
+        node = {"shared_memory": {"config": self._config, "initial": self._first_content(initial)}}
+        super().__init__({f"m{it}": node for it in range(count)}, **options)
+        exempt_from_service(self, options.get("service"), AT_ONCE)
+        if retry is None:  # a lost message is never sent again
+            self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
     def _first_content(self, initial: Mapping[str, int] | None) -> Content:
-        words = np.zeros(len(self._pages) * self._config["page_size"] // 8, "<i8")
         self._initial = dict.fromkeys(self._places, 0)
         if initial is not None and not isinstance(initial, Mapping):
             raise ParameterTypeError("initial", initial, "a mapping of variables to whole numbers")
         for name, value in (initial or {}).items():
             self._initial[known(name, "initial", self._places, "a variable")] = word(value)
-            words[self._places[name] // 8] = self._initial[name]
-        return Content(words.tobytes())
+        content = Content()
+        for at, value in sorted((self._places[name], it) for name, it in self._initial.items() if it):
+            content = content + Content.zeros(at - len(content)) + value.to_bytes(8, "little", signed=True)
+        return content + Content.zeros(len(self._pages) * self._config["page_size"] - len(content))
 
     # -- what it is made of ---------------------------------------------------------------------------------
 
@@ -280,11 +299,10 @@ class Dsm(Cluster):
         at = len(self._pages) * size
         made = Array(name, at, dimensions, kind.str, speed.as_list(values))
         pages = -(-made.nbytes // size)
-        if len(self._pages) + pages > MOST_PAGES:
-            raise ParameterError("shape", shape, f"an array of at most {MOST_PAGES - len(self._pages):,} pages")
+        if pages > (free := MOST_PAGES // len(self.nodes) - len(self._pages)):
+            raise ParameterError("shape", shape, f"an array of at most {free:,} pages")
         content = Content.zeros(made.nbytes) if values is None else Content(made._filled(values).tobytes())
-        for node in self.nodes:
-            self._at_once(node, {"grow": {"content": content, "item": min(kind.itemsize, 4)}})
+        self._tell_all({"grow": {"content": content, "item": min(kind.itemsize, 4)}})
         # New ones: forks share the old ones.
         self._pages = [*self._pages, *([name] if pages == 1 else (f"{name}/{it}" for it in range(pages)))]
         self._named = {**self._named, at: name}
@@ -309,9 +327,39 @@ class Dsm(Cluster):
 
     def _at_once(self, node: str, call: Any) -> None:
         """Has a machine do something now, in no time."""
-        self._world.call(node, {"shared_memory": call})
-        waiting = [it["id"] for it in self._world.pending(False) if it["kind"] == "call" and it["dst"] == node]
-        self._world.deliver(waiting[-1])
+        call_now(self, [(node, {"shared_memory": call})])
+
+    def _tell_all(self, call: Any) -> None:
+        """Execute a call on all machines now, in no time."""
+        call_now(self, [(node, {"shared_memory": call}) for node in self.nodes])
+
+    def _free_names(self, prefix: str, count: int) -> list[str]:
+        """Return names that no variable, page, array or lock has."""
+        taken = {*self._taken(), *self._locks}
+        return list(
+            itertools.islice((name for it in itertools.count() if (name := f"{prefix}{it}") not in taken), count)
+        )
+
+    def _add_variables(self) -> list[str]:
+        """Add six variables on new pages, and return their names."""
+        size, names = self._config["page_size"], self._free_names("load/x", 6)
+        per_page = min(3, size // 8)
+        pages, first = self._free_names("load/P", len(names) // per_page), len(self._pages) * size
+        places = {name: first + it // per_page * size + it % per_page * 8 for it, name in enumerate(names)}
+        self._tell_all({"grow": {"content": Content.zeros(len(pages) * size), "item": 4}})
+        self._tell_all({"declare": {"variables": list(places.items()), "locks": []}})
+        self._pages, self._places = [*self._pages, *pages], self._places | places
+        self._named = self._named | {at: name for name, at in places.items()}
+        self._initial = self._initial | dict.fromkeys(names, 0)
+        return names
+
+    def _add_locks(self) -> list[str]:
+        """Add locks for a workload, and return their names."""
+        # Without causality, diffs of one page that come with different locks can overwrite each other.
+        names = self._free_names("load/L", 2 if self._config["causal"] else 1)
+        self._tell_all({"declare": {"variables": [], "locks": names}})
+        self._locks = [*self._locks, *names]
+        return names
 
     def _variable(self, name: Any) -> str:
         return known(name, "place", self._places, "a variable, or an array of dsm.array")
@@ -411,7 +459,7 @@ class Dsm(Cluster):
         (True, 12, True)
         """
         raw = self._world.history()
-        weak = self._config["protocol"] in ("treadmarks", "eager")
+        weak = self._config["protocol"] in WEAK
         up = [(place, name) for place, name in enumerate(self.nodes) if self._runs and self.up(name)]
         done = {place: self._memory(name, {"deeds": True})["deeds"] for place, name in up}
         variables = {at: name for name, at in self._places.items()}
@@ -442,8 +490,9 @@ class Dsm(Cluster):
         start: Duration | None = None,
         until: Duration | None = None,
         limit: int | None = None,
+        locked: bool = False,
     ) -> Load:
-        """Start a workload: machines read and write variables, without locks. For anything else write a program.
+        """Start a workload: machines read and write variables. For anything else write a program.
 
         Parameters
         ----------
@@ -458,6 +507,10 @@ class Dsm(Cluster):
             The fraction of operations that read.
         start : duration, optional
             The time of the first request; now by default.
+        locked : bool
+            Whether the machines run critical sections: lock, read, write, read, unlock. The workload adds locks of its
+            own, and variables if there are none. It needs ``rate``, and ``until`` or ``limit``, which it exceeds to
+            complete its sections. Requests come at fixed intervals; ``arrivals``, ``think`` and ``reads`` do not apply.
 
         Examples
         --------
@@ -470,19 +523,69 @@ class Dsm(Cluster):
         """
         names = self.nodes if machines is None else [self._known(name) for name in machines]
         chosen = [*self._places] if variables is None else [self._variable(it) for it in variables]
-        if not chosen:
+        if not chosen and not (locked and variables is None):
             raise ParameterError("variables", variables, "at least one variable")
         share = units.probability(reads, "reads")
         self._settle_runs()
+        begin = self.now if start is None else start
+        if locked:
+            for name, value, usual in (("think", think, None), ("reads", reads, 0.5)):
+                if value != usual:
+                    raise ParameterError(name, value, f"{usual}, with locked=True")
+            return self._run_sections(Workload(names, rate, "fixed", start=begin, until=until, limit=limit), chosen)
         first = len(self._world.outcomes()["called_ns"]) * _COMMANDS
         dice = random.Random(f"workload {self.seed} {first}")
         commands = [
             ("read", dice.choice(chosen)) if dice.random() < share else ("write", dice.choice(chosen), first + number)
             for number in range(1, _COMMANDS + 1)
         ]
-        begin = self.now if start is None else start
         options: dict[str, Any] = {"mix": {"command": 1.0}, "commands": commands, "until": until, "limit": limit}
         return self.load(Workload(names, rate, arrivals, pause(think, rate, limit), start=begin, **options))
+
+    def _run_sections(self, workload: Workload, variables: Sequence[str]) -> Load:
+        """Start a workload of critical sections. It is ended by its limit alone, so that every lock is released."""
+        data, machines = workload.to_data(), len(workload.clients)
+        if workload.rate is None:
+            raise ParameterError("rate", None, "operations a second, with locked=True")
+        span = units.seconds(data["until"] - max(data["from"], self._world.now)) if "until" in data else math.inf
+        if not 0 < (operations := min(span * workload.rate, data.get("limit", math.inf))) < 2**62:
+            raise ParameterError("until", workload.until, "a time after the start, or a limit, with locked=True")
+        rounds = math.ceil(operations / (STEPS * machines))
+        variables, locks = variables or self._add_variables(), self._add_locks()
+        first = len(self._world.outcomes()["called_ns"]) * _COMMANDS + 1
+        dice = random.Random(f"workload {self.seed} {first}")
+        commands = critical_sections(machines, min(rounds, _COMMANDS // machines), variables, locks, first, dice)
+        limit = rounds * STEPS * machines
+        return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands), until=None, limit=limit))
+
+    def _put_clients(self, start: float, until: float) -> None:
+        load = dict(self.tolerance.load or {})
+        if load.get("locked"):
+            load.setdefault("machines", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
+            if "variables" not in load and self._is_used():
+                load["variables"] = self._add_variables()  # the results of the caller's own work stay as they are
+            start += 1e-9  # a request in the instant in which a machine resumes would overtake those that wait there
+        self.workload(**load, start=start, until=until)
+
+    def _is_used(self) -> bool:
+        """Return True if a workload or an operation has been started, or code is planned."""
+        return bool(self._loaded or self._agenda or {*self._world.history()["kinds"]} - {*AT_ONCE})
+
+    def _promised(self) -> str | None:
+        _complete(self)  # no consistency model holds for a memory that has lost pages
+        if self.tolerance.consistent is not None:
+            return self.tolerance.consistent
+        if self._runs and self.history._lacks:
+            return None
+        if self._config["protocol"] not in WEAK:
+            return "linearizable"
+        return "lazy-release" if self._config["causal"] or self._has_only_sections() else None
+
+    def _has_only_sections(self) -> bool:
+        """Return True if one workload with ``locked=True`` made all operations: then one lock guards them all."""
+        raw = self._world.history()
+        others = {raw["kinds"][it] for it in raw["kind"][raw["load"] < 0]}
+        return self._loaded == 1 and "acquire" in raw["kinds"] and others <= {*AT_ONCE}
 
     # -- programs -------------------------------------------------------------------------------------------
 
@@ -590,7 +693,11 @@ class Dsm(Cluster):
         True
         """
         if self._config["retry"]:
-            raise ParameterError("retry", units.seconds(self._config["retry"]), "None, to explore")
+            problem = (
+                "explore() needs a memory that does not retransmit requests, since every retransmission is a new "
+                "state: create it with dl.Dsm(..., retry=None)"
+            )
+            raise ParameterError("retry", units.seconds(self._config["retry"]), "None", problem)
         return super().explore(depth, **options)
 
     def run_until(self, condition: Op | Callable[..., object], timeout: Duration = "60s") -> bool:
@@ -659,8 +766,8 @@ def _placed(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
         return [], {}
     if not isinstance(variables, Mapping):
         raise ParameterTypeError("variables", variables, _ALLOWED_PLACE)
-    pages: list[str] = []
-    places: dict[str, int] = {}
+    pages: dict[str, int] = {}
+    names: dict[int, str] = {}
     for name, given_place in variables.items():
         parameter = f"variables[{name!r}]"
         units.name(name, "variables")
@@ -669,13 +776,11 @@ def _placed(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
         page = units.name(given_place[0], parameter, "the name of a page")
         last = page_size // 8 - 1
         place = units.whole(given_place[1], parameter, f"a place in the page, from 0 to {last}", most=last)
-        if page not in pages:
-            pages.append(page)
-        at = pages.index(page) * page_size + place * 8
-        if at in places.values():
+        at = pages.setdefault(page, len(pages)) * page_size + place * 8
+        if at in names:
             raise ParameterError(parameter, given_place, "a place that no other variable has")
-        places[name] = at
-    return pages, places
+        names[at] = name
+    return list(pages), {name: at for at, name in names.items()}
 
 
 @checked

@@ -17,6 +17,9 @@ __all__ = ["Array", "belongs"]
 
 _SLICES = "a row by number, or a slice without a step that is not empty"
 
+MOST_ACCESS = 2**29
+"""The most bytes of one read or write: they are copied into real memory."""
+
 
 @dataclass(frozen=True)
 class Array(Savable):
@@ -81,6 +84,11 @@ class Array(Savable):
             raise ParameterError("rows", index, f"{_SLICES}: there are {size} rows")
         return replace(self, at=self.at + index % size * row, shape=self.shape[1:], values=None)
 
+    def _check_access(self, parameter: str = "place") -> None:
+        """Refuse to hold all of a very large array in real memory."""
+        if self.nbytes > MOST_ACCESS:
+            raise ParameterError(parameter, self, f"at most {MOST_ACCESS:,} bytes at a time")
+
     def _filled(self, values: Any) -> NDArray[np.uint8]:
         """Values for it, as bytes; an error if they do not fit."""
         try:
@@ -89,6 +97,7 @@ class Array(Savable):
             raise ParameterTypeError("value", values, "an array") from None
         if found.shape != self.shape:
             raise ParameterError("value", found.shape, f"an array of shape {self.shape} for {self.name}")
+        self._check_access("value")
         return np.ascontiguousarray(_cast(found, np.dtype(self.dtype))).reshape(-1).view(np.uint8)
 
     def _of_bytes(self, content: bytes) -> NDArray[Any]:

@@ -17,7 +17,7 @@ PLAIN = ("read", "write")
 LOCKS = ("acquire", "release")
 BARRIER = "barrier"
 BEGINNING = "beginning"
-AT_ONCE = ("grow", "stop")
+AT_ONCE = ("grow", "stop", "declare")
 """What a machine does at once, whatever else it is doing."""
 
 READ, WRITE, LOCK, UNLOCK, ARRIVE, DEPART = range(6)
@@ -113,7 +113,9 @@ def _one_by_one(raw: Mapping[str, Any], queued: Any) -> tuple[dict[str, Any], An
         begun[row] = moment < np.inf
         if begun[row] and moment > called[row]:
             called[row], called_ns[row] = moment + 0.5, time
-        ended[node] = (end, int(raw["replied_ns"][row])) if end >= 0 else (np.inf, 0)
+        # An operation that a crash has interrupted never ends: the machine executes nothing after it.
+        has_ended = end >= 0 and raw["outcome"][row] != STATUS.index("info")
+        ended[node] = (end, int(raw["replied_ns"][row])) if has_ended else (np.inf, 0)
     return {**raw, "called_index": called, "called_ns": called_ns, "process": np.zeros_like(raw["process"])}, begun
 
 

@@ -85,6 +85,7 @@ class DsmMachine:
         """Read a variable, or some of an array."""
         if isinstance(place, Array):
             self._cluster._check_place(place)
+            place._check_access()
             return self._ask({"get": {"at": place.at, "len": place.nbytes, "name": place.name}}, place)
         return self._ask({"read": {"key": self._cluster._variable(place)}})
 
@@ -142,9 +143,9 @@ def part(count: int, index: int, machines: int) -> slice:
 
 def known(name: Any, parameter: str, all_names: Any, kind: str) -> str:
     """Return a name that is known."""
+    if isinstance(name, str) and name in all_names:
+        return str(name)
     allowed = f"{kind}: {', '.join(list(all_names)[:20]) or 'there are none'}"
     if not isinstance(name, str):
         raise ParameterTypeError(parameter, name, allowed)
-    if name not in all_names:
-        raise ParameterError(parameter, name, allowed)
-    return str(name)
+    raise ParameterError(parameter, name, allowed)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import json
+import math
 from collections.abc import Callable, Generator, Mapping, Sequence
 from sys import getrefcount
 from typing import TYPE_CHECKING, Any
@@ -14,7 +15,7 @@ from ... import units
 from ..._core import Request, nanoseconds
 from ...errors import ParameterError, ParameterTypeError, ProgramError
 from ...units import Duration
-from .arrays import Array, belongs
+from .arrays import MOST_ACCESS, Array, belongs
 from .machine import known, part, word
 
 if TYPE_CHECKING:
@@ -85,6 +86,7 @@ class ProgramMachine:
         """Read a variable, or some of an array: the result is a number, or a numpy array."""
         if isinstance(place, Array):
             self._check_place(place)
+            place._check_access()
             found = np.empty(place.shape, place.dtype)
             return self._ask(2, place.at, 0, found.reshape(-1).view(np.uint8), found)
         return self._ask(0, self._variable(place))
@@ -173,6 +175,8 @@ def _array(dsm: Dsm, name: str, shape: tuple[int, ...], dtype: str, values: Any 
 
 def _jacobi(dsm: Dsm, rows: int = 2_000, columns: int = 1_000, rounds: int = 100, alone: Duration = 237) -> Any:
     rows, columns = units.count(rows, "rows", least=3), units.count(columns, "columns", least=3)
+    if 4 * rows * columns > MOST_ACCESS:
+        raise ParameterError("rows", rows, f"at most {MOST_ACCESS // 4:,} cells, with {columns:,} columns")
     rounds = units.count(rounds, "rounds", most=2**31)
     values = np.random.default_rng(dsm.seed).random((rows, columns), "f4")
     grid = _array(dsm, "grid", values.shape, "f4", values)
@@ -181,7 +185,7 @@ def _jacobi(dsm: Dsm, rows: int = 2_000, columns: int = 1_000, rounds: int = 100
 
 
 def _matmul(dsm: Dsm, size: int = 128, alone: Duration = 20) -> Any:
-    size = units.count(size, "size", most=10_000)
+    size = units.count(size, "size", most=math.isqrt(MOST_ACCESS // 8))
     numbers = np.arange(size * size, dtype="i8").reshape(size, size)
     left = _array(dsm, "left", numbers.shape, "i8", numbers % 17 - 8)
     right = _array(dsm, "right", numbers.shape, "i8", numbers % 13 - 6)
@@ -207,7 +211,7 @@ def _tsp(dsm: Dsm, cities: int = 11, step: Duration = "1ms") -> Any:
 
 
 def _quicksort(dsm: Dsm, count: int = 262_144, least: int = 1_024, thousand: Duration = "0.8ms") -> Any:
-    count, least = units.count(count, "count", most=2**28), units.count(least, "least", most=2**20)
+    count, least = units.count(count, "count", most=MOST_ACCESS // 8), units.count(least, "least", most=2**20)
     numbers = np.random.default_rng(dsm.seed).integers(0, 2**31, count)  # of 32 bits: the other half never changes
     stack = np.zeros(2 + 2 * (count // least + 64), "i8")
     stack[:4] = 1, 0, 0, count
@@ -220,7 +224,7 @@ def _quicksort(dsm: Dsm, count: int = 262_144, least: int = 1_024, thousand: Dur
 
 
 def _sum(dsm: Dsm, count: int = 100_000, thousand: Duration = "1ms") -> Any:
-    count = units.count(count, "count", most=2**28)
+    count = units.count(count, "count", most=MOST_ACCESS // 8)
     numbers = _array(dsm, "numbers", (count,), "i8", np.arange(1, count + 1))
     sums = _array(dsm, "sums", (len(dsm.nodes),), "i8")
     return {"numbers": numbers.at, "count": count, "sums": sums.at, "work": nanoseconds(thousand, "thousand")}

@@ -78,6 +78,8 @@ def measure(
     options: Mapping[str, Any],
 ) -> SpeedUp:
     """Run a program on different numbers of machines."""
+    if isinstance(machines, range) and machines[1_024:]:
+        raise ParameterError("machines", machines, "numbers from 1 to 1,024")
     counts = [units.count(it, "machines", most=1_024) for it in units.listed(machines, "machines", "numbers")]
     if not counts:
         raise ParameterError("machines", machines, "at least one number")
