@@ -207,9 +207,7 @@ class Dsm(Cluster):
         if size % 8 or size > 1 << 24:
             raise ParameterError("page_size", page_size, "a multiple of 8 bytes, at most 16 MiB")
         self._pages, self._places = _placed(variables, size)
-        listed = [units.name(it, "locks") for it in units.listed(locks, "locks", "a list of names")]
-        if len({*listed}) < len(listed):
-            raise ParameterError("locks", locks, "a list of distinct names")
+        listed = _lock_names(locks)
         for parameter, number in (("variables", len(self._places)), ("locks", len(listed))):
             if number * count > MOST_PAGES:
                 raise ParameterError(parameter, number, f"at most {MOST_PAGES // count:,}, on {count} machines")
@@ -758,6 +756,13 @@ class Dsm(Cluster):
             whom = ", ".join(f"{it} (has ended)" if it not in waits else it for it in others[:8])
             words.append(f"{name} waits for {what}: {whom}")
         return "; ".join(words)
+
+
+def _lock_names(locks: Any) -> list[str]:
+    listed = [units.name(it, "locks") for it in units.listed(locks, "locks", "a list of names")]
+    if len({*listed}) < len(listed):
+        raise ParameterError("locks", locks, "a list of distinct names")
+    return listed
 
 
 def _placed(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
