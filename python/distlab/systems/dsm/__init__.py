@@ -458,12 +458,16 @@ class Dsm(Cluster):
         """
         raw = self._world.history()
         weak = self._config["protocol"] in WEAK
-        up = [(place, name) for place, name in enumerate(self.nodes) if self._runs and self.up(name)]
-        done = {place: self._memory(name, {"deeds": True})["deeds"] for place, name in up}
+        done = self._program_records()
         variables = {at: name for name, at in self._places.items()}
         history = self._told(judged(raw, weak, self._initial, done, variables, self._locks))
         history._lacks = self._lacking(done)
         return history
+
+    def _program_records(self) -> dict[int, Any]:
+        """Return the recorded accesses of programs, by the number of each machine that is up."""
+        up = [(place, name) for place, name in enumerate(self.nodes) if self._runs and self.up(name)]
+        return {place: self._memory(name, {"deeds": True})["deeds"] for place, name in up}
 
     def _lacking(self, done: Mapping[int, Any]) -> str | None:
         """What programs have done that nobody knows any more."""
@@ -573,7 +577,7 @@ class Dsm(Cluster):
         _complete(self)  # no consistency model holds for a memory that has lost pages
         if self.tolerance.consistent is not None:
             return self.tolerance.consistent
-        if self._runs and self.history._lacks:
+        if self._lacking(self._program_records()):
             return None
         if self._config["protocol"] not in WEAK:
             return "linearizable"
