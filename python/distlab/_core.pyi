@@ -273,6 +273,19 @@ class World:
     def status(self, node: _Node) -> dict[str, Any]:
         """Return a few named facts about a node; if it is down, those with which it will restart."""
 
+    def python_nodes(self) -> dict[str, Any]:
+        """Return the nodes written in Python by name, as they were when they joined. Do not change them."""
+
+    @property
+    def last_node(self) -> str | None:
+        """The name of the node that handled the last event."""
+
+    def observe(self, observer: Callable[[], Any] | None) -> None:
+        """Call a function after every event and every other change of the world. None removes it."""
+
+    def workloads(self) -> list[dict[str, Any]]:
+        """Return the workloads that were started, in the form that ``add_load`` takes."""
+
     def object(self, node: _Node) -> Any:
         """Return the object of a node written in Python (None while it is down). Do not change it."""
 
@@ -558,13 +571,13 @@ class Context:
     def relay(self, to: str, msg: Any) -> None:
         """Forward ``msg`` while the message that is being handled still arrives, from its first byte (cut-through)."""
 
-    def arm(self, name: str, span: _Duration | tuple[_Duration, _Duration]) -> None:
-        """Set the timer ``name`` to fire after ``span`` on this node's clock, replacing an earlier setting."""
+    def arm(self, name: Any, span: _Duration | tuple[_Duration, _Duration]) -> None:
+        """Set the timer ``name`` (any data) to fire after ``span`` on this node's clock, replacing an earlier setting."""
 
-    def work(self, name: str, *, disk: int | str) -> None:
+    def work(self, name: Any, *, disk: int | str) -> None:
         """Set the timer ``name`` to fire when the disk has read or written ``disk`` bytes, after earlier requests."""
 
-    def disarm(self, name: str) -> None:
+    def disarm(self, name: Any) -> None:
         """Cancel the timer ``name`` if it is set."""
 
     def watch(self, node: str, after: _Duration | None = None) -> None:
@@ -655,6 +668,12 @@ def explore_named(
 ) -> dict[str, Any]:
     """Explore a built-in specification, given by name."""
 
+def running_handlers() -> list[tuple[int, int, Any]] | None:
+    """Return the running handler calls as ``(serial, thread, object)``; None if the watchdog thread is to end."""
+
+def reset_watchdog() -> None:
+    """Forget the watchdog thread and the calls of other threads, after a fork of the process."""
+
 def nanoseconds(value: _Duration, parameter: str = "duration") -> int:
     """Convert a duration to nanoseconds: float seconds, text such as ``"150ms"``, or a ``timedelta``."""
 
@@ -700,6 +719,12 @@ def save_data(kind: str, value: Any) -> bytes:
 
 def load_data(kind: str, saved: bytes, nodes: Sequence[type] = ...) -> Any:
     """Decode the result of ``save_data``; ``nodes`` are the classes that the data may contain."""
+
+def saved_body(kind: str, saved: bytes) -> bytes:
+    """Return the decompressed body of a saved file."""
+
+def known_classes() -> dict[str, type]:
+    """Return the users' classes that this process has encoded or was given, by the names that files use for them."""
 
 def later_version(saved: bytes) -> str | None:
     """Return the version that saved this, if it is a later one than this."""

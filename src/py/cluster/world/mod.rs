@@ -20,14 +20,16 @@ use super::errors::{bad_type, bad_value, from_engine};
 use super::explore;
 use super::fault;
 use super::guard::guarded;
+use super::patience::listening;
 use super::plain::{Plain, give};
 use super::plans::{self, Planned, PyOrdeal};
+use super::shown;
 use crate::check::plans::Ordeal;
 use crate::protocols::invariants_of;
 use crate::sim::workload::Workload;
 use crate::sim::{
     Config, Fault, Invariants, Nemesis, NodeId, OpId, Pending, PendingKind, Protocol, Service, Time, World,
-    trials,
+    cancellable_trials,
 };
 pub use columns::history;
 use engine::Engine;
@@ -142,11 +144,17 @@ impl PyWorld {
         let py = node.py();
         let inner = self.0.open()?;
         let node = inner.world.node(inner.scene.names.find(node)?);
-        let facts = PyDict::new(py);
-        for (name, value) in node.state().unwrap_or(node.spawned()).status(node.disk()) {
-            facts.set_item(PyString::intern(py, name), to_python(py, None, &value)?)?;
+        shown::status(py, node.state(), node.spawned(), node.disk())
+    }
+
+    fn python_nodes<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        let (inner, found) = (self.0.open()?, PyDict::new(py));
+        for node in inner.world.nodes() {
+            if let Actor::Theirs(it) = node.spawned().core() {
+                found.set_item(node.name(), it.object(py))?;
+            }
         }
-        Ok(facts)
+        Ok(found)
     }
 
     fn object<'py>(&self, node: &Object<'py>) -> PyResult<Option<Object<'py>>> {
@@ -220,6 +228,21 @@ impl PyWorld {
     fn add_load(&self, workload: &Object<'_>) -> PyResult<u32> {
         let load: Workload = from_python(workload, Some(&self.0.open()?.scene.names), "workload")?;
         self.0.enter(workload.py(), |world| world.load(load))
+    }
+
+    fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {
+        let inner = self.0.open()?;
+        inner.world.workloads().map(|it| to_python(py, Some(&inner.scene.names), it)).collect()
+    }
+
+    #[getter]
+    fn last_node(&self) -> PyResult<Option<String>> {
+        let world = &self.0.open()?.world;
+        Ok(world.last_node().map(|id| world.node(id).name().to_owned()))
+    }
+
+    fn observe(&self, observer: Option<Py<PyAny>>) {
+        self.0.set_observer(observer);
     }
 
     fn post(&self, src: &Object<'_>, dst: &Object<'_>, message: &Object<'_>) -> PyResult<()> {
@@ -412,7 +435,13 @@ impl PyWorld {
 
     #[pyo3(signature = (most = 100_000))]
     fn settle(&self, py: Python<'_>, most: u64) -> PyResult<u64> {
-        self.0.enter(py, |world| world.settle(most))
+        let mut events = 0;
+        while self.0.is_observed() && events < most {
+            let Some(id) = self.0.open()?.world.next_to_settle() else { break };
+            self.deliver(py, id)?;
+            events += 1;
+        }
+        self.0.enter(py, |world| world.settle_from(events, most))
     }
 
     #[getter]
@@ -503,17 +532,22 @@ impl PyWorld {
     ) -> PyResult<Bound<'py, PyDict>> {
         let plan = self.0.open()?.read_plan(until_note, deadline_ns, &faults, &messages)?;
         let (mut rows, mut done) = (Vec::with_capacity(seeds.len()), 0);
+        let mut interrupt = None;
         self.0.run(
             py,
             |world, most| {
                 let chunk = &seeds[done..seeds.len().min(done + most as usize / 64 + 16)];
                 done += chunk.len();
-                rows.extend(trials(world, chunk, &plan)?);
-                Ok(done < seeds.len())
+                match Python::attach(|py| listening(py, |stop| cancellable_trials(world, chunk, &plan, stop)))
+                {
+                    Ok(found) => rows.extend(found?),
+                    Err(error) => interrupt = Some(error),
+                }
+                Ok(done < seeds.len() && interrupt.is_none())
             },
             || Ok(()),
         )?;
-        columns::trials(py, &rows)
+        interrupt.map_or_else(|| columns::trials(py, &rows), Err)
     }
 
     fn channels<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
