@@ -148,7 +148,7 @@ impl Monitor {
     }
 
     fn check_vote(&mut self, step: &Step<'_, Node>, disk: &Disk, report: &mut Vec<Broken>) {
-        let (id, seen) = (step.node.0, &mut self.nodes[step.node.index()]);
+        let (id, seen) = (step.node, &mut self.nodes[step.node.index()]);
         if step.kind == StepKind::Edited {
             seen.heard = 0;
             return;
@@ -157,15 +157,16 @@ impl Monitor {
         if disk.term < floor {
             report.push(broken(
                 "Monotonic",
-                format!("the term of node {id} falls from {floor} to {}", disk.term),
+                format!("the term of node {id:?} falls from {floor} to {}", disk.term),
             ));
         }
         let kept = seen.voted_for.is_none() || seen.voted_for == disk.voted_for;
         if step.kind == StepKind::Handler && disk.term == seen.term && !kept {
-            let (term, old, new) = (disk.term, seen.voted_for, disk.voted_for);
+            let shown = |vote: Option<NodeId>| vote.map_or("no vote".to_owned(), |it| format!("{it:?}"));
+            let (term, old, new) = (disk.term, shown(seen.voted_for), shown(disk.voted_for));
             report.push(broken(
                 "VoteOnce",
-                format!("node {id} changes its vote of term {term}: {old:?}, {new:?}"),
+                format!("node {id:?} changes its vote of term {term} from {old} to {new}"),
             ));
         }
     }
@@ -178,13 +179,17 @@ impl Monitor {
         leads: bool,
         report: &mut Vec<Broken>,
     ) -> u64 {
-        let (mut from, mut removed) = (u64::MAX, false);
+        let (mut from, mut removed, mut compacted) = (u64::MAX, false, Vec::new());
         (step.writes)(&mut |write| match write {
             Write::Splice { from: start, entries } => {
                 from = from.min(*start);
                 removed |= !entries.is_empty();
             }
-            Write::Begin { .. } => from = from.min(disk.log.first_index()),
+            Write::Begin { first, entries, .. } => {
+                // A single voter can append, commit and compact an entry in one step: the undo record is all that is left of it.
+                compacted.extend((*first..).zip(entries.iter().cloned()).filter(|it| it.0 >= from));
+                from = from.min(disk.log.first_index());
+            }
             Write::Snapshot(_) | Write::Hard { .. } | Write::Incarnation(_) | Write::Unreadable(_) => {}
         });
         if step.kind == StepKind::Edited {
@@ -192,7 +197,7 @@ impl Monitor {
         }
         let (purged, stands_for) = (disk.log.first_index() - 1, disk.snapshot_index());
         if purged > stands_for {
-            let detail = format!("node {}: compacted up to {purged}, snapshot {stands_for}", step.node.0);
+            let detail = format!("node {:?}: compacted up to {purged}, snapshot {stands_for}", step.node);
             report.push(broken("StateOrdering", detail));
         }
         if from == u64::MAX {
@@ -200,16 +205,21 @@ impl Monitor {
         }
         let seen = &self.nodes[step.node.index()];
         if removed && step.kind == StepKind::Handler && leads && seen.leading && seen.term == disk.term {
-            let detail = format!("leader {} of term {} removes its entry {from}", step.node.0, disk.term);
+            let detail = format!("leader {:?} of term {} removes its entry {from}", step.node, disk.term);
             report.push(broken("LeaderAppendOnly", detail));
         }
-        self.number_log(step.node, disk, from, report);
+        self.nodes[step.node.index()].log.truncate((from - 1) as usize);
+        for (index, entry) in compacted.iter().filter(|_| step.kind == StepKind::Handler) {
+            if *index == self.nodes[step.node.index()].log.len() as u64 + 1 {
+                self.number_entry(step.node, *index, entry, report);
+            }
+        }
+        self.number_log(step.node, disk, report);
         from
     }
 
-    /// Numbers a log from an index on.
-    fn number_log(&mut self, node: NodeId, disk: &Disk, from: u64, report: &mut Vec<Broken>) {
-        self.nodes[node.index()].log.truncate((from - 1) as usize);
+    /// Numbers the entries of a log that have no number yet.
+    fn number_log(&mut self, node: NodeId, disk: &Disk, report: &mut Vec<Broken>) {
         // What a snapshot has put in the place of entries that were never here is what everybody has committed; but
         // of a past that was made by hand there may be nobody who knows.
         let purged = disk.log.first_index() - 1;
@@ -219,21 +229,22 @@ impl Monitor {
             self.guessed |= known.is_none_or(|prefix| prefix == 0);
             self.nodes[node.index()].log.push(known.unwrap_or(0));
         }
-        let seen = &mut self.nodes[node.index()];
-        let from = from.max(purged + 1);
-        let mut prefix = seen.log.last().copied().unwrap_or(0);
+        let from = self.nodes[node.index()].log.len() as u64 + 1;
         for (index, entry) in (from..).zip(disk.log.iter_from(from)) {
-            prefix = match self.prefixes.number(index, prefix, entry) {
-                Ok(prefix) => prefix,
-                Err(prefix) => {
-                    let what = format!("entry {index} of term {}", entry.term);
-                    let detail = format!("{what} of node {} differs, or follows others, elsewhere", node.0);
-                    report.push(broken("LogMatching", detail));
-                    prefix
-                }
-            };
-            seen.log.push(prefix);
+            self.number_entry(node, index, entry, report);
         }
+    }
+
+    /// Numbers the next entry of a node's log.
+    fn number_entry(&mut self, node: NodeId, index: u64, entry: &Entry, report: &mut Vec<Broken>) {
+        let log = &mut self.nodes[node.index()].log;
+        let numbered = self.prefixes.number(index, log.last().copied().unwrap_or(0), entry);
+        log.push(numbered.unwrap_or_else(|prefix| {
+            let what = format!("entry {index} of term {} of node {node:?}", entry.term);
+            let detail = format!("{what} differs from that in another log, or follows different entries");
+            report.push(broken("LogMatching", detail));
+            prefix
+        }));
     }
 
     /// A past is made by hand, node by node, and of some nobody knew what preceded it: now somebody may.
@@ -244,7 +255,7 @@ impl Monitor {
         (self.guessed, self.prefixes, self.committed) = (false, Prefixes::default(), Chunked::default());
         self.nodes.iter_mut().for_each(|it| it.log.truncate(0));
         for (id, node) in &all {
-            self.number_log(*id, node.disk, 1, report);
+            self.number_log(*id, node.disk, report);
         }
         for (id, node) in &all {
             if let Some(Node::Server(server)) = node.state {
@@ -260,15 +271,13 @@ impl Monitor {
         let Some(snapshot) = disk.snapshot.as_ref().filter(|_| news) else { return };
         let (node, index) = (step.node, snapshot.last_included_index);
         if index > self.committed.len() as u64 {
-            let detail = format!(
-                "the snapshot of node {} stands for {index} entries, more than are committed",
-                node.0
-            );
+            let detail =
+                format!("the snapshot of node {node:?} covers {index} entries, more than are committed");
             return report.push(broken("SnapshotSafety", detail));
         }
         let state = Fingerprint::of(&(snapshot.last_included_term, &snapshot.members, &snapshot.replica));
         if *self.snapshots.entry(index).or_insert(state) != state {
-            let detail = format!("the snapshot of node {} at {index} differs from another's", node.0);
+            let detail = format!("the snapshot of node {node:?} at {index} differs from another's");
             report.push(broken("SnapshotSafety", detail));
         }
     }
@@ -281,19 +290,19 @@ impl Monitor {
         rewritten: u64,
         report: &mut Vec<Broken>,
     ) {
-        let (id, seen) = (step.node.0, &mut self.nodes[step.node.index()]);
+        let (id, seen) = (step.node, &mut self.nodes[step.node.index()]);
         let (commit, applied, last) = (server.commit, server.applied, disk.log.last_index());
         if step.kind == StepKind::Handler && (commit < seen.commit || applied < seen.applied) {
             let (old, new) = ((seen.commit, seen.applied), (commit, applied));
             report.push(broken(
                 "Monotonic",
-                format!("commit, applied of node {id} fall from {old:?} to {new:?}"),
+                format!("commit, applied of node {id:?} fall from {old:?} to {new:?}"),
             ));
         }
         let snapshot = disk.snapshot_index();
         if !(snapshot <= applied && applied <= commit && commit <= last) {
             let detail =
-                format!("node {id}: snapshot {snapshot}, applied {applied}, commit {commit}, last {last}");
+                format!("node {id:?}: snapshot {snapshot}, applied {applied}, commit {commit}, last {last}");
             report.push(broken("StateOrdering", detail));
         }
         let news = commit > seen.commit || rewritten <= commit;
@@ -341,7 +350,7 @@ impl Monitor {
         });
         if let Some(it) = gone {
             let detail =
-                format!("the log of node {} has no configuration at {}, as it believes", node.0, it.index);
+                format!("the log of node {node:?} has no configuration at {}, as it believes", it.index);
             report.push(broken("ConfigurationInLog", detail));
         }
         if !matches!(server.role, Role::Leader(_)) {
@@ -350,7 +359,7 @@ impl Monitor {
         let committed = self.committed.len() as u64;
         let open: Vec<u64> = server.members.iter().map(|it| it.index).filter(|it| *it > committed).collect();
         if open.len() > 1 {
-            let detail = format!("leader {} has configurations at {open:?}, and none is committed", node.0);
+            let detail = format!("leader {node:?} has configurations at {open:?}, and none is committed");
             report.push(broken("MaxOneReconfigurationAtATime", detail));
         }
     }
@@ -363,7 +372,7 @@ impl Monitor {
         if known > 0 && differs(known as usize - 1) {
             let index = (0..known as usize).find(|at| differs(*at)).unwrap_or(0) + 1;
             let detail =
-                format!("node {} commits an entry {index} that is not the one committed before", node.0);
+                format!("node {node:?} commits an entry {index} that is not the one committed before");
             return report.push(broken("StateMachineSafety", detail));
         }
         for at in known as usize..commit as usize {
@@ -396,7 +405,7 @@ impl Monitor {
         }
         let first = *self.leaders.entry(term).or_insert(node);
         if first != node {
-            let detail = format!("nodes {} and {} both lead term {term}", first.0, node.0);
+            let detail = format!("nodes {first:?} and {node:?} both lead term {term}");
             report.push(broken("ElectionSafety", detail));
         }
         let log = &self.nodes[node.index()].log;
@@ -422,8 +431,9 @@ impl Monitor {
             }
             let first = *self.votes.entry((term, *voter)).or_insert(candidate);
             if first != candidate {
-                let (both, voter) = (format!("{} and {}", first.0, candidate.0), voter.0);
-                report.push(broken("VoteOnce", format!("node {voter} has voted for {both} in term {term}")));
+                let detail =
+                    format!("node {voter:?} has voted for {first:?} and {candidate:?} in term {term}");
+                report.push(broken("VoteOnce", detail));
             }
         }
     }
@@ -438,7 +448,7 @@ fn broken(invariant: &'static str, detail: String) -> Broken {
 }
 
 fn incomplete(leader: NodeId, term: u64, index: u64) -> Broken {
-    let detail = format!("leader {} of term {term} lacks entry {index}, committed before its term", leader.0);
+    let detail = format!("leader {leader:?} of term {term} lacks entry {index}, committed before its term");
     broken("LeaderCompleteness", detail)
 }
 

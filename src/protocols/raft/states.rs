@@ -50,10 +50,10 @@ impl States {
         };
         if *known != state {
             let theirs = Custom::in_state(machine.kind(), known).map(|it| it.show()).unwrap_or_default();
-            let (id, ours, other) = (node.0, machine.show(), other.0);
+            let ours = machine.show();
             let detail = format!(
-                "after entry {index} the state machine of node {id} is {ours}, that of node {other} was {theirs}: apply() is \
-                 not deterministic"
+                "after entry {index} the state machine of node {node:?} is {ours}, that of node {other:?} was {theirs}: \
+                 apply() is not deterministic"
             );
             report.push(Broken { invariant: "StateMachineSafety".into(), detail });
         }
