@@ -26,11 +26,16 @@ impl Server {
     /// Asked to read, and no leader.
     pub(super) fn forward_read(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, op: Arc<Op>) {
         let Some(leader) = self.leader else { return self.redirect(cx, asker) };
-        let read = self.forwarded.next;
+        // A client's retry is the same read.
+        if let Some(same) = self.forwarded.waiting.iter().find(|it| it.asker == asker && it.index.is_none()) {
+            return cx.send_at_once(leader, Msg::ReadIndex { read: same.read });
+        }
+        // A reply to an earlier incarnation may still arrive, with an index that is too low: numbers must not repeat.
+        let read = self.forwarded.next.max(u64::from(cx.boots().saturating_sub(1)) << 32);
         if self.forwarded.waiting.iter().all(|it| it.index.is_some()) {
             cx.arm(Timer::Forward, Span::exactly(self.config.heartbeat));
         }
-        self.forwarded.next += 1;
+        self.forwarded.next = read + 1;
         self.forwarded.waiting.push(Forward { read, asker, op, index: None });
         cx.send_at_once(leader, Msg::ReadIndex { read });
     }
@@ -48,27 +53,27 @@ impl Server {
         }
     }
 
-    /// What the leader has not answered may have been lost.
+    /// Retransmits the latest unanswered request; its reply serves all earlier reads. Each request costs the leader a round of
+    /// heartbeats, so retransmitting all of them can overload it for good.
     pub(super) fn ask_again(&mut self, cx: &mut Cx<'_, Node>) {
-        let asks = self.forwarded.waiting.iter().any(|it| it.index.is_none());
-        let Some(leader) = self.leader.filter(|_| asks) else { return };
+        let latest = self.forwarded.waiting.iter().rfind(|it| it.index.is_none());
+        let Some((leader, latest)) = self.leader.zip(latest) else { return };
         cx.arm(Timer::Forward, Span::exactly(self.config.heartbeat));
-        for it in self.forwarded.waiting.iter().filter(|it| it.index.is_none()) {
-            cx.send_at_once(leader, Msg::ReadIndex { read: it.read });
-        }
+        cx.send_at_once(leader, Msg::ReadIndex { read: latest.read });
     }
 
-    /// The leader says how far one must have come; or that it leads no longer.
+    /// Handles the leader's read index; `None` means that it no longer leads.
     pub(super) fn on_read_index_reply(&mut self, cx: &mut Cx<'_, Node>, read: u64, index: Option<u64>) {
         let Some(at) = self.forwarded.waiting.iter().position(|it| it.read == read) else { return };
-        match index {
-            // Any answer is good: each is of a moment after the question.
-            Some(_) if self.breaks(Mutant::FollowerReadAtOnce) => self.forwarded.waiting[at].index = Some(0),
-            Some(_) => self.forwarded.waiting[at].index = index,
-            None => {
-                let asker = self.forwarded.waiting.remove(at).asker;
-                self.redirect(cx, asker);
-            }
+        let Some(index) = index else {
+            let asker = self.forwarded.waiting.remove(at).asker;
+            self.redirect(cx, asker);
+            return self.serve_forwarded_reads(cx);
+        };
+        let index = if self.breaks(Mutant::FollowerReadAtOnce) { 0 } else { index };
+        // The leader confirmed the index after this read arrived, and so after all earlier ones.
+        for waiting in &mut self.forwarded.waiting[..=at] {
+            waiting.index.get_or_insert(index);
         }
         self.serve_forwarded_reads(cx);
     }
