@@ -23,7 +23,7 @@ pub(super) struct List {
     versions: SmallVec<[Arc<Version>; 16]>,
 }
 
-fn rank(version: &Version) -> (u128, u128) {
+pub(super) fn rank(version: &Version) -> (u128, u128) {
     (version.name().rank(), version.dot.rank())
 }
 

@@ -35,6 +35,7 @@ mod seen;
 mod siblings;
 #[cfg(test)]
 mod tests;
+mod trie;
 
 use std::sync::Arc;
 
@@ -47,7 +48,7 @@ use crate::sim::{NodeId, Reading, Value};
 pub use clock::{Clock, Entry};
 pub use dots::{Actor, Dot};
 pub use seen::{Run, Seen};
-pub use siblings::{Change, Siblings};
+pub use siblings::{Change, Siblings, distinct};
 
 /// What a write says of its place among others.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -9,8 +9,12 @@ use prefetch_index::prefetch_index;
 use serde::Serializer;
 use triomphe::Arc;
 
+use super::trie::Trie;
 use super::{Actor, Dot};
 use crate::sim::{Fingerprint, Invalid, NodeId};
+
+/// A union with more runs than this is stored as a [`Trie`].
+const MOST_RUNS: usize = 64;
 
 /// A set of dots: of each actor, runs of one after the other. Mostly there is one run an actor, from 1 on: a clock. A copy
 /// shares them. It compares, prints and is saved as its runs.
@@ -20,6 +24,8 @@ pub struct Seen {
     /// All that the line does not have, if there are any.
     older: Option<Arc<[Run]>>,
     line: Option<Line>,
+    /// The whole set, in place of `older` and `line`.
+    trie: Option<Arc<Trie>>,
     /// The sum of what its dots weigh: sets are hashed far more often than they change.
     hash: u64,
 }
@@ -89,7 +95,9 @@ impl fmt::Debug for Seen {
 }
 impl PartialEq for Seen {
     fn eq(&self, other: &Self) -> bool {
-        self.hash == other.hash && self.runs() == other.runs()
+        let is_shared =
+            matches!((&self.trie, &other.trie), (Some(own), Some(other)) if Arc::ptr_eq(own, other));
+        is_shared || self.hash == other.hash && self.runs() == other.runs()
     }
 }
 impl Eq for Seen {}
@@ -175,7 +183,7 @@ impl Seen {
         let mut runs = Vec::with_capacity(all.len());
         all.into_iter().for_each(|it| push(&mut runs, it));
         let hash = runs.iter().map(Run::weight).fold(0, u64::wrapping_add);
-        Self { older: shared(&runs), line: None, hash }
+        Self { older: shared(&runs), line: None, trie: None, hash }
     }
 
     #[inline]
@@ -191,6 +199,11 @@ impl Seen {
 
     /// The runs, by actor and count.
     pub fn runs(&self) -> Cow<'_, [Run]> {
+        if let Some(trie) = &self.trie {
+            let mut runs = Vec::new();
+            trie.each_run(&mut |run| push(&mut runs, run));
+            return Cow::Owned(runs);
+        }
         let Some(line) = &self.line else { return Cow::Borrowed(self.older()) };
         let (before, after) = self.older().split_at(until(self.older(), line.dot));
         let mut runs = Vec::with_capacity(self.older().len() + line.earlier.len() + 2);
@@ -220,6 +233,7 @@ impl Seen {
     fn search(&self, dot: Dot) -> bool {
         self.line.is_some_and(|line| line.dots().any(|it| it == dot))
             || last_until(self.older(), dot).is_some_and(|it| it.has(dot))
+            || self.trie.as_ref().is_some_and(|it| it.has(dot))
     }
 
     /// Whether all of another set are among them.
@@ -234,20 +248,20 @@ impl Seen {
     /// Whether all requests among them are of one client.
     #[inline]
     pub(super) fn has_only_requests_of(&self, client: NodeId) -> bool {
-        match &self.line {
-            Some(line) => line.request.actor.node == client,
-            None => {
-                self.older().iter().take_while(|it| it.actor.is_client()).all(|it| it.actor.node == client)
-            }
+        match (&self.line, &self.trie) {
+            (Some(line), _) => line.request.actor.node == client,
+            (_, Some(trie)) => trie.actors().take_while(|it| it.is_client()).all(|it| it.node == client),
+            _ => self.older().iter().take_while(|it| it.actor.is_client()).all(|it| it.actor.node == client),
         }
     }
 
     /// The greatest count of an actor; 0 if there is none.
     #[inline]
     pub fn last(&self, actor: Actor) -> u32 {
-        match &self.line {
-            Some(line) if line.dot.actor == actor => line.dot.count,
-            Some(line) if line.request.actor == actor => line.request.count,
+        match (&self.line, &self.trie) {
+            (Some(line), _) if line.dot.actor == actor => line.dot.count,
+            (Some(line), _) if line.request.actor == actor => line.request.count,
+            (_, Some(trie)) => trie.last(actor),
             _ => {
                 let last = last_until(self.older(), Dot { actor, count: u32::MAX });
                 last.filter(|it| it.actor == actor).map_or(0, |it| it.last)
@@ -267,7 +281,7 @@ impl Seen {
     /// With the last write of a line, which is new, and other runs for what is not in that line.
     #[inline(always)]
     fn going_on(&self, older: Option<Arc<[Run]>>, line: Line) -> Self {
-        Self { older, line: Some(line), hash: self.hash_with(line.request, line.dot) }
+        Self { older, line: Some(line), trie: None, hash: self.hash_with(line.request, line.dot) }
     }
 
     /// The hash of these and one more write, which is new by both its names.
@@ -284,6 +298,9 @@ impl Seen {
 
     #[inline(never)]
     fn copy_with(&self, request: Option<Dot>, dot: Dot) -> Self {
+        if self.trie.is_some() {
+            return self.trie_union(&Self::of_dots(request.into_iter().chain([dot])));
+        }
         let runs = self.runs();
         let (requests, others) = runs.split_at(runs.iter().take_while(|it| it.actor.is_client()).count());
         let is_next = |Dot { actor, count }: &Dot| match count {
@@ -304,14 +321,29 @@ impl Seen {
                 hash = hash.wrapping_add(Run::of(dot).weight());
             }
         }
-        Self { older: shared(&all), line: None, hash }
+        Self { older: shared(&all), line: None, trie: None, hash }
     }
 
     /// Adds all of another set.
     pub fn join(&mut self, other: &Self) {
-        if !self.has_all(other) {
+        let is_large = |it: &Self| it.trie.is_some() || it.older().len() > MOST_RUNS;
+        if is_large(self) || is_large(other) {
+            *self = self.trie_union(other);
+        } else if !self.has_all(other) {
             *self = Self::of([self.runs(), other.runs()].concat());
         }
+    }
+
+    /// Returns the set of some dots, given in any order.
+    pub(super) fn of_dots(dots: impl Iterator<Item = Dot>) -> Self {
+        Self::of(dots.map(Run::of).collect())
+    }
+
+    fn trie_union(&self, other: &Self) -> Self {
+        let trie = |it: &Self| it.trie.clone().unwrap_or_else(|| Arc::new(Trie::of(&it.runs())));
+        let mut hash = self.hash;
+        let all = trie(self).union(&trie(other), &mut |run| hash = hash.wrapping_add(run.weight()));
+        Self { older: None, line: None, trie: Some(Arc::new(all)), hash }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The versions of a key that stand side by side.
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -8,8 +9,8 @@ use distlab_data::{Deserialize, Serialize};
 use serde::{Deserializer, Serializer};
 use smallvec::SmallVec;
 
-use super::list::List;
-use super::{Actor, Context, Dot, Version};
+use super::list::{List, rank};
+use super::{Actor, Clock, Context, Dot, Seen, Stamp, Version};
 use crate::sim::{Value, own};
 
 /// All versions of a key that none of the others replaces. A copy shares them. It compares, hashes, prints and is saved as
@@ -131,13 +132,7 @@ impl Siblings {
 
     /// The values, each once, without what is deleted.
     pub fn values(&self) -> Vec<Value> {
-        let mut values: Vec<Value> = Vec::with_capacity(self.versions().len());
-        for value in self.by_dot().into_iter().filter_map(|it| it.value.as_ref()) {
-            if !values.contains(value) {
-                values.push(value.clone());
-            }
-        }
-        values
+        distinct(self.by_dot().into_iter().filter_map(|it| it.value.as_ref())).collect()
     }
 
     /// What one knows who has read them all.
@@ -150,16 +145,32 @@ impl Siblings {
     }
 
     fn joined(&self) -> Context {
-        let mut contexts = self.by_dot().into_iter().map(|it| it.context());
-        let mut context = contexts.next().unwrap_or_default();
-        for Context { seen, clock, values } in contexts {
-            context.seen.join(&seen);
-            clock.entries().iter().for_each(|it| context.clock.raise(*it));
-            context
-                .values
-                .extend(values.into_iter().filter(|it| !context.values.contains(it)).collect::<Vec<_>>());
-        }
-        context
+        let versions = self.by_dot();
+        let mut sets = versions.iter().map(|it| &it.seen);
+        let mut seen = sets.next().cloned().unwrap_or_default();
+        sets.for_each(|it| seen.join(it));
+        seen.join(&Seen::of_dots(versions.iter().flat_map(|it| it.request.into_iter().chain([it.dot]))));
+        let mut clocks = versions.iter().filter_map(|it| match &it.stamp {
+            Stamp::Clock(clock) => Some(&**clock),
+            _ => None,
+        });
+        let mut clock: Clock = clocks.next().cloned().unwrap_or_default();
+        clocks.flat_map(Clock::entries).for_each(|it| clock.raise(*it));
+        let values = distinct(versions.iter().map(|it| it.value.as_ref().unwrap_or(&Value::Null))).collect();
+        Context { seen, clock, values }
+    }
+
+    /// Iterates over the versions, each with `true` if `others` holds the very same allocation. Takes linear time.
+    pub fn shared_with<'a>(&'a self, others: &'a Self) -> impl Iterator<Item = (&'a Arc<Version>, bool)> {
+        let mut others = others.versions().iter().peekable();
+        self.versions().iter().map(move |own| {
+            while let Some(other) = others.next_if(|it| Arc::ptr_eq(it, own) || rank(it) < rank(own)) {
+                if Arc::ptr_eq(other, own) {
+                    return (own, true);
+                }
+            }
+            (own, false)
+        })
     }
 
     /// The greatest count that an actor has given, as far as one can tell from here.
@@ -201,6 +212,8 @@ impl Siblings {
             && (version.follows(own) || version.replaces(own))
         {
             *own = version;
+        } else if let Some(mut change) = self.change(&version).filter(|_| self.versions().len() > 1) {
+            self.make(&mut change);
         } else if let Some(all) = self.merged(&version.into()) {
             *self = all;
         }
@@ -265,12 +278,15 @@ impl Siblings {
         if self.is_empty() {
             return Some(others.clone());
         }
-        let stays =
-            |it: &&Arc<Version>, among: &Self| !among.versions().iter().any(|other| other.replaces(it));
-        let is_new = |it: &&Arc<Version>| !self.versions().iter().any(|own| own.is(it));
-        let new: Vec<&Arc<Version>> =
-            others.versions().iter().filter(is_new).filter(|it| stays(it, self)).collect();
-        let kept: Vec<&Arc<Version>> = self.versions().iter().filter(|it| stays(it, others)).collect();
+        // No version replaces one of its own siblings, so only the versions that one side lacks are compared.
+        type Versions<'a> = SmallVec<[&'a Arc<Version>; 4]>;
+        let (mut kept, mut own) = (Versions::new(), Versions::new());
+        self.shared_with(others).for_each(|(it, shared)| if shared { kept.push(it) } else { own.push(it) });
+        let theirs: Versions<'_> = others.shared_with(self).filter(|it| !it.1).map(|it| it.0).collect();
+        let stays = |it: &Version, among: &Versions<'_>| !among.iter().any(|other| other.replaces(it));
+        let is_new = |it: &Version| !self.versions().iter().any(|own| own.is(it));
+        let new: Versions<'_> = theirs.iter().copied().filter(|it| is_new(it) && stays(it, &own)).collect();
+        kept.extend(own.iter().copied().filter(|it| stays(it, &theirs)));
         if new.is_empty() && kept.len() == self.versions().len() {
             return None;
         }
@@ -279,6 +295,12 @@ impl Siblings {
         }
         Some(Self::of(kept.into_iter().chain(new).cloned().collect()))
     }
+}
+
+/// Returns the first occurrence of each value, in order.
+pub fn distinct<'a>(values: impl Iterator<Item = &'a Value>) -> impl Iterator<Item = Value> {
+    let mut known = BTreeSet::new();
+    values.filter(move |it| known.insert(*it)).cloned()
 }
 
 /// Versions that go, and others that come.

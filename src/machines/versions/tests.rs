@@ -37,6 +37,44 @@ proptest! {
     }
 }
 
+/// Runs of all lengths, some at the greatest counts, and of servers as well as a client.
+fn runs() -> impl Strategy<Value = Vec<Run>> {
+    let first = prop_oneof![20 => 1u32..3_000, 1 => u32::MAX - 200..=u32::MAX];
+    let length = prop_oneof![20 => 0u32..3, 2 => 0u32..300, 1 => Just(u32::MAX)];
+    let run = (0u32..4, first, length).prop_map(|(node, first, length)| {
+        let actor = if node == 3 { request(9, 1).actor } else { dot(node, 1).actor };
+        Run { actor, first, last: first.saturating_add(length) }
+    });
+    prop::collection::vec(run, 0..200)
+}
+
+fn set_of(runs: &Vec<Run>) -> Seen {
+    distlab_data::read(&distlab_data::write(runs).unwrap()).unwrap()
+}
+
+proptest! {
+    /// Unions with many runs are tries; a set that is read from a file is a plain list.
+    #[test]
+    fn a_union_of_many_runs_equals_the_plain_set(parts in prop::collection::vec(runs(), 1..5), count in 1u32..4_000) {
+        let (mut seen, mut half) = (Seen::default(), Seen::default());
+        for (at, part) in parts.iter().enumerate() {
+            (if at % 2 == 0 { &mut seen } else { &mut half }).join(&set_of(part));
+        }
+        seen.join(&half);
+        let (seen, mut all) = (seen.with(Some(request(9, count)), dot(1, count)), parts.concat());
+        all.extend([request(9, count), dot(1, count)].map(|it| Run { actor: it.actor, first: count, last: count }));
+        let plain = set_of(&all);
+        prop_assert_eq!((&seen, Fingerprint::of(&seen)), (&plain, Fingerprint::of(&plain)));
+        for Run { actor, first, last } in all {
+            for count in [first - 1, first, last, last.saturating_add(1)] {
+                prop_assert_eq!(seen.has(Dot { actor, count }), plain.has(Dot { actor, count }));
+            }
+            prop_assert_eq!(seen.last(actor), plain.last(actor));
+            prop_assert_eq!(seen.has_only_requests_of(actor.node), plain.has_only_requests_of(actor.node));
+        }
+    }
+}
+
 fn request(client: u32, count: u32) -> Dot {
     Dot { actor: Actor::client(NodeId(client), 1), count }
 }
