@@ -19,7 +19,7 @@ use super::reach::Silent;
 use super::ring::Place;
 use super::shelves::Shelves;
 use crate::machines::answered::Session;
-use crate::machines::versions::{Context, Siblings};
+use crate::machines::versions::{Context, Dot, Siblings, distinct};
 use crate::sim::{Aside, Cx, NodeId, OpId, Span, Status, Value};
 
 /// How much longer than servers for each other a client waits for a server, which may have to wait for others itself.
@@ -170,6 +170,11 @@ impl Client {
         vec![("role", "client".into()), ("outstanding", outstanding.into())]
     }
 
+    /// Returns `true` if the client has received the acknowledgement of a write, or has read it.
+    pub(super) fn knows_of(&self, place: &Place, name: Dot) -> bool {
+        self.known.get(place).is_some_and(|it| it.siblings.has_seen(name))
+    }
+
     /// Asks for the next thing on a lane: to write a key, or else to read it.
     #[inline(always)]
     fn start(
@@ -254,6 +259,9 @@ impl Client {
                 }
             }
             Coordinator::Member => {
+                if skip.is_empty() && self.down.0.is_empty() && view.lost.is_empty() {
+                    return Some(ring.members()[cx.choose(ring.members().len() as u32) as usize].node);
+                }
                 let all: Vec<NodeId> = ring.members().iter().map(|it| it.node).filter(up).collect();
                 if !all.is_empty() {
                     return Some(all[cx.choose(all.len() as u32) as usize]);
@@ -263,8 +271,7 @@ impl Client {
         if let Some(first) = owners.next() {
             return Some(first);
         }
-        let order = ring.order(part);
-        order.iter().find(|it| up(it)).or_else(|| order.iter().find(|it| new(it))).copied()
+        ring.preference(part).find(up).or_else(|| ring.preference(part).find(new))
     }
 
     /// Nobody has answered for long.
@@ -363,14 +370,9 @@ fn unavailable(ask: &Ask, reached: u32, spread: bool) -> Reply {
 
 /// All values as one list, each item once.
 fn union(values: &[Value]) -> Value {
-    let mut all: Vec<Value> = Vec::new();
-    for value in values {
-        let items = if let Value::List(items) = value { &items[..] } else { std::slice::from_ref(value) };
-        for item in items {
-            if !all.contains(item) {
-                all.push(item.clone());
-            }
-        }
-    }
-    all.into_iter().collect()
+    let items = values.iter().flat_map(|value| match value {
+        Value::List(items) => &items[..],
+        _ => std::slice::from_ref(value),
+    });
+    distinct(items).collect()
 }

@@ -105,7 +105,7 @@ pub enum Repair {
     /// When it is answered.
     #[default]
     After,
-    /// Before: what is answered is then on as many nodes as a write.
+    /// Before, so that the result is on as many nodes as a write; the remaining owners afterwards.
     Before,
     /// Never.
     Off,

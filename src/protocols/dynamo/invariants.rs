@@ -32,6 +32,9 @@ pub struct Monitor {
     /// The last of them that each server has told of.
     #[serde(default)]
     heard: SortedMap<NodeId, (Place, Dot, u32)>,
+    /// The coordinator that issued the response in `told`, by key.
+    #[serde(default)]
+    coordinators: SortedMap<Place, NodeId>,
     /// What each server has kept for an owner that was away for too long.
     #[serde(default)]
     dropped: SortedMap<(Place, NodeId), Siblings>,
@@ -64,7 +67,7 @@ impl sim::Monitor<Node> for Monitor {
             None => None,
         };
         let mut say = |invariant: &'static str, place: &Place, what: String| {
-            let detail = format!("node {}: {what} (key {:?})", step.node.0, &*place.key);
+            let detail = format!("node {:?}: {what} (key {:?})", step.node, &*place.key);
             report.push(Broken { invariant: invariant.into(), detail });
         };
         if step.kind == StepKind::Edited {
@@ -89,19 +92,20 @@ impl sim::Monitor<Node> for Monitor {
             (Write::Hint(_, before), Some(place), StepKind::Handler) => {
                 let now = node.disk.hints.get(place);
                 self.check_hint(view, (step.node, server), place, (before.as_ref(), now), &mut say);
-                self.check_names(step.node, place, now.map(|it| &it.record), &mut say);
+                self.check_names(step.node, place, (None, now.map(|it| &it.record)), &mut say);
             }
             (_, Some(place), StepKind::Handler) => {
                 let now = node.disk.record(place);
                 let before = write.before(now);
                 self.check_copy(view, server, place, (before.as_ref(), now), &mut say);
-                self.check_names(step.node, place, now, &mut say);
+                self.check_names(step.node, place, (before.as_ref(), now), &mut say);
             }
             _ => {}
         });
         for place in &undone {
             self.forget_names(view, step.node, place);
-            self.check_told(view, place, &mut say);
+            self.forget_unsent_response(view, step.node, place);
+            self.check_told(view, None, place, &mut say);
         }
         if let Some(server) = server {
             if let Some(told) = &server.told
@@ -110,7 +114,8 @@ impl sim::Monitor<Node> for Monitor {
                 let (place, dot, count) = told;
                 self.heard.insert(step.node, told.clone());
                 self.told.insert(place.clone(), (*dot, *count));
-                self.check_told(view, place, &mut say);
+                self.coordinators.insert(place.clone(), step.node);
+                self.check_told(view, server.view.as_ref().map(|it| &*it.ring), place, &mut say);
             }
             self.check_rings(view, step.node, server, report);
         }
@@ -128,7 +133,7 @@ impl Monitor {
         say: Say<'_>,
     ) {
         if server.is_some_and(|it| !it.tree_agrees(place, now)) {
-            say("TreesEqualStore", place, "the tree says something else than the disk".to_owned());
+            say("TreesEqualStore", place, "the Merkle tree differs from the disk".to_owned());
         }
         let Some(before) = before else { return };
         let Some(now) = now else {
@@ -145,12 +150,12 @@ impl Monitor {
             let ring = server.and_then(|it| it.view.as_ref()).map(|it| &it.ring);
             let mut members = view.nodes().filter(|(id, _)| ring.is_none_or(|it| it.has(*id)));
             if let Some((other, _)) = members.find(|(_, node)| older(node.disk)) {
-                let what = format!("it forgets a deletion that node {} does not know of", other.0);
+                let what = format!("it drops a tombstone while node {other:?} still has an older version");
                 say("TombstonesKept", place, what);
             }
             return;
         };
-        for old in before.siblings.versions() {
+        for (old, _) in before.siblings.shared_with(&now.siblings).filter(|it| !it.1) {
             let dot = old.dot;
             let replaced = now.siblings.versions().iter().filter(|it| it.dot != dot && has(&it.seen, old));
             let is_it =
@@ -160,34 +165,56 @@ impl Monitor {
                 say(
                     "OnlyCoveredGo",
                     place,
-                    format!("{dot:?} is gone, and nobody who had seen it replaced it"),
+                    format!("{} is gone, and no write that had seen it replaced it", shown(dot)),
                 );
             }
         }
     }
 
     /// No two writes have one name.
-    fn check_names(&mut self, node: NodeId, place: &Place, now: Option<&Record>, say: Say<'_>) {
+    fn check_names(
+        &mut self,
+        node: NodeId,
+        place: &Place,
+        (before, now): (Option<&Record>, Option<&Record>),
+        say: Say<'_>,
+    ) {
         let Some(now) = now else { return };
-        for version in now.siblings.versions().iter().filter(|it| it.dot.actor.node == node) {
+        // A monitor that has begun in the middle of a run does not know the versions that were there before.
+        let is_known = |dot| self.named.contains_key(&(place.clone(), dot));
+        let own = |it: &&Arc<Version>| it.dot.actor.node == node;
+        let before =
+            before.filter(|it| it.siblings.versions().iter().find(own).is_some_and(|it| is_known(it.dot)));
+        let before = before.map(|it| it.siblings.clone()).unwrap_or_default();
+        for version in now.siblings.shared_with(&before).filter(|it| !it.1).map(|it| it.0).filter(own) {
             let named =
                 self.named.entry((place.clone(), version.dot)).or_insert_with(|| version.value.clone());
             if *named != version.value {
-                say("NamesOnce", place, format!("{:?} is the name of two writes", version.dot));
+                say("NamesOnce", place, format!("two different writes are both {}", shown(version.dot)));
             }
         }
     }
 
-    /// What a crash has undone had left for nobody: its names are free again, and an answer that waited for the disk was not given.
-    fn forget_names(&mut self, view: &View<'_, Node>, node: NodeId, place: &Place) {
-        let own = self.heard.get(&node).filter(|it| it.0 == *place).map(|it| (it.1, it.2));
-        if own.is_some() && self.told.get(place) == own.as_ref() {
+    /// A response waits for its coordinator's disk. If a crash has undone a write to the key there, the response counts only if the
+    /// client has received it.
+    fn forget_unsent_response(&mut self, view: &View<'_, Node>, crashed: NodeId, place: &Place) {
+        let Some((name, _)) = self.told.get(place) else { return };
+        let received = match (view.get)(name.actor.node).and_then(|it| it.state) {
+            Some(Node::Client(client)) => client.knows_of(place, *name),
+            _ => false,
+        };
+        if !received && self.coordinators.get(place).is_none_or(|it| *it == crashed) {
             self.told.remove(place);
         }
+    }
+
+    /// A write that a crash has undone never left its node, so its dot is free again.
+    fn forget_names(&mut self, view: &View<'_, Node>, node: NodeId, place: &Place) {
         let first = Dot { actor: Actor { node, disk: 0, turn: 1 }, count: 0 };
         let names = self.named.range((place.clone(), first)..).map(|it| it.0);
         let own = names.take_while(|it| it.0 == *place && it.1.actor.node == node);
-        let free = own.filter(|it| !view.nodes().any(|(_, node)| has_seen(node.disk, place, it.1)));
+        let disks = || (view.get)(node).into_iter().chain(view.nodes().map(|it| it.1)).map(|it| it.disk);
+        let free = own.filter(|it| !disks().any(|disk| has_seen(disk, place, it.1)));
         for name in free.cloned().collect::<Vec<_>>() {
             self.named.remove(&name);
         }
@@ -225,20 +252,27 @@ impl Monitor {
             // That it was kept may still be on its way to who has written it.
             self.dropped.insert((place.clone(), id), before.record.siblings.clone());
             if server.is_none_or(|it| !it.lets_go(*owner, place)) {
-                say("HintsKept", place, format!("what node {} has missed is gone", owner.0));
+                say("HintsKept", place, format!("it drops a hint that node {owner:?} has not received"));
             }
         }
     }
 
     /// What a client was told of is on as many disks as it was told, or was replaced there.
-    fn check_told(&self, view: &View<'_, Node>, place: &Place, say: Say<'_>) {
+    fn check_told(&self, view: &View<'_, Node>, first: Option<&Ring>, place: &Place, say: Say<'_>) {
         let Some((dot, count)) = self.told.get(place) else { return };
         let dropped = |id: NodeId| self.dropped.get(&(place.clone(), id)).is_some_and(|it| it.has_seen(*dot));
         let has =
             |(id, node): &(NodeId, sim::NodeView<'_, Node>)| has_seen(node.disk, place, *dot) || dropped(*id);
-        let found = view.nodes().filter(has).count();
+        // The owners are looked at first, so that the cost does not depend on the size of the cluster.
+        let owners = first.map_or(&[][..], |ring| ring.owners(ring.part(place.hash)));
+        let owners = owners.iter().filter_map(|id| Some((*id, (view.get)(*id)?)));
+        if owners.filter(has).count() >= *count as usize {
+            return;
+        }
+        let found = view.nodes().filter(has).take(*count as usize).count();
         if found < *count as usize {
-            let what = format!("{dot:?} was answered, and is on {found} disks instead of {count}");
+            let what =
+                format!("{} was acknowledged, and is on {found} disks instead of {count}", shown(*dot));
             say("AnsweredKept", place, what);
         }
     }
@@ -261,11 +295,16 @@ impl Monitor {
                 writer.writes().any(|it| it == reader.reads())
             };
             if !meet(own, theirs) || !meet(theirs, own) {
-                let detail = format!("nodes {} and {} go by rings that do not meet", id.0, other.0);
+                let detail = format!("nodes {id:?} and {other:?} use rings whose quorums need not intersect");
                 report.push(Broken { invariant: "RingsMeet".into(), detail });
             }
         }
     }
+}
+
+/// Describes a dot for a message.
+fn shown(Dot { actor, count }: Dot) -> String {
+    format!("write {count} of {} {:?}", if actor.is_client() { "client" } else { "node" }, actor.node)
 }
 
 /// How many changes of members are made, as far as a server knows.

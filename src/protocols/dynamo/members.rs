@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
-use super::ring::{Member, Plan, Ring, Step};
+use super::ring::{Member, Ring, Step};
 use crate::gossip::Facts as Gossiped;
 use crate::sim::{NodeId, SortedMap, SortedSet};
 
@@ -106,16 +106,18 @@ pub fn progress(facts: &Facts, node: NodeId) -> (u32, u32) {
 
 /// The ring after one more change; none if it makes no sense.
 pub fn after(ring: &Ring, change: &Change) -> Option<Ring> {
-    let known = ring.has(change.member.node);
-    if known == change.joins {
+    shared_after(ring, change).map(Arc::unwrap_or_clone)
+}
+
+/// Like [`after`], but builds the ring only once for all nodes.
+fn shared_after(ring: &Ring, change: &Change) -> Option<Arc<Ring>> {
+    if ring.has(change.member.node) == change.joins {
         return None;
     }
-    let step = match change.joins {
+    ring.after(match change.joins {
         true => Step::Join(change.member.clone()),
         false => Step::Leave(change.member.node),
-    };
-    let steps = ring.plan().steps.iter().cloned().chain([step]).collect();
-    Ring::try_from(Plan { steps, ..ring.plan().clone() }).ok()
+    })
 }
 
 impl View {
@@ -132,7 +134,7 @@ impl View {
             if self.next.is_none() {
                 let Some(Fact::Change(change)) = facts.get(&Topic::Change(number)) else { return };
                 // One that makes no sense changes nothing.
-                let ring = after(&self.ring, change).map_or_else(|| self.ring.clone(), Arc::new);
+                let ring = shared_after(&self.ring, change).unwrap_or_else(|| self.ring.clone());
                 self.next = Some(Next { change: change.clone(), ring, step: 0 });
             }
             let steps = self.concerned().map(|node| match progress(facts, node) {

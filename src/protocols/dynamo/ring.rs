@@ -5,7 +5,7 @@
 //! strategy, section 6.2); without partitions each key goes by its own place (the first).
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use distlab_data::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use crate::machines::hashing::ring::Hash as HashFunction;
 use crate::machines::hashing::ring::hashring::Settings;
 use crate::machines::hashing::ring::tokens::Rule;
 use crate::machines::hashing::ring::{self, HashRing, Placement, Server};
-use crate::sim::{Invalid, NodeId};
+use crate::sim::{Invalid, NodeId, SortedSet};
 
 /// A node that may own keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -128,6 +128,17 @@ pub struct Ring {
     slots: Vec<usize>,
     /// Of each part its owners, `n` each.
     owners: Vec<NodeId>,
+    successor: Successor,
+}
+
+/// Cache of the last result of [`Ring::after`].
+#[derive(Debug, Default)]
+struct Successor(Mutex<Weak<Ring>>);
+
+impl Clone for Successor {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
 }
 
 impl PartialEq for Ring {
@@ -174,30 +185,32 @@ impl TryFrom<Plan> for Ring {
         let rule = if plan.even { Rule::Even } else { Rule::Hashed };
         let hash = HashFunction::Xxh3;
         let settings = Settings { bits: 64, hash, vnodes: plan.tokens, rule, seed: 0, decimal: false };
-        let server = |it: &Member| Server {
-            rack: it.rack.as_deref().map(str::to_owned),
-            ..Server::new(it.name.as_ref())
-        };
         let mut members = plan.members.to_vec();
         let mut ring = HashRing::new(settings, members.iter().map(server).collect()).map_err(invalid)?;
         for step in &plan.steps {
-            match step {
-                Step::Join(member) => {
-                    ring.add(vec![server(member)]).map_err(invalid)?;
-                    members.push(member.clone());
-                }
-                Step::Leave(node) => {
-                    let Some(at) = members.iter().position(|it| it.node == *node) else { continue };
-                    ring.remove(&[members.remove(at).name.as_ref().to_owned()]).map_err(invalid)?;
-                }
-            }
+            apply(step, &mut members, &mut ring)?;
         }
-        let (ends, slots) = parts(&plan, &ring)?;
-        let walk = ring.walk(plan.n as usize, true).map_err(invalid)?;
-        let owners = slots.iter().flat_map(|slot| walk.from(*slot)).map(|it| members[it as usize].node);
-        let owners = owners.collect();
-        Ok(Self { plan, members, ring, ends, slots, owners })
+        Self::of(plan, members, ring)
     }
+}
+
+fn server(member: &Member) -> Server {
+    Server { rack: member.rack.as_deref().map(str::to_owned), ..Server::new(member.name.as_ref()) }
+}
+
+/// Adds or removes a member.
+fn apply(step: &Step, members: &mut Vec<Member>, ring: &mut HashRing) -> Result<(), Invalid> {
+    match step {
+        Step::Join(member) => {
+            ring.add(vec![server(member)]).map_err(invalid)?;
+            members.push(member.clone());
+        }
+        Step::Leave(node) => {
+            let Some(at) = members.iter().position(|it| it.node == *node) else { return Ok(()) };
+            ring.remove(&[members.remove(at).name.as_ref().to_owned()]).map_err(invalid)?;
+        }
+    }
+    Ok(())
 }
 
 /// The last place of every part of the ring that has the same owners, and the token that each goes by.
@@ -217,6 +230,15 @@ fn parts(plan: &Plan, ring: &HashRing) -> Result<(Vec<u64>, Vec<usize>), Invalid
 }
 
 impl Ring {
+    /// Assigns the partitions of a ring to which all steps of `plan` have been applied.
+    fn of(plan: Plan, members: Vec<Member>, ring: HashRing) -> Result<Self, Invalid> {
+        let (ends, slots) = parts(&plan, &ring)?;
+        let walk = ring.walk(plan.n as usize, true).map_err(invalid)?;
+        let owners = slots.iter().flat_map(|slot| walk.from(*slot)).map(|it| members[it as usize].node);
+        let owners = owners.collect();
+        Ok(Self { plan, members, ring, ends, slots, owners, successor: Successor::default() })
+    }
+
     /// What it is made of.
     pub fn plan(&self) -> &Plan {
         &self.plan
@@ -229,7 +251,9 @@ impl Ring {
 
     /// Whether a node is a member.
     pub fn has(&self, node: NodeId) -> bool {
-        self.members.iter().any(|it| it.node == node)
+        // Until a member leaves, a node's id is usually its index.
+        let guess = self.members.get(node.index());
+        guess.into_iter().chain(&self.members).any(|it| it.node == node)
     }
 
     /// N: how many nodes own each key.
@@ -274,11 +298,31 @@ impl Ring {
 
     /// The owners of a part, and after them all others in the order in which they stand in for those.
     pub fn order(&self, part: usize) -> Vec<NodeId> {
+        self.preference(part).collect()
+    }
+
+    /// Iterates over [`order`](Self::order) lazily: a request needs only the first few nodes, however large the ring is.
+    pub(super) fn preference(&self, part: usize) -> impl Iterator<Item = NodeId> {
         let owners = self.owners(part);
-        let walk = self.ring.walk(self.members.len(), false);
-        let all = walk.map(|it| it.from(self.slots[part])).unwrap_or_default();
-        let others = all.into_iter().map(|it| self.members[it as usize].node);
-        owners.iter().copied().chain(others.filter(|it| !owners.contains(it))).collect()
+        let (before, after) = self.ring.owners().split_at(self.slots[part]);
+        let mut met = SortedSet::new();
+        let members = after.iter().chain(before).filter(move |it| met.insert(**it)).take(self.members.len());
+        let others = members.map(|it| self.members[*it as usize].node).filter(|it| !owners.contains(it));
+        owners.iter().copied().chain(others)
+    }
+
+    /// Returns the ring after one more step. All nodes that share this ring share the result, too.
+    pub(super) fn after(&self, step: Step) -> Option<Arc<Self>> {
+        let build = || {
+            let (mut plan, mut members, mut ring) =
+                (self.plan.clone(), self.members.clone(), self.ring.clone());
+            apply(&step, &mut members, &mut ring).ok()?;
+            plan.steps.push(step.clone());
+            Self::of(plan, members, ring).ok().map(Arc::new)
+        };
+        let mut cached = self.successor.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = cached.upgrade().filter(|it| it.plan.steps.last() == Some(&step));
+        known.or_else(build).inspect(|it| *cached = Arc::downgrade(it))
     }
 }
 

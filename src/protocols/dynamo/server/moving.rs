@@ -37,10 +37,15 @@ impl Server {
         }
         let now = (view.made, view.next.as_ref().map(|it| it.step >= 2));
         let is_lost = view.lost.contains(&cx.id);
-        let members: Vec<NodeId> = view.members().into_keys().filter(|it| *it != cx.id).collect();
+        if is_lost {
+            self.gossip.peers.clear(); // the other members ignore a lost node
+        } else if now != before || self.gossip.peers.is_empty() {
+            let members = view.writes().flat_map(|it| it.members()).map(|it| it.node);
+            self.gossip.peers = members.filter(|it| *it != cx.id).collect();
+            self.gossip.peers.sort();
+            self.gossip.peers.dedup();
+        }
         self.view = Some(view);
-        // Nobody listens to one who is lost.
-        self.gossip.peers = if is_lost { Vec::new() } else { members };
         if now != before {
             // Other rings count from now on.
             self.since = self.count;

@@ -29,6 +29,11 @@ impl Reading {
         all
     }
 
+    /// Returns the first node that answered after the coordinator.
+    fn fastest(&self, coordinator: NodeId) -> NodeId {
+        self.answers.get(1).or(self.answers.first()).map_or(coordinator, |it| it.0)
+    }
+
     fn is_enough(&self, ask: &Ask) -> bool {
         let owners = self.home.owners();
         let primaries = self.answers.iter().filter(|it| owners.contains(&it.0)).count();
@@ -93,15 +98,15 @@ impl Server {
         if !reading.told {
             reading.told = true;
             if enough && self.config.repair == Repair::Before {
-                return self.repair_before(cx, request);
+                self.repair_before(cx, request.asker, request.ask.clone(), reading);
+            } else {
+                let reached = reading.answers.len() as u32;
+                let answer = match enough {
+                    true => Answer::Got { siblings: reading.found(), fastest: reading.fastest(cx.id) },
+                    false => Answer::Unavailable { reached, spread: false },
+                };
+                self.answer(cx, request.asker, &request.ask, answer);
             }
-            let fastest = reading.answers.get(1).or(reading.answers.first()).map_or(cx.id, |it| it.0);
-            let reached = reading.answers.len() as u32;
-            let answer = match enough {
-                true => Answer::Got { siblings: reading.found(), fastest },
-                false => Answer::Unavailable { reached, spread: false },
-            };
-            self.answer(cx, request.asker, &request.ask, answer);
         }
         if !request.waits.is_empty() {
             return self.keep(cx, number, request);
@@ -113,20 +118,20 @@ impl Server {
         self.one_less(cx);
     }
 
-    /// What is answered must be on as many nodes as a write: then no later read sees less.
-    fn repair_before(&mut self, cx: &mut Cx<'_, Node>, request: Request) {
-        let Request { asker, ask, work: Work::Read(reading), .. } = request else { return };
-        let siblings = reading.found();
-        let fastest = reading.answers.get(1).or(reading.answers.first()).map_or(cx.id, |it| it.0);
+    /// Answers a read once its result is on as many nodes as a write, so that no later read sees less. The read itself stays open:
+    /// owners outside its quorum are repaired afterwards, or they would stay behind for good.
+    fn repair_before(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>, reading: &mut Reading) {
+        let (siblings, fastest) = (reading.found(), reading.fastest(cx.id));
         let have = reading.answers.iter().filter(|it| it.1 == siblings).map(|it| it.0);
         let stored: Nodes = have.collect();
         let answer = Answer::Got { siblings: siblings.clone(), fastest };
         let homes = self.homes(&ask);
         // Hints will go: only owners count here.
         if siblings.is_empty() || self.count(&ask).is_enough(&homes, &[], &stored) {
-            self.answer(cx, asker, &ask, answer);
-            return self.one_less(cx);
+            return self.answer(cx, asker, &ask, answer);
         }
+        // The write below repairs those that have answered.
+        reading.answers.iter_mut().for_each(|it| it.1 = siblings.clone());
         let packet = Packet::to_store(ask.place.clone(), siblings);
         let involved = self.involved(cx.id, &homes);
         let stands = involved.stands.iter().copied().filter(|it| stored.contains(&it.0)).collect();

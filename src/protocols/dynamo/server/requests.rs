@@ -107,6 +107,20 @@ impl Home {
     pub fn order(&self) -> Vec<NodeId> {
         self.ring.order(self.part as usize)
     }
+
+    /// Returns the prefix of [`order`](Self::order) that has a reachable stand-in for every owner, or all of it.
+    fn candidates(&self, is_up: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
+        let mut order = self.ring.preference(self.part as usize);
+        let mut found: Vec<NodeId> = order.by_ref().take(self.n as usize).collect();
+        let mut wanted = self.n;
+        while wanted > 0
+            && let Some(node) = order.next()
+        {
+            found.push(node);
+            wanted -= u32::from(is_up(node));
+        }
+        found
+    }
 }
 
 /// How many owners take part in what asks for so many; 0: all.
@@ -185,7 +199,7 @@ impl Server {
         let home = Home::of(self.view().reads(), &ask.place, n);
         let is_up = |node: &NodeId| *node == own || !self.down.has(*node) && !ask.skip.contains(node);
         let stands_in = self.config.sloppy && self.config.hints != Hints::Off && self.view().ring.has(own);
-        let order = if stands_in { home.order() } else { home.owners().to_vec() };
+        let order = if stands_in { home.candidates(|it| is_up(&it)) } else { home.owners().to_vec() };
         let mut reachable = order.into_iter().filter(is_up).take(home.n as usize);
         let Some(first) = reachable.next() else {
             return self.answer(cx, asker, &ask, Answer::Unavailable { reached: 0, spread: false });
@@ -248,7 +262,8 @@ impl Server {
                 }
             }
             if !owners.iter().all(|it| is_up(*it)) {
-                found.stands.extend(stand_ins(self.config.hints, &home.order(), owners.len(), own, is_up));
+                let order = home.candidates(is_up);
+                found.stands.extend(stand_ins(self.config.hints, &order, owners.len(), own, is_up));
             }
         }
         found.stands.dedup();
