@@ -147,6 +147,10 @@ impl Service {
         self.sealed.clear();
         self.unheard.clear();
         let register = &cx.disk().register;
+        // This node may have missed a restart that another one has handled: a request to join from before it is obsolete.
+        for member in register.decided.members().filter(|it| it.incarnation > 1) {
+            self.detector.end(member.node, member.incarnation - 1);
+        }
         let known = self.config.servers.iter().copied().chain(cx.disk().left_out.iter().map(|it| it.node));
         let known: SortedSet<NodeId> = known.chain(register.decided.members().map(|it| it.node)).collect();
         if register.epoch > 1 && !register.is_changing() {

@@ -19,7 +19,7 @@ use super::{Client, Disk, Kept, Log, Node, Server, Write};
 use crate::configuration::Scheme;
 use crate::machines::answered::Session;
 use crate::machines::configuration::Member;
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
+use crate::sim::{self, Aside, Broken, NodeId, SortedMap, SortedSet, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -32,6 +32,69 @@ pub struct Monitor {
     answered: Option<(u64, Session)>,
     /// Every server's copy of the state.
     copies: SortedMap<NodeId, Seen>,
+    #[serde(skip)]
+    index: Aside<Index>,
+}
+
+/// Caches that keep the cost of a check independent of the number of clients and the length of logs.
+#[derive(Clone, Debug, Default)]
+struct Index {
+    /// Number of nodes that have been indexed.
+    len: u32,
+    /// The nodes that are not known to be clients.
+    hosts: SortedSet<NodeId>,
+    /// By client and lane: its latest sequence number, and the lowest index at which a log has had that request.
+    placed: SortedMap<(NodeId, u32), (u64, u64)>,
+    /// The members when the logs of all pairs were last compared.
+    compared: Vec<Member>,
+}
+
+impl Index {
+    /// Indexes the nodes that were added since the last step.
+    fn catch_up(&mut self, view: &View<'_, Node>) {
+        for id in (std::mem::replace(&mut self.len, view.len)..view.len).map(NodeId) {
+            if let Some(node) = (view.get)(id).filter(|it| !matches!(it.state, Some(Node::Client(_)))) {
+                self.hosts.insert(id);
+                self.place(&node.disk.own().log, 0);
+            }
+        }
+    }
+
+    /// Indexes the entries of a log from `from` on.
+    fn place(&mut self, log: &Log, from: u64) {
+        for index in from.max(log.before() + 1)..=log.last() {
+            let Some(Session { client, lane, seq }) = log.get(index).map(|it| it.session) else { return };
+            let known = self.placed.entry((client, lane)).or_insert((seq, index));
+            if seq > known.0 || seq == known.0 && index < known.1 {
+                *known = (seq, index);
+            }
+        }
+    }
+
+    /// Returns the first index of a request in a log, which may have it several times.
+    fn first_of(&self, log: &Log, session: Session) -> Option<u64> {
+        let has_it = |index: &u64| log.get(*index).is_some_and(|it| it.session == session);
+        let placed = self.placed.get(&(session.client, session.lane)).filter(|it| it.0 == session.seq);
+        placed.map(|it| it.1).filter(has_it).or_else(|| (log.before() + 1..=log.last()).find(has_it))
+    }
+
+    /// Returns the members that serve.
+    fn members(&self, view: &View<'_, Node>) -> Vec<Member> {
+        let hosts = || self.hosts.iter().filter_map(|id| Some((*id, (view.get)(*id)?)));
+        let decided = hosts().filter_map(|(_, node)| match node.disk {
+            Disk::Service(disk) => Some(&disk.register.decided),
+            Disk::Own(_) => None,
+        });
+        let serves = |(node, it): (NodeId, sim::NodeView<'_, Node>)| match it.state {
+            Some(Node::Server(server)) => {
+                server.office.as_ref().filter(|it| it.at.is_some())?;
+                Some(Member { node, incarnation: it.disk.own().incarnation })
+            }
+            _ => None,
+        };
+        let service = decided.max_by_key(|it| it.epoch).map(|it| it.serving.clone());
+        service.unwrap_or_else(|| hosts().filter_map(serves).collect())
+    }
 }
 
 /// A copy of the state after the last step of its server.
@@ -53,8 +116,12 @@ impl sim::Monitor<Node> for Monitor {
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {
         let Some(node) = (view.get)(step.node) else { return };
+        self.index.catch_up(view);
         match node.state {
-            Some(Node::Client(client)) => return self.note_answered(view, step.node, client, report),
+            Some(Node::Client(client)) => {
+                self.index.hosts.remove(&step.node);
+                return self.note_answered(view, step.node, client, report);
+            }
             Some(Node::Server(server)) => {
                 self.check_ends(step.node, server, report);
                 self.check_copy(step, server, node.disk.own(), report);
@@ -63,8 +130,11 @@ impl sim::Monitor<Node> for Monitor {
             Some(Node::Service(_)) | None => drop(self.open.remove(&step.node)),
         }
         if let Some(from) = rewritten(step) {
-            let members = members(view);
-            check_logs(view, &members, step.node, from, report);
+            self.index.place(&node.disk.own().log, from);
+            let members = self.index.members(view);
+            let all_pairs = from == u64::MAX || members != self.index.compared;
+            check_logs(view, &members, (step.node, from), all_pairs, report);
+            self.index.compared.clone_from(&members);
             self.check_answered(view, &members, report);
         }
     }
@@ -80,7 +150,7 @@ impl Monitor {
             let epoch = office.epoch();
             let other = *self.ends.entry((epoch, last)).or_insert(id);
             if other != id {
-                let detail = format!("nodes {} and {} are both the {name} of epoch {epoch}", other.0, id.0);
+                let detail = format!("nodes {other:?} and {id:?} are both the {name} of epoch {epoch}");
                 report.push(broken("OnePrimary", detail));
             }
         }
@@ -108,7 +178,7 @@ impl Monitor {
         let done = count.saturating_sub(seen.count);
         (seen.applied, seen.count) = (applied, count);
         if !(new..=new + unsure).contains(&done) {
-            let detail = format!("node {} has carried out {done} requests where {new} were new", step.node.0);
+            let detail = format!("node {:?} has executed {done} requests where {new} were new", step.node);
             report.push(broken("CarriedOutOnce", detail));
         }
     }
@@ -123,16 +193,17 @@ impl Monitor {
     ) {
         let now: Vec<Session> = client.open().collect();
         let before = self.open.insert(id, now.clone()).unwrap_or_default();
-        for session in before.into_iter().filter(|it| !now.contains(it)) {
-            let members = members(view);
+        // Both lists are in the order of lanes.
+        for session in before.into_iter().filter(|it| now.binary_search(it).is_err()) {
+            let members = self.index.members(view);
             let logs = members.iter().filter_map(|it| kept(view, *it).map(|own| (it.node, &own.log)));
             for (node, log) in logs {
-                match first_of(log, session) {
+                match self.index.first_of(log, session) {
                     Some(index) if self.answered.is_none_or(|it| it.0 < index) => {
                         self.answered = Some((index, session));
                     }
                     None if log.before() == 0 && client.config.ordered => {
-                        let detail = format!("node {} serves without a request that was answered", node.0);
+                        let detail = format!("node {node:?} serves without a request that was acknowledged");
                         report.push(broken("AcknowledgedKept", detail));
                     }
                     _ => {}
@@ -149,19 +220,11 @@ impl Monitor {
             let has = own.log.before() >= index || own.log.get(index).is_some_and(|it| it.session == session);
             if !has {
                 let detail =
-                    format!("node {} serves without request {index}, which was answered", member.node.0);
+                    format!("node {:?} serves without request {index}, which was acknowledged", member.node);
                 report.push(broken("AcknowledgedKept", detail));
             }
         }
     }
-}
-
-/// The first number of a request in a log that may have it several times: most likely among the last.
-fn first_of(log: &Log, session: Session) -> Option<u64> {
-    let (first, last) = (log.before() + 1, log.last());
-    let late = first.max(last.saturating_sub(4_096));
-    let named = |index: &u64| log.get(*index).is_some_and(|it| it.session == session);
-    (late..=last).find(named).or_else(|| (first..late).find(named))
 }
 
 /// From which number on a step has changed a log; greater than all if others serve than before.
@@ -176,53 +239,38 @@ fn rewritten(step: &Step<'_, Node>) -> Option<u64> {
     from.or((step.kind == StepKind::Edited).then_some(0))
 }
 
-/// Those who serve.
-fn members(view: &View<'_, Node>) -> Vec<Member> {
-    let decided = view.nodes().filter_map(|(_, node)| match node.disk {
-        Disk::Service(disk) => Some(&disk.register.decided),
-        Disk::Own(_) => None,
-    });
-    let service = decided.max_by_key(|it| it.epoch).map(|it| it.serving.clone());
-    service.unwrap_or_else(|| {
-        let serves = |(node, it): (NodeId, sim::NodeView<'_, Node>)| match it.state {
-            Some(Node::Server(server)) => {
-                server.office.as_ref().filter(|it| it.at.is_some())?;
-                Some(Member { node, incarnation: it.disk.own().incarnation })
-            }
-            _ => None,
-        };
-        view.nodes().filter_map(serves).collect()
-    })
-}
-
 /// What a member has, unless that life of it is over or its disk was damaged.
 fn kept<'a>(view: &View<'a, Node>, member: Member) -> Option<&'a Kept> {
     let own = (view.get)(member.node)?.disk.own();
     (own.incarnation == member.incarnation && own.since != NEVER).then_some(own)
 }
 
-/// The logs of those who serve agree as far as both go; that of `changed` was as it is only before `from`.
+/// Checks that the logs of members agree as far as both go. The log of `changed` is new from index `from` on; pairs without it are
+/// compared only with `all_pairs`.
 fn check_logs(
     view: &View<'_, Node>,
     members: &[Member],
-    changed: NodeId,
-    from: u64,
+    (changed, from): (NodeId, u64),
+    all_pairs: bool,
     report: &mut Vec<Broken>,
 ) {
-    for (at, one) in members.iter().enumerate() {
-        for other in &members[at + 1..] {
-            let (Some(a), Some(b)) = (kept(view, *one), kept(view, *other)) else { continue };
-            let last = a.log.last().min(b.log.last());
-            let first = if [one.node, other.node].contains(&changed) { from } else { last };
-            let first = first.min(last).max(a.log.before().max(b.log.before()) + 1);
-            let name = |own: &Kept, index| own.log.get(index).map(|it| it.session);
-            if let Some(index) = (first..=last).find(|index| name(a, *index) != name(b, *index)) {
-                let (one, other) = (one.node.0, other.node.0);
-                report.push(broken(
-                    "PrefixLogs",
-                    format!("nodes {one} and {other} have other requests {index}"),
-                ));
-            }
+    let logs: Vec<_> = members.iter().filter_map(|it| Some((it.node, &kept(view, *it)?.log))).collect();
+    let mut compare = |(one, a): (NodeId, &Log), (other, b): (NodeId, &Log)| {
+        let last = a.last().min(b.last());
+        let first = if [one, other].contains(&changed) { from } else { last };
+        let first = first.min(last).max(a.before().max(b.before()) + 1);
+        let name = |log: &Log, index| log.get(index).map(|it| it.session);
+        if let Some(index) = (first..=last).find(|index| name(a, *index) != name(b, *index)) {
+            let detail = format!("nodes {one:?} and {other:?} have different requests at index {index}");
+            report.push(broken("PrefixLogs", detail));
+        }
+    };
+    let own = logs.iter().position(|it| it.0 == changed);
+    for (at, one) in logs.iter().enumerate() {
+        match own {
+            _ if all_pairs || own == Some(at) => logs[at + 1..].iter().for_each(|it| compare(*one, *it)),
+            Some(own) if own > at => compare(*one, logs[own]),
+            _ => {}
         }
     }
 }
@@ -233,9 +281,10 @@ fn check_links(view: &View<'_, Node>, id: NodeId, server: &Server, report: &mut 
     for link in office.below.iter().filter(|it| !it.joins && server.config.scheme != Scheme::Active) {
         let Some(own) = kept(view, link.member).filter(|it| it.promise <= office.epoch()) else { continue };
         if let Some(stored) = link.stored.filter(|it| *it > own.log.last()) {
-            let (other, last) = (link.member.node.0, own.log.last());
-            let detail =
-                format!("node {} does not keep for node {other} what is between {last} and {stored}", id.0);
+            let (other, last) = (link.member.node, own.log.last());
+            let detail = format!(
+                "node {id:?} assumes that node {other:?} has {stored} requests, but it has only {last}"
+            );
             report.push(broken("SentKept", detail));
         }
     }

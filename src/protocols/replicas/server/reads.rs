@@ -32,6 +32,17 @@ pub struct Waiting {
     pub leased: bool,
 }
 
+impl Waiting {
+    /// Sends the requests that have no response yet.
+    fn send_requests(&self, cx: &mut Cx<'_, Node>, office: &Office) {
+        let (epoch, read) = (office.epoch(), self.number);
+        if let Some(tail) = office.told.config.serving.last().filter(|_| self.version) {
+            cx.send_at_once(tail.node, Msg::Version { epoch, read });
+        }
+        self.asked.iter().for_each(|node| cx.send_at_once(*node, Msg::Confirm { epoch, read }));
+    }
+}
+
 /// Who it is.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Asker {
@@ -93,21 +104,19 @@ impl Server {
         let authority = if reads { self.config.authority } else { Authority::Trust };
         let index = if self.is_levelled() || weak { 0 } else { self.applied };
         let Some(office) = &self.office else { return };
-        self.waited += 1;
-        let number = self.waited;
-        let mut asked = Vec::new();
-        if version && let Some(tail) = office.told.config.serving.last() {
-            let epoch = office.epoch();
-            cx.send_at_once(tail.node, Msg::Version { epoch, read: number });
-        } else if authority == Authority::Confirm {
-            asked = self.others(cx.id);
-            let epoch = office.epoch();
-            asked.iter().for_each(|node| cx.send_at_once(*node, Msg::Confirm { epoch, read: number }));
+        // A retry continues the round in progress. If it began a new one, none would end while retries come within a round trip.
+        let in_progress =
+            |it: &&Waiting| it.asker == asker && (it.version && version || !it.asked.is_empty());
+        if let Some(waiting) = self.waiting.iter().find(in_progress) {
+            return waiting.send_requests(cx, office);
         }
+        self.waited += 1;
+        let asked = if authority == Authority::Confirm && !version { self.others(cx.id) } else { Vec::new() };
         let leased = authority == Authority::Lease && !version;
-        // Who has waited long asks again.
-        self.waiting.retain(|it| it.asker != asker);
-        self.waiting.push(Waiting { number, asker, index, version, asked, leased });
+        let waiting = Waiting { number: self.waited, asker, index, version, asked, leased };
+        waiting.send_requests(cx, office);
+        self.waiting.retain(|it| it.asker != waiting.asker);
+        self.waiting.push(waiting);
         self.serve_waiting(cx);
     }
 
