@@ -254,6 +254,11 @@ impl Node {
         matches!(self.detector, Detector::Phi(_))
     }
 
+    /// Returns the nodes of which some incarnation is known to have ended.
+    pub fn crashed(&self) -> impl Iterator<Item = &NodeId> {
+        self.over.keys()
+    }
+
     /// What it takes somebody for.
     pub fn standing(&self, member: Member) -> Standing {
         let Member { node, incarnation } = member;

@@ -22,8 +22,8 @@ pub fn within_bound<P: Protocol>(view: &View<'_, P>, step: &Step<'_, P>, report:
     let error = i128::from(believed.time) - i128::from(now);
     if error.unsigned_abs() > u128::from(within) {
         let detail = format!(
-            "node {} takes {} ns for the time, off by at most {within} ns; it is {now} ns, {error} ns off",
-            step.node.0, believed.time
+            "node {:?} estimates the time as {} ns with error bound {within} ns; it is {now} ns, an error of {error} ns",
+            step.node, believed.time
         );
         report.push(Broken { invariant: "ErrorBound".into(), detail });
     }
@@ -71,7 +71,7 @@ impl Progress {
         if !allowed {
             let word = if steps == before.steps { "slews" } else { "steps" };
             let detail =
-                format!("node {} {word} by {change} ns in {} ns", step.node.0, reading - before.reading);
+                format!("node {:?} {word} by {change} ns in {} ns", step.node, reading - before.reading);
             report.push(Broken { invariant: "SlewRate".into(), detail });
         }
     }

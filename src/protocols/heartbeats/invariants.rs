@@ -45,7 +45,8 @@ impl sim::Monitor<Node> for Monitor {
             // If none has counted in between, the last silence was one that ended a suspicion, too.
             let is_second = self.ended.insert(pair, now) == Some(before);
             if now > before && !is_second {
-                let detail = format!("node {} counts the silence of node {}", step.node.0, pair.1.0);
+                let detail =
+                    format!("node {:?} counts an outage of node {:?} as an interval", step.node, pair.1);
                 report.push(Broken { invariant: "PausesDoNotCount".into(), detail });
             }
         }
@@ -56,10 +57,10 @@ impl sim::Monitor<Node> for Monitor {
 
 /// Nobody who is up is taken for down in this life.
 fn check_accuracy(view: &View<'_, Node>, id: NodeId, node: &Node, report: &mut Vec<Broken>) {
-    for subject in &node.config.peers {
+    for subject in node.detector.crashed() {
         let Some(other) = (view.get)(*subject).filter(|it| it.state.is_some()) else { continue };
         if node.knows_over(*subject, other.incarnation) {
-            let detail = format!("node {} takes node {} for down, which is up", id.0, subject.0);
+            let detail = format!("node {id:?} considers node {subject:?} down, but it is up");
             report.push(Broken { invariant: "StrongAccuracy".into(), detail });
         }
     }

@@ -38,8 +38,10 @@ impl sim::Monitor<Node> for Monitor {
             }
         };
         if !sound {
-            let detail =
-                format!("node {} is of stratum {} by {:?}", step.node.0, node.stratum(), node.system);
+            let source = node.system.as_ref().map_or("no upstream".to_owned(), |it| {
+                format!("upstream {:?} of stratum {}", it.upstream, it.upstream_stratum)
+            });
+            let detail = format!("node {:?} has stratum {} with {source}", step.node, node.stratum());
             report.push(Broken { invariant: "Stratum".into(), detail });
         }
     }

@@ -9,7 +9,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::message::{Incarnation, Standing};
 use super::{Known, Node};
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, View};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];
@@ -29,18 +29,25 @@ impl sim::Monitor<Node> for Monitor {
             self.knew.remove(&step.node);
             return;
         };
+        let is_known = step.kind == StepKind::Handler && self.knew.contains_key(&step.node);
         let knew = self.knew.entry(step.node).or_default();
-        for (about, Known { incarnation, standing, .. }) in &node.members {
+        let mut check = |(about, Known { incarnation, standing, .. }): (&NodeId, &Known)| {
             let before = knew.insert(*about, (*incarnation, *standing));
             if before == Some((*incarnation, *standing)) {
-                continue;
+                return;
             }
             if before.is_some_and(|before| before > (*incarnation, *standing)) {
-                let detail = format!("node {} goes back on what it knew of node {}", step.node.0, about.0);
+                let detail =
+                    format!("node {:?} replaces its entry for node {about:?} by an older one", step.node);
                 report.push(Broken { invariant: "KnowledgeGrows".into(), detail });
             }
             check_ahead(view, step.node, *about, *incarnation, report);
+        };
+        if let Some(changed) = node.changed.as_ref().filter(|_| is_known) {
+            // After its start, a node's own incarnation only grows: others cannot have got ahead of it in this step.
+            return changed.iter().filter_map(|it| node.members.get_key_value(it)).for_each(check);
         }
+        node.members.iter().for_each(&mut check);
         // Who begins anew must be ahead of what others know.
         for (other, knew) in &self.knew {
             if let Some((known, _)) = knew.get(&step.node) {
@@ -62,7 +69,10 @@ fn check_ahead(
     let own = is_real.then(|| (view.get)(about)).flatten().and_then(|it| it.state).map(|it| it.incarnation);
     let Some(own) = own else { return };
     if known > own {
-        let detail = format!("node {} knows of {known:?} of node {}, which is at {own:?}", id.0, about.0);
+        let detail = format!(
+            "node {id:?} knows of incarnation ({}, {}) of node {about:?}, which is at ({}, {})",
+            known.0, known.1, own.0, own.1
+        );
         report.push(Broken { invariant: "NobodyAhead".into(), detail });
     }
 }

@@ -41,8 +41,9 @@ mod news;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
-use crate::sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
+use crate::sim::{Aside, Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
 
 pub use config::{Config, Mutant, Targets};
 pub use invariants::{INVARIANTS, Monitor};
@@ -78,6 +79,9 @@ pub struct Node {
     /// How many periods have gone since it has asked one of the dead.
     #[serde(default)]
     left_alone: u32,
+    /// Ghost state for the invariants: the entries of `members` that the last handler changed; `None` if that is not known.
+    #[serde(skip)]
+    changed: Aside<Option<SmallVec<[NodeId; 4]>>>,
 }
 
 /// What a member knows of another one.
@@ -115,6 +119,7 @@ impl Protocol for Node {
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
         let lives = if self.config.breaks(Mutant::ForgetLives) { 1 } else { cx.boots().max(cx.disk().0 + 1) };
         cx.write(lives);
+        *self.changed = None;
         self.incarnation = Incarnation(lives, 0);
         let first = Known { incarnation: Incarnation::FIRST, ..Known::default() };
         let others = self.config.members.iter().filter(|it| **it != cx.id);
@@ -129,6 +134,7 @@ impl Protocol for Node {
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
+        *self.changed = Some(SmallVec::new());
         for rumour in msg.news() {
             self.hear(cx, *rumour);
         }
@@ -159,6 +165,7 @@ impl Protocol for Node {
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
+        *self.changed = Some(SmallVec::new());
         match timer {
             Timer::Period => {
                 self.end_probe(cx);
@@ -194,6 +201,7 @@ impl Node {
             probe: Probe::default(),
             misses: 0,
             left_alone: 0,
+            changed: Aside(None),
         }
     }
 
@@ -228,8 +236,7 @@ impl Node {
 
     fn next_target(&mut self, cx: &mut Cx<'_, Self>) -> Option<NodeId> {
         if self.config.targets == Targets::Random {
-            let count = self.others().count() as u32;
-            let at = cx.choose(count) as usize;
+            let at = cx.choose((self.members.len() - self.count(Standing::Dead)) as u32) as usize;
             return self.others().nth(at);
         }
         for _ in 0..2 {
@@ -277,9 +284,12 @@ impl Node {
             return;
         }
         self.left_alone += 1;
+        if self.left_alone < self.config.revive {
+            return;
+        }
         let dead: Vec<NodeId> =
             self.unwell.iter().copied().filter(|it| self.is(*it, Standing::Dead)).collect();
-        if self.left_alone >= self.config.revive && !dead.is_empty() {
+        if !dead.is_empty() {
             self.left_alone = 0;
             let one = dead[cx.choose(dead.len() as u32) as usize];
             let news = self.tell(cx.id, one);

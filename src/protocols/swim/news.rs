@@ -14,6 +14,7 @@ impl Node {
         if about == cx.id {
             return self.defend(cx, incarnation, standing);
         }
+        self.changed.iter_mut().for_each(|it| it.push(about));
         let is_new = !self.members.contains_key(&about);
         let known = self.members.entry(about).or_default();
         let (heard, before) = ((incarnation, standing), (known.incarnation, known.standing));
@@ -114,9 +115,14 @@ impl Node {
         if self.news.is_empty() {
             return told;
         }
-        let mut fresh: Vec<(u32, NodeId)> = self.news.iter().map(|(about, times)| (*times, *about)).collect();
+        let others = self.news.iter().filter(|it| *it.0 != to);
+        let mut fresh: Vec<(u32, NodeId)> = others.map(|(about, times)| (*times, *about)).collect();
+        if fresh.len() > MOST {
+            fresh.select_nth_unstable(MOST);
+            fresh.truncate(MOST);
+        }
         fresh.sort_unstable();
-        for (times, about) in fresh.into_iter().filter(|it| it.1 != to).take(MOST) {
+        for (times, about) in fresh {
             told.extend(self.rumour(id, about));
             if times + 1 < self.config.repeats {
                 self.news.insert(about, times + 1);

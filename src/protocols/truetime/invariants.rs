@@ -13,7 +13,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use crate::machines::clocks::within_bound;
-use crate::sim::{self, Broken, NodeId, OpId, Reading, SortedMap, Step, View};
+use crate::sim::{self, Broken, NodeId, OpId, Reading, SortedMap, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "ExternalConsistency"];
@@ -36,25 +36,26 @@ impl sim::Monitor<Node> for Monitor {
         let Some(node) = view.state else {
             return self.open.retain(|_, (of, _)| *of != step.node); // nobody was answered
         };
-        let commits = || node.waits.iter().filter(|(_, it)| it.commit);
+        let ops = match *node.changed {
+            Some(op) if step.kind == StepKind::Handler => op..=op,
+            _ => OpId(0)..=OpId(u64::MAX),
+        };
+        let commits = || node.waits.range(ops.clone()).filter(|(_, it)| it.commit);
         for (op, wait) in commits().filter(|(op, _)| !self.open.contains_key(op)) {
             if let Some(ended) = self.ended.filter(|ended| wait.stamp <= *ended) {
                 let detail = format!(
-                    "operation {} of node {} gets the stamp {} ns after a commit stamped {ended} ns has ended",
-                    op.0, step.node.0, wait.stamp
+                    "operation {} of node {:?} gets timestamp {} ns after a commit with timestamp {ended} ns has ended",
+                    op.0, step.node, wait.stamp
                 );
                 report.push(Broken { invariant: "ExternalConsistency".into(), detail });
             }
         }
-        let (mut open, known) = (std::mem::take(&mut self.open), !node.is_evicted());
-        open.retain(|op, (of, stamp)| {
-            let ends = *of == step.node && !node.waits.contains_key(op);
-            if ends && known {
-                self.ended = self.ended.max(Some(*stamp));
-            }
-            !ends
-        });
-        open.extend(commits().map(|(op, wait)| (*op, (step.node, wait.stamp))));
-        self.open = open;
+        let own = self.open.range(ops.clone()).filter(|(_, (of, _))| *of == step.node);
+        let ended: Vec<OpId> = own.map(|it| *it.0).filter(|op| !node.waits.contains_key(op)).collect();
+        for op in ended {
+            let stamp = self.open.remove(&op).map(|it| it.1);
+            self.ended = self.ended.max(stamp.filter(|_| !node.is_evicted()));
+        }
+        self.open.extend(commits().map(|(op, wait)| (*op, (step.node, wait.stamp))));
     }
 }

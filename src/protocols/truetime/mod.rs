@@ -44,7 +44,9 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 
 use crate::machines::clocks::{Interval, marzullo};
-use crate::sim::{Believed, Cx, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time};
+use crate::sim::{
+    Aside, Believed, Cx, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time,
+};
 
 pub use config::{Config, Kind, Mutant};
 pub use invariants::{INVARIANTS, Monitor};
@@ -68,6 +70,9 @@ pub struct Node {
     liars: Vec<NodeId>,
     /// Who waits until a time has passed.
     pub waits: BTreeMap<OpId, Wait>,
+    /// Ghost state for the invariants: the only entry of `waits` that the last handler may have changed; `None`: any.
+    #[serde(skip)]
+    changed: Aside<Option<OpId>>,
 }
 
 /// How far true time can be ahead of the hardware.
@@ -115,6 +120,7 @@ impl Protocol for Node {
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
+        *self.changed = None;
         match msg {
             Msg::Ask { sent } => {
                 if let Some(now) = self.now(cx.now()) {
@@ -130,6 +136,7 @@ impl Protocol for Node {
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
+        *self.changed = if let Timer::Wait(op) = timer { Some(op) } else { None };
         match timer {
             Timer::Poll => self.poll(cx),
             Timer::Collect => self.agree(cx),
@@ -138,6 +145,7 @@ impl Protocol for Node {
     }
 
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
+        *self.changed = Some(op);
         let Some(now) = self.now(cx.now()) else {
             return cx.reply_at_once(op, self.refusal());
         };
