@@ -156,33 +156,43 @@ class _Watch:
 
     def __init__(self, names: list[str], nodes: list[str], told: bool) -> None:
         count = len(names)
-        self.names, self.nodes, self.told = names, [names.index(it) for it in nodes], told
+        self.numbers = {name: at for at, name in enumerate(names)}
+        self.names, self.nodes, self.told = names, [self.numbers[it] for it in nodes], told
         self.now = 0.0
         self.up = np.ones(count, bool)
         self.crashed = np.full(count, np.nan)
         self.suspects = np.zeros((count, count), bool)
         self.watched, self.wrong = np.zeros((count, count)), np.zeros((count, count))
+        self.since = np.zeros((count, count))
         self.detections: dict[tuple[int, int], list[float]] = {}
         self.open: dict[tuple[int, int], int] = {}
         self.unnoticed: set[tuple[int, int]] = set()  # crashes that an observer could have noticed
         self.missed: dict[tuple[int, int], int] = {}
         self.found: list[list[Any]] = []
         self.downs: list[list[Any]] = []
+        self.open_downs: dict[int, list[Any]] = {}
 
     def move_to(self, time: float) -> None:
-        """Adds up who was right since the last change."""
-        if (passed := time - self.now) > 0:
-            seen = np.broadcast_to(self.up[:, None], self.suspects.shape)
-            self.watched += passed * seen
-            self.wrong += passed * (seen & (self.suspects == self.up))
-            self.now = time
+        self.now = max(self.now, time)
+
+    def settle(self, observers: int | slice, subjects: int | slice) -> None:
+        """Add the time since their last change to the totals of some pairs: one pair, one row or one column."""
+        pairs = observers, subjects
+        passed = (self.now - self.since[pairs]) * self.up[observers]
+        self.watched[pairs] += passed
+        self.wrong[pairs] += passed * (self.suspects[pairs] == self.up[subjects])
+        self.since[pairs] = self.now
 
     def note(self, what: str, node: int, subject: int, suspects: str) -> None:
+        if what in ("crash", "start"):
+            self.settle(node, slice(None))
+            self.settle(slice(None), node)
         if what == "crash":
             self.up[node], self.crashed[node] = False, self.now
-            self.downs.append([self.names[node], self.now, np.nan])
-            self.unnoticed = {it for it in self.unnoticed if it[0] != node}
-            self.miss({it for it in self.unnoticed if it[1] == node})  # an earlier crash
+            self.open_downs[node] = [self.names[node], self.now, np.nan]
+            self.downs.append(self.open_downs[node])
+            self.unnoticed -= {(node, subject) for subject in range(len(self.names))}
+            self.miss(self.unnoticed_of(node))  # an earlier crash
             for observer in np.flatnonzero(self.up).tolist():
                 if self.suspects[observer, node]:
                     self.detections.setdefault((observer, node), []).append(0.0)  # it was suspected already
@@ -193,14 +203,16 @@ class _Watch:
         elif what == "start":
             self.up[node] = True
             if not self.told:
-                self.miss({it for it in self.unnoticed if it[1] == node})
-            for down in self.downs:
-                if down[0] == self.names[node] and np.isnan(down[2]):
-                    down[2] = self.now
+                self.miss(self.unnoticed_of(node))
+            if down := self.open_downs.pop(node, None):
+                down[2] = self.now
         elif what == suspects:
             self.begin(node, subject)
         else:
             self.end(node, subject)
+
+    def unnoticed_of(self, subject: int) -> set[tuple[int, int]]:
+        return self.unnoticed.intersection((observer, subject) for observer in range(len(self.names)))
 
     def miss(self, pairs: set[tuple[int, int]]) -> None:
         """What was not noticed by now was missed."""
@@ -211,6 +223,7 @@ class _Watch:
     def begin(self, observer: int, subject: int) -> None:
         if self.suspects[observer, subject]:
             return
+        self.settle(observer, subject)
         self.suspects[observer, subject] = True
         self.open[observer, subject] = len(self.found)
         wrong = bool(self.up[subject]) and (observer, subject) not in self.unnoticed
@@ -221,6 +234,7 @@ class _Watch:
             self.detections.setdefault((observer, subject), []).append(after)
 
     def end(self, observer: int, subject: int) -> None:
+        self.settle(observer, subject)
         self.suspects[observer, subject] = False
         if (place := self.open.pop((observer, subject), None)) is not None:
             self.found[place][3] = self.now
@@ -231,12 +245,13 @@ class _Watch:
         )
         crashes = _columns({"node": np.str_, "start": float, "end": float}, self.downs)
         self.miss(self.unnoticed.copy())
+        for observer in range(len(self.names)):
+            self.settle(observer, slice(None))
         pairs = [(a, b) for a in self.nodes for b in self.nodes if a != b]
         mistakes = dict.fromkeys(pairs, 0)
         lasted = dict.fromkeys(pairs, 0.0)
-        numbers = {name: at for at, name in enumerate(self.names)}
         for observer, subject, start, end, wrong in self.found:
-            pair = (numbers[observer], numbers[subject])
+            pair = (self.numbers[observer], self.numbers[subject])
             if wrong and pair in mistakes:
                 mistakes[pair] += 1
                 lasted[pair] += (self.now if np.isnan(end) else end) - start

@@ -221,6 +221,13 @@ def detector_data(detector: Any) -> dict[str, Any]:
     return detector.to_data()
 
 
+def detection_ns(detector: Any) -> int:
+    """Return about how long a detector takes to suspect a node whose heartbeats were regular, in nanoseconds."""
+    if isinstance(detector, Phi):
+        return round(detector.timeout() * units.SECOND)
+    return nanoseconds(detector.after if isinstance(detector, Told) else detector.timeout, "detector")
+
+
 def beating(detector: Any, every: Duration | None) -> tuple[dict[str, Any], int]:
     """Return a detector as data, and the time between heartbeats in nanoseconds, which both may say."""
     detector_data(detector)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import ClassVar, Unpack
 
 from .. import units
@@ -11,10 +12,14 @@ from ..cluster.plan import Plan
 from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..units import Duration
+from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
 from .detection import DetectingCluster
-from .detectors import Detector, Phi, Timeout, Told, beating
+from .detectors import Detector, Phi, Timeout, Told, beating, detection_ns
 
 __all__ = ["Heartbeats"]
+
+MOST_PEERS = 1_400
+"""Every pair of nodes has a timer and a heartbeat in flight in each direction."""
 
 
 class Heartbeats(DetectingCluster):
@@ -25,7 +30,7 @@ class Heartbeats(DetectingCluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many nodes (``n0, n1, ...``), or their names.
+        How many nodes (``n0, n1, ...``), or their names; at most 1,400.
     every : duration, optional
         The time between heartbeats; by default that of the detector, or 1 s.
     detector : Told, Timeout or Phi
@@ -45,6 +50,9 @@ class Heartbeats(DetectingCluster):
     Notes
     -----
     Among n nodes this takes n(n - 1) messages per interval; :class:`distlab.Swim` takes 2n.
+
+    If the network loses so many messages that some node is usually suspected, ``tolerance`` does not require all
+    suspicions to end.
 
     Examples
     --------
@@ -98,13 +106,22 @@ class Heartbeats(DetectingCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = units.names(nodes, "nodes")
+        names = limited_names(nodes, "nodes", MOST_PEERS)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
-        data, between = beating(Phi() if detector is None else detector, every)
+        detector = Phi() if detector is None else detector
+        data, between = beating(detector, every)
         self._is_told = isinstance(detector, Told)
         config = {"peers": names, "detector": data, "every": between, "mutant": mutant}
-        super().__init__({name: {"heartbeats": {"config": config}} for name in names}, **options)
+        super().__init__(identical(names, {"heartbeats": {"config": config}}), **options)
+        silence = detection_ns(
+            replace(detector, every=units.seconds(between)) if isinstance(detector, Phi) else detector
+        )
+        allow_recovery(self, 20 * between + 2 * silence)
+        # A node is suspected when all heartbeats within the timeout are lost.
+        mistaken = len(names) ** 2 * loss_of(options.get("network")) ** max((silence - 1) // between, 1)
+        if not self._is_told and mistaken > 0.5:
+            narrow(self, idle=())
 
     def suspected(self, node: str) -> list[str]:
         """Return the nodes that a node suspects; none if it is down itself."""

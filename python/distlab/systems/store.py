@@ -13,10 +13,14 @@ from ..cluster.journal import journaled
 from ..cluster.workload import Commands, Keys, Load, Workload, for_machine
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
+from ._limits import MOST_NODES, identical, limited_names
 
 __all__ = ["ClientCluster", "StoreClient", "StoreCluster", "contents", "machine_kind", "machine_spec", "operation"]
 
 MACHINES = ("kv", "counter", "lock", "queue", "list")
+
+MOST_PAIRS = 100_000_000
+"""The most pairs of a client and a server in a workload: every client keeps a list of the servers."""
 
 
 class StoreClient:
@@ -141,12 +145,16 @@ class ClientCluster(Cluster):
 
     def _client_node(self, name: str) -> str:
         """The node of a client, made when it is first named."""
-        units.name(name, "name", "the name of a client")
-        if name not in self._world.names:
-            self._join({name: {self._protocol: {"client": self._new_client()}}})
-        elif name not in self.clients:
-            raise ParameterError("name", name, "a name that is not a server's")
-        return name
+        return self._client_nodes([units.name(name, "name", "the name of a client")])[0]
+
+    def _client_nodes(self, names: list[str]) -> list[str]:
+        """Add those of the clients that do not exist yet. They share one configuration, which is read once."""
+        existing = set(self._world.names).intersection(names)
+        if existing and (servers := existing.difference(self.clients)):
+            raise ParameterError("name", min(servers), "a name that is not a server's")
+        if new := [name for name in names if name not in existing]:
+            self._join(identical(new, {self._protocol: {"client": self._new_client()}}))
+        return names
 
     def _new_client(self) -> dict[str, Any]:
         """The state of a client that joins now."""
@@ -174,7 +182,7 @@ class ClientCluster(Cluster):
         Parameters
         ----------
         clients : int or list of str
-            How many clients (``c0, c1, ...``), or their names.
+            How many clients (``c0, c1, ...``), or their names. At most 100,000, and fewer with over 1,000 servers.
         rate, arrivals, think, until, limit
             As for :class:`distlab.Workload`.
         keys : Keys or int
@@ -208,7 +216,8 @@ class ClientCluster(Cluster):
         >>> load.counts()
         {'ok': 1000, 'fail': 0, 'info': 0}
         """
-        names = [self._client_node(name) for name in units.names(clients, "clients", "c")]
+        most = min(MOST_NODES, MOST_PAIRS // max(len(self._servers), 1))
+        names = self._client_nodes(limited_names(clients, "clients", most, "c"))
         begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])
         asked = for_machine(self._spec, keys, reads, mix, commands, limit, f"{self.seed} {earlier} {names}")

@@ -17,11 +17,15 @@ from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError
 from ..units import Duration
+from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
 from .detection import DetectingCluster
 
 __all__ = ["Swim"]
 
 TARGETS = {"round robin": "round_robin", "random": "random"}
+
+MOST_MEMBERS = 4_000
+"""Every member keeps a table of all others."""
 
 
 class Swim(DetectingCluster):
@@ -34,7 +38,7 @@ class Swim(DetectingCluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many members (``n0, n1, ...``), or their names.
+        How many members (``n0, n1, ...``), or their names; at most 4,000.
     every : duration
         The length of a period.
     timeout : duration, optional
@@ -71,6 +75,9 @@ class Swim(DetectingCluster):
     -----
     :meth:`quality` counts a member as suspected once it is declared dead: a suspicion that it contradicts in time has
     no consequences.
+
+    If the network loses so many messages that some member is usually suspected, ``tolerance`` does not require all
+    suspicions to end.
 
     Das, Gupta and Motivala, *SWIM* (2002). ``alpha``, ``beta``, ``confirmations`` and ``patience`` are those of
     Lifeguard (2017).
@@ -136,7 +143,7 @@ class Swim(DetectingCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = units.names(nodes, "nodes")
+        names = limited_names(nodes, "nodes", MOST_MEMBERS)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         period, most = units.positive(every, "every"), max(len(names) - 2, 0)
@@ -147,7 +154,8 @@ class Swim(DetectingCluster):
         if asked > most:
             raise ParameterError("helpers", helpers, f"at most {most}: all members but the two that are concerned")
         least = period * _factor(alpha, "alpha") * max(1.0, round(math.log10(len(names)), 9))  # alike on all machines
-        suspicion = _suspicion(least, _factor(beta, "beta"), units.count(confirmations, "confirmations", least=0))
+        wanted = units.count(confirmations, "confirmations", least=0, most=MOST_MEMBERS)
+        suspicion = _suspicion(least, _factor(beta, "beta"), wanted)
         self._config = {
             "members": names,
             "period": period,
@@ -163,7 +171,17 @@ class Swim(DetectingCluster):
         network = options.get("network") or Network()
         if isinstance(network, Network):
             options["network"] = replace(network, count_kinds=True)
-        super().__init__({name: {"swim": {"config": self._config}} for name in names}, **options)
+        super().__init__(identical(names, {"swim": {"config": self._config}}), **options)
+        self._fit_tolerance(loss_of(options.get("network")))
+
+    def _fit_tolerance(self, loss: float) -> None:
+        """Adapt the tolerance to the length of periods, and to a network that loses messages all the time."""
+        config, count = self._config, len(self._config["members"])
+        allow_recovery(self, config["period"] * (3 * config["revive"] * (config["patience"] + 1) + count))
+        # A probe fails if its own two messages, and the four of each helper, do not all arrive.
+        failing = (1 - (1 - loss) ** 2) * (1 - (1 - loss) ** 4) ** config["helpers"]
+        if count * failing > 0.1:
+            narrow(self, idle=())
 
     def members(self, node: str) -> dict[str, tuple[str, tuple[int, int]]]:
         """Return what a member knows of the others; nothing if it is down itself.

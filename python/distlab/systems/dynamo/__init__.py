@@ -23,8 +23,10 @@ from ...judging._history_columns import STATUS
 from ...judging.history import History, Operation
 from ...judging.staleness import StaleRead
 from ...units import Duration
+from .._limits import allow_recovery, identical, limited_names, narrow
 from ..store import ClientCluster
 from .client import DynamoClient, DynamoOp
+from .convergence import read_until_settled
 from .mutants import MUTANTS, PROVOKED
 from .versions import Version, VersionContext, has_write, name_of, short_version, version_of
 
@@ -36,6 +38,12 @@ REPAIRS = ("after", "before", "off")
 COORDINATORS = ("first", "fastest", "any", "member")
 PLACEMENTS = ("hashed", "even")
 MOST_COPIES = 1_000
+MOST_MEMBERS = 10_000
+"""Every node keeps a list of all others."""
+MOST_TOKENS = 2**22
+"""The most tokens on the ring, and the most replicas of partitions."""
+MOST_LEAVES = 2**24
+"""The most leaves in the Merkle trees of all nodes together; each takes about 70 bytes."""
 MOST_SHOWN = 4
 """With more keys, a picture of a node shows none."""
 
@@ -58,7 +66,7 @@ class Dynamo(ClientCluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many nodes, or their names.
+        How many nodes, or their names; at most 10,000.
     n : int, optional
         How many nodes own each key; by default 3, or all if there are fewer.
     r, w : int
@@ -89,8 +97,8 @@ class Dynamo(ClientCluster):
     clock_limit : int, optional
         With vector clocks: the most entries of a clock. The oldest is removed first, and replaced values may come back.
     repair : {"after", "before", "off"}
-        When a read updates owners that lack something: after it is answered, before (then no later read returns less),
-        or never.
+        When a read updates owners that lack something: after it is answered; also before (then, if ``r + w > n``, no
+        later read returns less); or never.
     anti_entropy : duration, optional
         How often each node compares its keys with another node, using Merkle trees. None: never.
     leaves : int
@@ -101,7 +109,8 @@ class Dynamo(ClientCluster):
     timeout : duration
         How long a node waits for another before it passes it over; clients wait three times as long.
     probe : duration, optional
-        How often a node tries those again that it passes over. None: never.
+        How often a node tries those again that it passes over. None: never, so that they may stay unreachable; then
+        ``tolerance`` guarantees neither hand-off nor eventual consistency.
     grace : duration, optional
         How long tombstones of deleted keys are kept at least; it must be longer than ``hint_window``. They are also
         kept while any member is down, since that may have older versions. None: forever.
@@ -119,8 +128,9 @@ class Dynamo(ClientCluster):
     racks : mapping of str to str, optional
         The rack of each node. The owners of a key are in different racks, if there are enough.
     check_invariants : bool or list of str
-        Whether to check the invariants after every step: OnlyCoveredGo (which does not hold for vector clocks and
-        timestamps), HintsKept, TreesEqualStore, NamesOnce, AnsweredKept, TombstonesKept, RingsMeet.
+        Whether to check the invariants after every step: OnlyCoveredGo, HintsKept, TreesEqualStore, NamesOnce,
+        AnsweredKept, TombstonesKept, RingsMeet. Vector clocks and timestamps lose writes, which breaks OnlyCoveredGo,
+        HintsKept and AnsweredKept.
     mutant : str, optional
         A rule that is broken, for mutation tests: one of ``Dynamo.mutants``.
     **options
@@ -129,7 +139,8 @@ class Dynamo(ClientCluster):
     Raises
     ------
     ParameterError
-        If ``n`` is greater than the number of nodes, or ``r`` or ``w`` is 0 or greater than ``n``.
+        If ``n`` is greater than the number of nodes, or ``r`` or ``w`` is 0 or greater than ``n``; if the ring
+        has more than 2**22 tokens or replicas of partitions, or all Merkle trees together more than 2**24 leaves.
 
     Examples
     --------
@@ -192,7 +203,7 @@ class Dynamo(ClientCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = units.names(nodes, "nodes")
+        names = limited_names(nodes, "nodes", MOST_MEMBERS)
         copies = min(3, len(names)) if n is None else units.count(n, "n", most=MOST_COPIES)
         if copies > len(names):
             raise ParameterError("n", n, f"at most the number of nodes, which is {len(names)}")
@@ -222,11 +233,21 @@ class Dynamo(ClientCluster):
         usual = {"r": min(2, copies) if r is None else r, "w": min(2, copies) if w is None else w}
         self._client_config["quorum"] = {"r": 1, "w": 1}
         self._client_config["quorum"] = self._quorum({**usual, "pr": pr, "pw": pw})
+        _check_size(self._client_config, len(names), compares=anti_entropy is not None)
         self._servers, self._members, self._changes = list(names), list(names), []
         network = options.get("network") or Network()
         if isinstance(network, Network):
             options["network"] = replace(network, count_kinds=True)
-        Cluster.__init__(self, {name: self._new_server() for name in names}, **options)
+        Cluster.__init__(self, identical(names, self._new_server()), **options)
+        self._fit_tolerance()
+
+    def _fit_tolerance(self) -> None:
+        """Adapt the tolerance to how soon nodes find each other again, and hand hints off."""
+        config = self._client_config
+        if config["probe"] is None:
+            narrow(self, idle=(), consistent=None)
+        hand_off = 100 * units.SECOND // config["hint_rate"]  # the 20 keys of its workload, for several owners
+        allow_recovery(self, 10 * (config["probe"] or 0) + 50 * config["timeout"] + hand_off)
 
     _members: list[str]
     """Who belongs when all changes are made."""
@@ -407,6 +428,7 @@ class Dynamo(ClientCluster):
             raise ParameterError("name", name, "a name that nobody has")
         if rack is not None:
             units.text(rack, "rack", "the name of a rack")
+        _check_size(self._client_config, len(self._members) + 1, compares=self._client_config["compare"] is not None)
         self._join({name: self._new_server()})
         self._servers, self._members = [*self._servers, name], [*self._members, name]
         self._change(name, {"member": {"node": name, "name": name, "rack": rack}, "joins": True})
@@ -485,6 +507,7 @@ class Dynamo(ClientCluster):
     @journaled
     def compare(self, node: str, other: str) -> Self:
         """Make a node compare its Merkle trees with those of another now, and exchange what differs."""
+        _check_size(self._client_config, len(self._members), compares=True)
         self.call(self._server(node), {"dynamo": {"compare": {"with": self._server(other)}}})
         return self
 
@@ -510,13 +533,9 @@ class Dynamo(ClientCluster):
 
     def _settled(self) -> History:
         """The history, with what all clients read in the end: first that repairs the copies, then they must agree."""
-        copy, keys, since = self.fork(), sorted({it.key for it in self.history}), 0.0
-        for _ in range(2):
-            since = copy.now
-            for client in map(copy.client, copy.clients):
-                for key in keys:
-                    client.get(key)
-            copy.run_for("2s")
+        config, copy = self._client_config, self.fork()
+        pause = max(2 * units.SECOND, 2 * (config["probe"] or 0), 10 * config["timeout"])
+        since = read_until_settled(copy, sorted({it.key for it in self.history}), units.seconds(pause))
         history = copy.history
         # Whoever read earlier may have done so before copies were alike.
         late = [row for row, it in enumerate(history) if it.kind != "read" or it.invoked >= since]
@@ -674,6 +693,19 @@ def _ring(
         "partitions": partitions,
         "steps": [],
     }
+
+
+def _check_size(config: Mapping[str, Any], members: int, *, compares: bool) -> None:
+    """Refuse a ring, or Merkle trees if nodes compare them, that would not fit into memory."""
+    ring = config["ring"]
+    if (tokens := members * ring["tokens"]) > MOST_TOKENS:
+        raise ParameterError("tokens", ring["tokens"], f"at most {MOST_TOKENS // members:,} with {members:,} nodes")
+    if (replicas := (ring["partitions"] or tokens) * ring["n"]) > MOST_TOKENS:
+        allowed = f"at most {MOST_TOKENS // ring['n']:,} with n={ring['n']}; None makes one for each token"
+        raise ParameterError("partitions", ring["partitions"], allowed)
+    if compares and replicas * config["leaves"] > MOST_LEAVES:
+        allowed = f"at most {MOST_LEAVES // replicas:,}: each of {replicas:,} replicas of partitions has a Merkle tree"
+        raise ParameterError("leaves", config["leaves"], allowed)
 
 
 def _every(period: Duration | None, parameter: str) -> int | None:

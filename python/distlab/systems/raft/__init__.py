@@ -18,6 +18,7 @@ from ...cluster.provocation import Limit
 from ...errors import ParameterError, UnknownNode
 from ...judging.history import History
 from ...units import Duration
+from .._limits import allow_recovery, narrow
 from ..store import StoreCluster, contents, machine_kind, machine_spec, operation
 from .client import Client
 from .compaction import Compaction, LogSnapshot
@@ -34,7 +35,7 @@ from .options import (
 )
 from .portrait import VERBS, portrait
 from .prefabricated import Entry, edit_disk, follower
-from .promises import CONSISTENCY, PROVOKED, TOLERANCE
+from .promises import CLOSED_LOOP, CONSISTENCY, PROVOKED, SMALL_BATCH, TOLERANCE
 from .session import MARK, Session, retried
 
 __all__ = [
@@ -81,7 +82,9 @@ class Raft(StoreCluster):
     max_inflight : int
         The most AppendEntries messages with entries that are under way to one server.
     sessions : bool
-        Whether servers recognize a repeated command of a client, and answer it without executing it again.
+        Whether servers recognize a repeated command of a client, and answer it without executing it again. Without
+        sessions every retry is a new log entry: with a short ``retry`` and few ``max_entries``, retries can overload
+        the leader for good.
     session_limit : int, optional
         How many sessions servers remember, those used last; by default all. A client has a session for each operation
         that it has pending at the same time. A command of a forgotten session ends with status "info" and is not
@@ -202,6 +205,10 @@ class Raft(StoreCluster):
         self._client_config = client_config(servers, retry, read_mode, session_limit is not None)
         server = {"raft": {"server": {"config": config}}}
         super().__init__(dict.fromkeys(servers, server), **options)  # the same object: it is read once
+        allow_recovery(self, 30 * (timeout["max"] + self._client_config["retry"]["max"]))
+        if not sessions and max_entries < SMALL_BATCH:
+            # Without a no-op, reads wait for the first write of a term, which a closed loop would never send.
+            narrow(self, load=CLOSED_LOOP if noop else {**CLOSED_LOOP, "reads": 0.0})
 
     # -- who there is ---------------------------------------------------------------------------------
 

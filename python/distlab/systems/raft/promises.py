@@ -25,6 +25,11 @@ TOLERANCE = Tolerance(
 WITHOUT_JUMPS = under_leases(TOLERANCE)
 """The faults that it tolerates with leases."""
 
+SMALL_BATCH = 16
+CLOSED_LOOP = {"clients": 3, "think": 0.075}
+"""The workload without sessions and with ``max_entries`` below ``SMALL_BATCH``. An open loop builds up a backlog during
+an outage, whose retries are then appended faster than the leader can replicate them."""
+
 CONSISTENCY: Mapping[str, str] = {
     "log": "linearizable",
     "read_index": "linearizable",

@@ -17,7 +17,8 @@ from ...cluster.options import ClusterOptions
 from ...errors import ParameterError, UnknownNode
 from ...judging.history import History
 from ...units import Duration
-from ..detectors import Detector, Timeout, Told, detector_data
+from .._limits import allow_recovery, identical, limited_names
+from ..detectors import Detector, Timeout, Told, detection_ns, detector_data
 from ..store import StoreClient, StoreCluster, contents, machine_kind, machine_spec, operation
 from .outages import JOINING, LEFT_OUT, SERVING, outages
 from .promises import LIMIT, PROVOKED, TOLERANCE, WITHOUT_JUMPS
@@ -26,6 +27,11 @@ __all__ = ["ReplicaClient", "ReplicatedCluster"]
 
 SERVICE = "cfg"
 """The name of the configuration service."""
+
+MOST_SERVERS = 4_000
+"""Every server keeps the whole configuration."""
+
+MOST_SERVICES = 1_000
 
 ADMINISTRATION = ("suspect", "test_and_set")
 """Calls to nodes that are not operations on the replicated state machine."""
@@ -93,8 +99,8 @@ class ReplicatedCluster(StoreCluster):
         **options: Unpack[ClusterOptions],
     ) -> None:
         """Makes the world: servers that share a configuration, and their service."""
-        names = units.names(nodes, "nodes")
-        count = units.count(cfg, "cfg")
+        names = limited_names(nodes, "nodes", MOST_SERVERS)
+        count = units.count(cfg, "cfg", most=MOST_SERVICES)
         service = [SERVICE] if count == 1 else [f"{SERVICE}{number}" for number in range(count)]
         if arbiter is not None:
             units.choice(arbiter, "arbiter", ("epoch", "flag"))
@@ -111,7 +117,7 @@ class ReplicatedCluster(StoreCluster):
         if patience["min"] == 0:
             raise ParameterError("retry", retry, "durations above 0")
         noticed = detector_data(detector)
-        shared = {
+        shared: dict[str, Any] = {
             "servers": names,
             "scheme": self._scheme,
             "arbiter": arbiter or "nobody",
@@ -125,7 +131,7 @@ class ReplicatedCluster(StoreCluster):
         shared["mutant"] = mutant if mutant in SERVICE_MUTANTS else None
         shared["peers"] = service if count > 1 else []
         self._servers, self._client_config = list(names), own
-        servers = {name: {self._protocol: {"server": {"config": own}}} for name in names}
+        servers = identical(names, {self._protocol: {"server": {"config": own}}})
         services = {name: {self._protocol: {"service": {"config": shared}}} for name in service}
         network = options.get("network") or Network()
         if isinstance(network, Network):
@@ -133,6 +139,7 @@ class ReplicatedCluster(StoreCluster):
         Cluster.__init__(self, {**servers, **services}, **options)
         if shared["lease"] is not None:
             self.tolerance = WITHOUT_JUMPS
+        allow_recovery(self, 50 * patience["max"] + 5 * (detection_ns(detector) + (shared["lease"] or 0)))
 
     # -- who there is ---------------------------------------------------------------------------------
 

@@ -23,7 +23,7 @@ class ActiveReplication(ReplicatedCluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many servers, or their names.
+        How many servers, or their names; at most 4,000.
     order : {"sequencer"} or None
         What decides the order of requests: the first server, or nothing.
     machine : {"kv", "counter", "lock", "queue", "list"} or class
@@ -37,7 +37,7 @@ class ActiveReplication(ReplicatedCluster):
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
-        Raft among themselves. Several need ``arbiter="epoch"``.
+        Raft among themselves. Several, at most 1,000, need ``arbiter="epoch"``.
     check_invariants : bool or list of str
         As for :class:`distlab.PrimaryBackup`.
     mutant : str, optional

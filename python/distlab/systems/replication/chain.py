@@ -29,7 +29,7 @@ class Chain(ReplicatedCluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many servers, or their names, from the head to the tail.
+        How many servers, or their names, from the head to the tail; at most 4,000.
     machine : {"kv", "counter", "lock", "queue", "list"} or class
         The state machine that is replicated, as for :class:`distlab.Raft`.
     detector : Told, Timeout or Phi
@@ -53,7 +53,7 @@ class Chain(ReplicatedCluster):
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
-        Raft among themselves. Several need ``arbiter="epoch"``.
+        Raft among themselves. Several, at most 1,000, need ``arbiter="epoch"``.
     check_invariants : bool or list of str
         As for :class:`distlab.PrimaryBackup`.
     mutant : str, optional

@@ -28,7 +28,7 @@ class PrimaryBackup(ReplicatedCluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many servers, or their names; the first is the primary.
+        How many servers, or their names; at most 4,000. The first is the primary.
     machine : {"kv", "counter", "lock", "queue", "list"} or class
         The state machine that is replicated, as for :class:`distlab.Raft`.
     detector : Told, Timeout or Phi
@@ -52,7 +52,7 @@ class PrimaryBackup(ReplicatedCluster):
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
-        Raft among themselves. Several need ``arbiter="epoch"``.
+        Raft among themselves. Several, at most 1,000, need ``arbiter="epoch"``.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: OnePrimary, PrefixLogs, AcknowledgedKept, SentKept,
         CarriedOutOnce.

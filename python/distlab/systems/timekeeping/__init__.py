@@ -18,6 +18,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
+from .._limits import MOST_NODES
 
 __all__ = [
     "ClockCluster",
@@ -32,6 +33,9 @@ __all__ = [
 ]
 
 Floats = NDArray[np.float64]
+
+MOST_LINKS = 1_000_000
+"""The most pairs of a node and a time source that it polls."""
 
 MOST_SAMPLES = 5_000_000
 """The most clock readings (clocks times samples): more would not fit into the memory of small machines."""
@@ -491,6 +495,13 @@ class ClockCluster(Cluster):
         hardware, time, within = (int(seen[name][at]) for name in ("hardware_ns", "time_ns", "within_ns"))
         bound = float("nan") if within < 0 else units.seconds(within)
         return ClockReading(units.seconds(hardware), units.seconds(time), bound, units.seconds(time - self._world.now))
+
+
+def check_size(parameter: str, value: Any, nodes: int, links: int) -> None:
+    """Refuse a topology that would not fit into memory. A link is a pair of a node and a time source that it polls."""
+    if nodes > MOST_NODES or links > MOST_LINKS:
+        allowed = f"at most {MOST_NODES:,} nodes that poll {MOST_LINKS:,} sources in all, not {nodes:,} and {links:,}"
+        raise ParameterError(parameter, value, allowed)
 
 
 def discipline(slew_ppm: float, step: Duration) -> dict[str, int]:

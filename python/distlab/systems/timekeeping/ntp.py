@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Any, ClassVar, Unpack
 
 from ... import units
@@ -10,7 +11,8 @@ from ..._core import nanoseconds
 from ...cluster.provocation import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
-from . import ClockCluster, ClockOptions, discipline, interval, tolerance
+from .._limits import identical, limited_names
+from . import ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
 
 __all__ = ["Berkeley", "Cristian", "Ntp"]
 
@@ -50,7 +52,8 @@ class Ntp(ClockCluster):
     Raises
     ------
     ParameterError
-        If there are no nodes, a duration is zero, a clock would run backwards, ...
+        If there are no nodes or more than 100,000, more than a million pairs of a node and its upstream, a duration is
+        zero, a clock would run backwards, ...
     UnknownNode
         If an upstream is not a node of the cluster.
 
@@ -163,7 +166,8 @@ class Cristian(ClockCluster):
     Parameters
     ----------
     clients : int or list of str
-        How many clients (``c0, c1, ...``), or their names. The server is called ``server``; its clock is right.
+        How many clients (``c0, c1, ...``), or their names; at most 100,000. The server is called ``server``; its
+        clock is right.
     poll : duration or (duration, duration)
         The time from one request of a client to the next.
     retry : duration or (duration, duration)
@@ -208,7 +212,7 @@ class Cristian(ClockCluster):
         tolerance_ppm: float = 15.0,
         **options: Unpack[ClockOptions],
     ) -> None:
-        names = units.names(clients, "clients", "c")
+        names = limited_names(clients, "clients", prefix="c")
         if "server" in names:
             raise ParameterError("clients", names, "names other than server, which is the server's")
         config = {
@@ -220,7 +224,7 @@ class Cristian(ClockCluster):
             "drift_ppb": tolerance(tolerance_ppm, "tolerance_ppm"),
         }
         nodes: dict[str, Any] = {"server": {"cristian": {"config": {**config, "server": None}}}}
-        nodes |= {name: {"cristian": {"config": {**config, "server": "server"}}} for name in names}
+        nodes |= identical(names, {"cristian": {"config": {**config, "server": "server"}}})
         super().__init__(nodes, **options)
 
     @property
@@ -239,7 +243,8 @@ class Berkeley(ClockCluster):
     Parameters
     ----------
     members : int or list of str
-        How many nodes there are besides the master (``m0, m1, ...``), or their names. The master is called ``master``.
+        How many nodes there are besides the master (``m0, m1, ...``), or their names; at most 100,000. The master is
+        called ``master``.
     poll : duration or (duration, duration)
         The time from one round to the next.
     patience : duration or (duration, duration)
@@ -282,7 +287,7 @@ class Berkeley(ClockCluster):
         step: Duration = "128ms",
         **options: Unpack[ClockOptions],
     ) -> None:
-        names = units.names(members, "members", "m")
+        names = limited_names(members, "members", prefix="m")
         if "master" in names:
             raise ParameterError("members", names, "names other than master, which is the master's")
         config = {
@@ -292,7 +297,7 @@ class Berkeley(ClockCluster):
             "discipline": discipline(slew_ppm, step),
         }
         nodes: dict[str, Any] = {"master": {"berkeley": {"config": {**config, "members": names}}}}
-        nodes |= {name: {"berkeley": {"config": dict(config)}} for name in names}
+        nodes |= identical(names, {"berkeley": {"config": config}})
         super().__init__(nodes, **options)
 
     @property
@@ -314,6 +319,7 @@ def _topology(upstreams: Any) -> dict[str, list[str]]:
             if isinstance(above, str | Mapping) or not isinstance(above, Sequence):
                 raise ParameterTypeError(f"upstreams[{name!r}]", above, "a list of nodes")
             asked[name] = list(above)
+        check_size("upstreams", f"{len(asked):,} nodes", len(asked), sum(map(len, asked.values())))
         for name, above in asked.items():
             for it in above:
                 if it not in asked:
@@ -324,6 +330,7 @@ def _topology(upstreams: Any) -> dict[str, list[str]]:
         raise ParameterTypeError("upstreams", upstreams, allowed)
     else:
         widths = [units.count(width, f"upstreams[{level}]") for level, width in enumerate(upstreams)]
+        check_size("upstreams", upstreams, sum(widths), sum(above * below for above, below in pairwise(widths)))
         levels = [[f"s{level}n{i}" for i in range(width)] for level, width in enumerate(widths)]
         asked = {name: list(above) for above, level in zip([[], *levels], levels, strict=False) for name in level}
     if not asked:

@@ -17,7 +17,8 @@ from ...cluster.provocation import Limit, Provocation
 from ...cluster.workload import Load, Workload, pause
 from ...errors import ClockError, ParameterError
 from ...units import Duration
-from . import ClockCluster, ClockOptions, interval, tolerance
+from .._limits import allow_recovery, identical
+from . import ClockCluster, ClockOptions, check_size, interval, tolerance
 
 __all__ = ["TrueTime", "WaitOp"]
 
@@ -80,7 +81,8 @@ class TrueTime(ClockCluster):
     Raises
     ------
     ParameterError
-        If there are no masters or no daemons, a duration is zero, ...
+        If there are no masters or no daemons, more than 100,000 nodes, more than a million pairs of a node and a master
+        that it polls, a duration is zero, ...
 
     Notes
     -----
@@ -103,7 +105,7 @@ class TrueTime(ClockCluster):
     mutants: ClassVar[tuple[str, ...]] = ("half_wait", "no_wait", "no_drift", "no_delay", "believe_all")
     _protocol = "truetime"
     _limit = Limit(("clock_jump",))
-    tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0})
+    tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0}, heals="300s")
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         **dict.fromkeys(
             ("half_wait", "no_wait", "no_drift", "no_delay"),
@@ -140,10 +142,9 @@ class TrueTime(ClockCluster):
     ) -> None:
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
-        if units.count(gps, "gps", least=0) + units.count(atomic, "atomic", least=0) == 0:
-            raise ParameterError("gps", gps, "at least one master, gps or atomic")
-        centres = [f"dc{i}" for i in range(units.count(datacenters, "datacenters"))]
-        common = {
+        _check_counts(daemons, gps, atomic, datacenters)
+        centres = [f"dc{i}" for i in range(datacenters)]
+        common: dict[str, Any] = {
             "poll": interval(poll, "poll"),
             "patience": interval(patience, "patience"),
             "epsilon": nanoseconds(epsilon, "epsilon"),
@@ -159,7 +160,7 @@ class TrueTime(ClockCluster):
             },
             "d": {**common, "kind": "daemon", "drift_ppb": daemon_drift},
         }
-        counts = {"gps": gps, "atomic": atomic, "d": units.count(daemons, "daemons")}
+        counts = {"gps": gps, "atomic": atomic, "d": daemons}
         members = {dc: {kind: [f"{dc}.{kind}{i}" for i in range(n)] for kind, n in counts.items()} for dc in centres}
         nodes: dict[str, Any] = {}
         for dc, own in members.items():
@@ -167,13 +168,16 @@ class TrueTime(ClockCluster):
             sources = {"gps": [], "atomic": own["gps"], "d": [*own["gps"], *own["atomic"], *far]}
             for kind, names in own.items():
                 config = {**kinds[kind], "sources": sources[kind]}
-                nodes |= {name: {"truetime": {"config": config}} for name in names}
+                nodes |= identical(names, {"truetime": {"config": config}})
         way = units.seconds(nanoseconds(between, "between"))
         if options.get("network") is None:
             places = [i for i, own in enumerate(members.values()) for names in own.values() for _ in names]
             ways = [[0.0 if a == b else way for b in centres] for a in centres]
             options["network"] = Network(latency="1ms", places=places, between=ways)
         super().__init__(nodes, **options)
+        allow_recovery(
+            self, 10 * common["poll"]["max"]
+        )  # a daemon that restarts serves after its first successful poll
 
     def _of_kind(self, *kinds: str) -> list[str]:
         return [name for name in self.nodes if self.status(name)["kind"] in kinds]
@@ -283,3 +287,15 @@ class TrueTime(ClockCluster):
     def evicted(self) -> list[str]:
         """Return the nodes that have found their own clocks to be wrong."""
         return [name for name in self.nodes if self.status(name)["evicted"]]
+
+
+def _check_counts(daemons: int, gps: int, atomic: int, datacenters: int) -> None:
+    """Refuse a cluster without masters, or one that would not fit into memory."""
+    gps, atomic = units.count(gps, "gps", least=0), units.count(atomic, "atomic", least=0)
+    if gps + atomic == 0:
+        raise ParameterError("gps", gps, "at least one master, gps or atomic")
+    daemons, centres = units.count(daemons, "daemons"), units.count(datacenters, "datacenters")
+    counts = {"daemons": daemons, "gps": gps, "atomic": atomic, "datacenters": centres}
+    largest = max(counts, key=counts.__getitem__)
+    links = centres * (daemons * (gps + atomic + centres - 1) + atomic * gps)
+    check_size(largest, counts[largest], centres * (daemons + gps + atomic), links)

@@ -1,0 +1,53 @@
+"""Set-up that several systems share: sizes that fit into memory, and the time to recover from faults."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from numbers import Integral
+from typing import Any
+
+from .. import units
+from ..cluster import Cluster
+from ..cluster.network import Network
+from ..errors import ParameterError
+
+__all__ = ["MOST_NODES", "allow_recovery", "identical", "limited_names", "loss_of", "narrow"]
+
+MOST_NODES = 100_000
+"""The most nodes of one kind. The simulator needs a few kilobytes for each."""
+
+LONGEST_RECOVERY = 10 * 365 * 86_400 * units.SECOND
+"""Upper limit of a derived ``heals``, so that deadlines stay within the range of simulated time."""
+
+
+def limited_names(value: int | Sequence[str], parameter: str, most: int = MOST_NODES, prefix: str = "n") -> list[str]:
+    """Return the names of nodes as ``units.names`` does, but at most ``most`` of them."""
+    if isinstance(value, Integral) and int(value) > most:
+        units.count(value, parameter, most=most)
+    names = units.names(value, parameter, prefix)
+    if len(names) > most:
+        raise ParameterError(parameter, len(names), f"at most {most:,} names")
+    return names
+
+
+def identical(names: Sequence[str], node: Any) -> dict[str, Any]:
+    """Return equal nodes by name. They are one object, so the simulator reads their configuration once."""
+    return dict.fromkeys(names, node)
+
+
+def narrow(cluster: Cluster, **changes: Any) -> None:
+    """Change fields of a cluster's tolerance. If none differs, the cluster keeps the tolerance of its class."""
+    if (changed := replace(cluster.tolerance, **changes)) != cluster.tolerance:
+        cluster.tolerance = changed
+
+
+def allow_recovery(cluster: Cluster, needed_ns: int) -> None:
+    """Extend ``heals`` of a cluster's tolerance, if its timers need longer than that to recover from faults."""
+    if needed_ns > units.positive(cluster.tolerance.heals, "heals"):
+        narrow(cluster, heals=units.seconds(min(needed_ns, LONGEST_RECOVERY)))
+
+
+def loss_of(network: Network | None) -> float:
+    """Return the probability that a network loses a message when there is no fault."""
+    return 0.0 if network is None else float(network.loss)
