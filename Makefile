@@ -159,6 +159,7 @@ bench: $(VENV)/built wheel
 	$(BIN)/python -m pip install --quiet --no-deps --target $(VENV)/measured dist/*.whl
 	cargo bench --locked
 	PYTHONPATH=$(VENV)/measured $(BIN)/python -m pytest --numprocesses=0 benches
+	PYTHONPATH=$(VENV)/measured $(BIN)/python benches/growth.py
 
 docs:
 	cargo doc --locked --no-deps
