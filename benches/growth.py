@@ -47,15 +47,18 @@ class Size:
     faults: int = 0
 
 
-DIMENSIONS: Mapping[str, tuple[str, Size]] = {
-    "operations": ("operations", Size(operations=1_000)),
-    "keys": ("keys", Size(keys=500, operations=5_000)),
-    "clients": ("clients", Size(clients=100, keys=10**6, operations=3_000)),
-    "contention": ("clients", Size(clients=20, keys=2, operations=400)),
-    "nodes": ("nodes", Size(nodes=5, operations=200)),
-    "faults": ("faults", Size(faults=20)),
+DIMENSIONS: Mapping[str, tuple[tuple[str, ...], Size]] = {
+    "operations": (("operations",), Size(operations=1_000)),
+    "keys": (("keys", "operations"), Size(keys=1_000, operations=2_000)),
+    "clients": (("clients", "operations"), Size(clients=200, keys=10**6, operations=600)),
+    "contention": (("clients", "operations"), Size(clients=30, keys=2, operations=90)),
+    "nodes": (("nodes",), Size(nodes=5, operations=200)),
+    "faults": (("faults",), Size(faults=20)),
 }
-"""For each dimension, the field of `Size` that grows, and the small size. Contention is many clients on two keys."""
+"""For each dimension, the fields of `Size` that grow, and the small size. Contention is many clients on two keys.
+
+Operations grow with keys and clients, so that all of these are used.
+"""
 
 Run = Callable[[Size, dict[str, Any]], dl.Cluster]
 """Makes a cluster of a size with the given options, runs it, and returns it."""
@@ -117,7 +120,7 @@ def dsm(size: Size, options: dict[str, Any]) -> dl.Cluster:
 
 def gfs(size: Size, options: dict[str, Any]) -> dl.Cluster:
     """Append to files and read them; a key is a file."""
-    paths = [f"/f{it}" for it in range(min(size.keys, size.operations))]
+    paths = [f"/f{it}" for it in range(min(size.keys, size.operations // 2))]
     commands = [it for path in paths for it in (("append", path, "record"), ("read", path, 0, 6))]
     cluster = dl.Gfs(size.nodes, **options).install(dict.fromkeys(paths, b"record"))
     return loaded(cluster, size, size.clients, commands=commands)
@@ -162,7 +165,7 @@ SYSTEMS: Mapping[str, Entry] = {
     "Dsm": Entry(dsm, ("operations", "keys", "nodes", "faults")),
     "Dynamo": Entry(store(dl.Dynamo), sizes={"nodes": {"nodes": 50, "operations": 2_000}}),
     "Generals": Entry(lambda size, options: dl.Generals(size.nodes, **options).run(), ("nodes",), MANY_NODES),
-    "Gfs": Entry(gfs, sizes={"keys": {"keys": 200}, "nodes": {"nodes": 30}}),
+    "Gfs": Entry(gfs, sizes={"keys": {"keys": 200, "operations": 400}, "nodes": {"nodes": 30}}),
     "Heartbeats": Entry(
         periodic(dl.Heartbeats, 0.1, every="100ms"), TIMERS, {"nodes": {"nodes": 10, "operations": 20}}
     ),
@@ -231,16 +234,18 @@ def compare(entry: Entry, dimension: str, invariants: bool, repeats: int, limit:
     """Measure both sizes. Return the figures as text, and whether they are flagged."""
     grows, size = DIMENSIONS[dimension]
     size = replace(size, **entry.sizes.get(dimension, {}))
-    count = getattr(size, grows)
+    larger = replace(size, **{it: FACTOR * getattr(size, it) for it in grows})
+    count = getattr(size, grows[0])
     sizes = f"{count:>6} {FACTOR * count:>6}"
     try:
         small = measure(entry.run, size, invariants, repeats, limit)
-        large = measure(entry.run, replace(size, **{grows: FACTOR * count}), invariants, repeats, limit)
+        large = measure(entry.run, larger, invariants, repeats, limit)
     except (TimeoutError, RuntimeError, dl.DistlabError) as error:
         return f"{sizes}  FAILED: {str(error).splitlines()[0]}", True
     before, after = (1e6 * it.seconds / it.events for it in (small, large))
     per_message = (large.seconds / large.messages) / (small.seconds / small.messages)
-    flagged = max(after / before, per_message) >= SUSPECT
+    talkative = 10 * large.messages >= large.events  # the operations of TrueTime send no messages
+    flagged = after / before >= SUSPECT or (talkative and per_message >= SUSPECT)
     figures = f"{sizes} {before:>9.2f} {after:>9.2f} {after / before:>9.1f} {per_message:>11.1f}"
     return figures + ("  GROWS" if flagged else ""), flagged
 
