@@ -50,14 +50,15 @@ class Size:
 DIMENSIONS: Mapping[str, tuple[tuple[str, ...], Size]] = {
     "operations": (("operations",), Size(operations=1_000)),
     "keys": (("keys", "operations"), Size(keys=1_000, operations=2_000)),
-    "clients": (("clients", "operations"), Size(clients=200, keys=10**6, operations=600)),
+    "clients": (("clients", "keys", "operations"), Size(clients=200, keys=10_000, operations=600)),
     "contention": (("clients", "operations"), Size(clients=30, keys=2, operations=90)),
     "nodes": (("nodes",), Size(nodes=5, operations=200)),
     "faults": (("faults",), Size(faults=20)),
 }
 """For each dimension, the fields of `Size` that grow, and the small size. Contention is many clients on two keys.
 
-Operations grow with keys and clients, so that all of these are used.
+Operations grow with keys and clients, so that all of these are used. Keys grow with clients, so that
+conflicts stay rare.
 """
 
 Run = Callable[[Size, dict[str, Any]], dl.Cluster]
