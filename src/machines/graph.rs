@@ -98,7 +98,11 @@ impl Digraph {
             return None;
         }
         let mut best: Option<Vec<usize>> = None;
-        for vertex in 0..self.len() {
+        let shortest = if (0..self.len()).any(|it| self.has(it, it)) { 1 } else { 2 };
+        for vertex in self.on_cycles() {
+            if best.as_ref().is_some_and(|best| best.len() == shortest) {
+                break;
+            }
             if let Some(found) = self.cycle_through(vertex)
                 && best.as_ref().is_none_or(|best| found.len() < best.len())
             {
@@ -114,6 +118,11 @@ impl Digraph {
 
     /// A shortest cycle through a vertex, beginning there.
     pub fn cycle_through(&self, vertex: usize) -> Option<Vec<usize>> {
+        self.cycle_within(vertex, |_| true)
+    }
+
+    /// Returns a shortest cycle that begins at `vertex` and otherwise has only vertices for which `stays` is true.
+    pub fn cycle_within(&self, vertex: usize, stays: impl Fn(usize) -> bool) -> Option<Vec<usize>> {
         let mut came_from = vec![usize::MAX; self.len()];
         let mut queue = VecDeque::from([vertex]);
         while let Some(at) = queue.pop_front() {
@@ -126,7 +135,7 @@ impl Digraph {
                     path.reverse();
                     return Some(path);
                 }
-                if came_from[to] == usize::MAX {
+                if came_from[to] == usize::MAX && stays(to) {
                     came_from[to] = at;
                     queue.push_back(to);
                 }
@@ -137,7 +146,46 @@ impl Digraph {
 
     /// The vertices that lie on a cycle, in order.
     pub fn on_cycles(&self) -> Vec<usize> {
-        (0..self.len()).filter(|vertex| self.cycle_through(*vertex).is_some()).collect()
+        // Kosaraju's algorithm: in this order, a search against the edges finds one strongly connected component.
+        let mut before = vec![Vec::new(); self.len()];
+        self.edges().for_each(|(from, to)| before[to].push(from));
+        let (mut seen, mut found) = (vec![false; self.len()], Vec::new());
+        for root in self.postorder().into_iter().rev() {
+            if std::mem::replace(&mut seen[root], true) {
+                continue;
+            }
+            let (mut component, mut done) = (vec![root], 0);
+            while let Some(&vertex) = component.get(done) {
+                component
+                    .extend(before[vertex].iter().filter(|it| !std::mem::replace(&mut seen[**it], true)));
+                done += 1;
+            }
+            if component.len() > 1 || self.has(root, root) {
+                found.extend(component);
+            }
+        }
+        found.sort_unstable();
+        found
+    }
+
+    /// Returns all vertices in the order in which a depth-first search finishes them.
+    fn postorder(&self) -> Vec<usize> {
+        let (mut seen, mut order, mut path) = (vec![false; self.len()], Vec::new(), Vec::new());
+        for root in 0..self.len() {
+            if !std::mem::replace(&mut seen[root], true) {
+                path.push((root, self.next[root].iter()));
+            }
+            while let Some((vertex, next)) = path.last_mut() {
+                if let Some(&to) = next.find(|it| !seen[**it]) {
+                    seen[to] = true;
+                    path.push((to, self.next[to].iter()));
+                } else {
+                    order.push(*vertex);
+                    path.pop();
+                }
+            }
+        }
+        order
     }
 
     /// A smallest set of vertices without which there is no cycle, in order; of several, the one that a search
@@ -220,6 +268,7 @@ mod tests {
             let order = graph.order();
             assert_eq!(order.is_some(), has_order(&graph, &mut Vec::new()), "{graph:?}");
             assert!(order.is_none_or(|order| graph.is_order(&order)));
+            assert!(graph.on_cycles().into_iter().eq((0..n).filter(|it| graph.cycle_through(*it).is_some())));
             let cycle = graph.cycle();
             assert_eq!(cycle.is_none(), graph.order().is_some());
             if let Some(cycle) = cycle {

@@ -12,5 +12,5 @@
 mod table;
 mod waits;
 
-pub use table::{Changes, LockTable, Mode, Prevention};
+pub use table::{Changes, LockTable, Mode, Prevention, Recent};
 pub use waits::{Victim, WaitGraph};

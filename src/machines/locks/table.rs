@@ -4,6 +4,11 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
+use crate::sim::Aside;
+
+/// Up to this many waiters, the wait-for graph has all pairs of a queue.
+const SHORT_QUEUE: usize = 8;
+
 /// What a lock allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -46,17 +51,73 @@ pub enum Prevention {
 /// assert_eq!((changes.killed, changes.granted.len()), (vec![2], 1));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Ord + Deserialize<'de>"))]
+#[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Ord + Copy + Deserialize<'de>"))]
+#[serde(from = "Saved<T>")]
 pub struct LockTable<T> {
     locks: BTreeMap<Arc<str>, Lock<T>>,
     /// Those who can no longer be killed: they wait for nothing here.
     pinned: BTreeSet<T>,
+    #[serde(skip)]
+    index: Aside<Index<T>>,
+    /// The changes since the last call of [`track`](Self::track); `None` before the first.
+    #[serde(skip)]
+    recent: Aside<Option<Recent<T>>>,
 }
 
 impl<T> Default for LockTable<T> {
     fn default() -> Self {
-        Self { locks: BTreeMap::new(), pinned: BTreeSet::new() }
+        let (index, recent) = (Aside::default(), Aside::default());
+        Self { locks: BTreeMap::new(), pinned: BTreeSet::new(), index, recent }
     }
+}
+
+/// Indexes of the locks, so that no operation scans the whole table.
+#[derive(Clone, Debug)]
+struct Index<T> {
+    /// The keys that each owner holds or waits for.
+    keys: BTreeMap<T, BTreeSet<Arc<str>>>,
+    /// The keys whose queue is not empty.
+    contended: BTreeSet<Arc<str>>,
+}
+
+impl<T> Default for Index<T> {
+    fn default() -> Self {
+        Self { keys: BTreeMap::new(), contended: BTreeSet::new() }
+    }
+}
+
+/// A table as it is saved, without its indexes.
+#[derive(Deserialize)]
+#[serde(bound(deserialize = "T: Ord + Deserialize<'de>"))]
+struct Saved<T> {
+    locks: BTreeMap<Arc<str>, Lock<T>>,
+    pinned: BTreeSet<T>,
+}
+
+impl<T: Ord + Copy> From<Saved<T>> for LockTable<T> {
+    fn from(Saved { locks, pinned }: Saved<T>) -> Self {
+        let mut index = Index::default();
+        for (key, lock) in &locks {
+            for owner in lock.holders.keys().chain(lock.queue.iter().map(|(owner, _)| owner)) {
+                index.keys.entry(*owner).or_default().insert(key.clone());
+            }
+            if !lock.queue.is_empty() {
+                index.contended.insert(key.clone());
+            }
+        }
+        Self { locks, pinned, index: Aside(index), recent: Aside(None) }
+    }
+}
+
+/// The parts of a table that have changed since [`LockTable::track`] was called. Lists may have duplicates.
+#[derive(Clone, Debug)]
+pub struct Recent<T> {
+    /// The keys whose holders or queue may have changed.
+    pub keys: Vec<Arc<str>>,
+    /// The owners that have lost a lock.
+    pub released: Vec<T>,
+    /// Whether one of the keys has waiters, or had some.
+    pub contended: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -96,6 +157,46 @@ impl<T: Ord + Copy> Lock<T> {
             .flat_map(|(at, &(owner, mode))| self.blockers(owner, mode, at).map(move |other| (owner, other)))
     }
 
+    /// Returns the edges of the wait-for graph: all pairs of a short queue, and of a long one those that are needed.
+    fn edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        let is_short = self.queue.len() <= SHORT_QUEUE;
+        let (all, needed) = (is_short.then(|| self.pairs()), (!is_short).then(|| self.needed_edges()));
+        all.into_iter().flatten().chain(needed.into_iter().flatten())
+    }
+
+    /// Returns enough edges of the wait-for graph to find every deadlock: see [`LockTable::edges`].
+    fn needed_edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        let alone = self.holders.values().any(|held| *held == Mode::Exclusive);
+        self.queue.iter().enumerate().flat_map(move |(at, &(owner, mode))| {
+            let behind_head = at > 0 && (self.holders.contains_key(&owner) || mode == Mode::Shared && !alone);
+            let head = behind_head.then(|| self.queue[0].0);
+            let holders = (!behind_head).then(|| self.blockers(owner, mode, 0));
+            head.into_iter().chain(holders.into_iter().flatten()).map(move |other| (owner, other))
+        })
+    }
+
+    /// Returns the first of [`pairs`](Self::pairs) whose blocker is `eligible` and `outranks` its waiter, in one pass.
+    fn first_pair(&self, eligible: impl Fn(&T) -> bool, outranks: impl Fn(T, T) -> bool) -> Option<(T, T)> {
+        // The highest-ranking owner seen so far: in any mode, and in exclusive mode.
+        let (mut any, mut exclusive): (Option<T>, Option<T>) = (None, None);
+        let holders = self.holders.iter().map(|(owner, mode)| (None, *owner, *mode));
+        let waiters = self.queue.iter().enumerate().map(|(at, (owner, mode))| (Some(at), *owner, *mode));
+        for (position, owner, mode) in holders.chain(waiters) {
+            let rival = if mode == Mode::Exclusive { any } else { exclusive };
+            if let Some(ahead) = position.filter(|_| rival.is_some_and(|it| outranks(it, owner))) {
+                let blocker =
+                    self.blockers(owner, mode, ahead).find(|it| eligible(it) && outranks(*it, owner));
+                return Some((owner, blocker?));
+            }
+            let leads = |best: Option<T>| best.is_none_or(|it| outranks(owner, it));
+            if (leads(any) || mode == Mode::Exclusive && leads(exclusive)) && eligible(&owner) {
+                any = if leads(any) { Some(owner) } else { any };
+                exclusive = if mode == Mode::Exclusive && leads(exclusive) { Some(owner) } else { exclusive };
+            }
+        }
+        None
+    }
+
     /// Where somebody new goes in the queue: who upgrades goes before all who do not.
     fn place(&self, owner: T, prevention: Prevention) -> usize {
         let upgrades = |owner: &T| self.holders.contains_key(owner);
@@ -116,11 +217,13 @@ impl<T: Ord + Copy> LockTable<T> {
     pub fn request(&mut self, owner: T, key: &Arc<str>, mode: Mode, prevention: Prevention) -> Changes<T> {
         let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
         let lock = self.locks.entry(key.clone()).or_insert_with(fresh);
-        let enough = lock.holders.get(&owner).is_some_and(|held| *held >= mode);
-        if !enough && !lock.queue.iter().any(|(it, _)| *it == owner) {
-            let at = lock.place(owner, prevention);
-            lock.queue.insert(at, (owner, mode));
+        let is_new = self.index.keys.entry(owner).or_default().insert(key.clone());
+        let upgrades = lock.holders.get(&owner).is_some_and(|held| *held < mode);
+        if !is_new && (!upgrades || lock.queue.iter().any(|(it, _)| *it == owner)) {
+            return Changes::default();
         }
+        let at = lock.place(owner, prevention);
+        lock.queue.insert(at, (owner, mode));
         self.settle([key.clone()].into(), prevention)
     }
 
@@ -136,6 +239,14 @@ impl<T: Ord + Copy> LockTable<T> {
             && lock.holders.get(&owner) == Some(&Mode::Shared)
         {
             lock.holders.remove(&owner);
+            if let Some(recent) = &mut *self.recent {
+                recent.released.push(owner);
+            }
+            if let Some(keys) = self.index.keys.get_mut(&owner)
+                && lock.queue.iter().all(|(it, _)| *it != owner)
+            {
+                keys.remove(key);
+            }
         }
         self.settle([key.clone()].into(), prevention)
     }
@@ -145,6 +256,21 @@ impl<T: Ord + Copy> LockTable<T> {
         let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
         let held = self.locks.entry(key.clone()).or_insert_with(fresh).holders.entry(owner).or_insert(mode);
         *held = mode.max(*held);
+        self.index.keys.entry(owner).or_default().insert(key.clone());
+        if let Some(recent) = &mut *self.recent {
+            recent.keys.push(key.clone());
+            recent.contended |= self.index.contended.contains(key);
+        }
+    }
+
+    /// Starts a new record of changes. Call it before each step of a node: an invariant then need not check the whole table.
+    pub fn track(&mut self) {
+        *self.recent = Some(Recent { keys: Vec::new(), released: Vec::new(), contended: false });
+    }
+
+    /// Returns the changes since the last call of [`track`](Self::track); `None` if there was no such call.
+    pub fn recent(&self) -> Option<&Recent<T>> {
+        self.recent.as_ref()
     }
 
     /// From now on nobody may kill him: he has all his locks, and others have to wait.
@@ -165,7 +291,17 @@ impl<T: Ord + Copy> LockTable<T> {
 
     /// How many locks somebody has.
     pub fn count(&self, owner: T) -> usize {
-        self.locks.values().filter(|lock| lock.holders.contains_key(&owner)).count()
+        self.keys_of(owner).filter(|key| self.held(owner, key).is_some()).count()
+    }
+
+    /// Returns the keys that `owner` holds or waits for.
+    pub fn keys_of(&self, owner: T) -> impl Iterator<Item = &Arc<str>> + '_ {
+        self.index.keys.get(&owner).into_iter().flatten()
+    }
+
+    /// Returns the holders of one lock.
+    pub fn holders_of(&self, key: &str) -> Option<&BTreeMap<T, Mode>> {
+        self.locks.get(key).map(|lock| &lock.holders)
     }
 
     /// Whether nobody has or wants anything.
@@ -188,18 +324,57 @@ impl<T: Ord + Copy> LockTable<T> {
 
     /// Who waits for whom, by lock.
     pub fn pairs(&self) -> impl Iterator<Item = (T, T)> + '_ {
-        self.locks.values().flat_map(Lock::pairs)
+        self.contended().flat_map(Lock::pairs)
+    }
+
+    /// Returns a subset of [`pairs`](Self::pairs) that is enough for deadlock detection, as (waiter, blocker).
+    ///
+    /// A queue of n waiters has n^2 / 2 pairs. But a waiter waits for nothing else, so a cycle through a queue also runs
+    /// through a holder of that lock. It is enough that each waiter points to the holders it conflicts with, or else to the
+    /// head of the queue. Further upgraders point only to the first one, which points to all other holders.
+    pub fn edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        self.contended().flat_map(Lock::edges)
+    }
+
+    /// Returns the [`edges`](Self::edges) of one lock.
+    pub fn edges_of(&self, key: &str) -> impl Iterator<Item = (T, T)> + '_ {
+        self.locks.get(key).into_iter().flat_map(Lock::edges)
+    }
+
+    /// Returns the owners for which an older one waits, with duplicates.
+    pub fn blocking_older(&self) -> Vec<T> {
+        let mut found = Vec::new();
+        for lock in self.contended() {
+            // The oldest waiter behind the current position: in any mode, and in exclusive mode.
+            let (mut any, mut exclusive): (Option<T>, Option<T>) = (None, None);
+            let waiters = lock.queue.iter().rev().map(|(owner, mode)| (true, *owner, *mode));
+            let holders = lock.holders.iter().map(|(owner, mode)| (false, *owner, *mode));
+            for (waits, owner, mode) in waiters.chain(holders) {
+                let oldest = if mode == Mode::Exclusive { any } else { exclusive };
+                found.extend(oldest.filter(|it| *it < owner).map(|_| owner));
+                if waits {
+                    any = any.into_iter().chain([owner]).min();
+                    exclusive = exclusive.into_iter().chain((mode == Mode::Exclusive).then_some(owner)).min();
+                }
+            }
+        }
+        found
+    }
+
+    fn contended(&self) -> impl Iterator<Item = &Lock<T>> + '_ {
+        self.index.contended.iter().filter_map(|key| self.locks.get(key))
     }
 
     fn remove(&mut self, owner: T) -> BTreeSet<Arc<str>> {
         self.pinned.remove(&owner);
-        let mut touched = BTreeSet::new();
-        for (key, lock) in &mut self.locks {
-            let waited = lock.queue.len();
+        if let Some(recent) = &mut *self.recent {
+            recent.released.push(owner);
+        }
+        let touched = self.index.keys.remove(&owner).unwrap_or_default();
+        for key in &touched {
+            let Some(lock) = self.locks.get_mut(key) else { continue };
             lock.queue.retain(|(it, _)| *it != owner);
-            if lock.holders.remove(&owner).is_some() || lock.queue.len() < waited {
-                touched.insert(key.clone());
-            }
+            lock.holders.remove(&owner);
         }
         touched
     }
@@ -216,9 +391,18 @@ impl<T: Ord + Copy> LockTable<T> {
                 lock.holders.insert(owner, mode);
                 changes.granted.push((owner, key.clone()));
             }
-            if lock.holders.is_empty() && lock.queue.is_empty() {
+            let has_waiters = !lock.queue.is_empty();
+            let had_waiters = match has_waiters {
+                true => !self.index.contended.insert(key.clone()),
+                false => self.index.contended.remove(&key),
+            };
+            if let Some(recent) = &mut *self.recent {
+                recent.keys.push(key.clone());
+                recent.contended |= has_waiters || had_waiters;
+            }
+            if lock.holders.is_empty() && !has_waiters {
                 self.locks.remove(&key);
-            } else if let Some(owner) = self.must_die(&key, prevention) {
+            } else if let Some(owner) = has_waiters.then(|| self.must_die(&key, prevention)).flatten() {
                 touched.extend(self.remove(owner));
                 touched.insert(key);
                 changes.granted.retain(|(it, _)| *it != owner);
@@ -230,14 +414,14 @@ impl<T: Ord + Copy> LockTable<T> {
 
     /// Somebody who stands in the way of the rule at a lock.
     fn must_die(&self, key: &str, prevention: Prevention) -> Option<T> {
-        let mut pairs = self.locks[key].pairs();
+        let lock = &self.locks[key];
         match prevention {
             Prevention::Nothing => None,
-            Prevention::WoundWait => pairs
-                .find(|(waiter, blocker)| waiter < blocker && !self.pinned.contains(blocker))
-                .map(|(_, blocker)| blocker),
+            Prevention::WoundWait => {
+                lock.first_pair(|it| !self.pinned.contains(it), |a, b| a > b).map(|(_, blocker)| blocker)
+            }
             // Who is pinned waits for nobody, so to wait for him is no danger; but the rule is simple, and kept.
-            Prevention::WaitDie => pairs.find(|(waiter, blocker)| waiter > blocker).map(|(waiter, _)| waiter),
+            Prevention::WaitDie => lock.first_pair(|_| true, |a, b| a < b).map(|(waiter, _)| waiter),
         }
     }
 }
@@ -264,6 +448,7 @@ mod tests {
             }
             assert!(!lock.holders.is_empty() || !lock.queue.is_empty(), "{name} is kept for nobody");
         }
+        check_shortcuts(table);
         for (waiter, blocker) in table.waits() {
             match prevention {
                 Prevention::Nothing => {}
@@ -273,10 +458,41 @@ mod tests {
         }
     }
 
-    fn deadlocked(table: &LockTable<u32>) -> bool {
+    /// The indexes and the one-pass searches agree with a scan of all pairs.
+    fn check_shortcuts(table: &LockTable<u32>) {
+        let pairs: Vec<_> = table.locks.values().flat_map(Lock::pairs).collect();
+        assert!(table.pairs().eq(pairs.iter().copied()));
+        let needed = || table.locks.values().flat_map(Lock::needed_edges);
+        assert!(needed().all(|it| pairs.contains(&it)), "{table:?}");
+        assert_eq!(has_cycle(needed()), deadlocked(table), "{table:?}");
+        let blocking = pairs.iter().filter(|(waiter, it)| waiter < it).map(|(_, it)| *it);
+        assert_eq!(BTreeSet::from_iter(table.blocking_older()), blocking.collect());
+        for lock in table.locks.values() {
+            let younger = lock.pairs().find(|(waiter, it)| waiter < it && it % 3 > 0);
+            assert_eq!(lock.first_pair(|it| it % 3 > 0, |a, b| a > b), younger);
+            assert_eq!(lock.first_pair(|_| true, |a, b| a < b), lock.pairs().find(|(a, b)| a > b));
+        }
+        let read: LockTable<u32> = distlab_data::read(&distlab_data::write(table).unwrap()).unwrap();
+        assert_eq!((&read.index.keys, &read.index.contended), (&table.index.keys, &table.index.contended));
+    }
+
+    fn has_cycle(edges: impl Iterator<Item = (u32, u32)>) -> bool {
         let mut graph = Digraph::new(16);
-        table.waits().into_iter().for_each(|(a, b)| graph.add(a as usize, b as usize));
+        edges.for_each(|(a, b)| graph.add(a as usize, b as usize));
         graph.order().is_none()
+    }
+
+    fn deadlocked(table: &LockTable<u32>) -> bool {
+        has_cycle(table.pairs())
+    }
+
+    #[test]
+    fn a_queue_has_as_many_edges_as_waiters() {
+        let mut table = LockTable::default();
+        for owner in 0..=100 {
+            table.request(owner, &key(0), Mode::Exclusive, Prevention::Nothing);
+        }
+        assert_eq!((table.edges().count(), table.pairs().count()), (100, 5_050));
     }
 
     /// Owners ask at random, one thing at a time, and give everything back at some time.

@@ -56,16 +56,18 @@ impl<T: Ord + Copy> WaitGraph<T> {
     /// Who has to die so that no deadlock is left: one of each cycle, as long as there is one.
     pub fn victims(&self, victim: Victim) -> Vec<T> {
         let Some((all, mut graph)) = self.numbered() else { return Vec::new() };
-        let locks = |it: usize| -> u32 {
-            let own = self.locks.iter().filter(|(owner, _)| *owner == all[it]);
-            own.map(|(_, count)| count).sum()
-        };
+        let mut locks = vec![0; all.len()];
+        for (owner, count) in self.locks.iter().filter(|_| victim == Victim::FewestLocks) {
+            if let Ok(at) = all.binary_search(owner) {
+                locks[at] += count;
+            }
+        }
         let mut victims = Vec::new();
         while let Some(cycle) = graph.cycle() {
             let chosen = match victim {
                 Victim::Youngest => cycle.into_iter().max(),
                 Victim::FewestLocks => {
-                    cycle.into_iter().min_by_key(|it| (locks(*it), std::cmp::Reverse(*it)))
+                    cycle.into_iter().min_by_key(|it| (locks[*it], std::cmp::Reverse(*it)))
                 }
             }
             .expect("a cycle has members");
@@ -75,19 +77,21 @@ impl<T: Ord + Copy> WaitGraph<T> {
         victims
     }
 
-    /// Those who wait, by seniority, and who waits for whom of them, by their places. None: only the older wait for the
+    /// Those who are waited for, by seniority, and who waits for whom of them, by their places. None: only the older wait for the
     /// younger, or the younger for the older, so that there can be no cycle.
     fn numbered(&self) -> Option<(Vec<T>, Digraph)> {
         if self.pairs.iter().all(|(a, b)| a > b) || self.pairs.iter().all(|(a, b)| a < b) {
             return None;
         }
-        let mut all: Vec<T> = self.pairs.iter().map(|(waiter, _)| *waiter).collect();
+        let mut all: Vec<T> = self.pairs.iter().map(|(_, blocker)| *blocker).collect();
         all.dedup(); // most come one after the other
         all.sort_unstable();
         all.dedup();
         let mut graph = Digraph::new(all.len());
         for (waiter, blocker) in &self.pairs {
-            if let (Ok(from), Ok(to)) = (all.binary_search(waiter), all.binary_search(blocker)) {
+            if let Ok(from) = all.binary_search(waiter)
+                && let Ok(to) = all.binary_search(blocker)
+            {
                 graph.add(from, to);
             }
         }

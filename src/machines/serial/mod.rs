@@ -64,6 +64,9 @@ pub struct Verdict {
 /// How many steps the search for a smallest set takes at most.
 const MOST_STEPS: u64 = 2_000;
 
+/// The most edges that the steps of this search visit together; each step visits the whole graph.
+const MOST_VISITS: u64 = 400_000;
+
 impl Footprint {
     /// From the notation of the notes: `Rx0 Wx1` reads version 0 of `x` and makes version 1.
     pub fn parse(text: &str) -> Option<Self> {
@@ -131,20 +134,28 @@ pub fn validate(batch: &[Footprint], policy: Policy) -> Verdict {
         _ if cycle.is_none() => vec![],
         Policy::All => graph.on_cycles(),
         Policy::Validator => closing(&graph),
-        Policy::Minimum => graph.smallest_breaking_all_cycles(MOST_STEPS),
+        Policy::Minimum => fewest(&graph),
     };
     let stays = |it: usize| aborted.binary_search(&it).is_err();
     let order = graph.only(stays).order().expect("no cycle is left");
     Verdict { order: order.into_iter().filter(|it| stays(*it)).collect(), aborted, cycle }
 }
 
+/// Returns as few transactions as a bounded search finds without which there is no cycle; never more than `closing`.
+fn fewest(graph: &Digraph) -> Vec<usize> {
+    let size = (graph.len() + graph.edges().count()) as u64;
+    let searched = graph.smallest_breaking_all_cycles(MOST_STEPS.min(MOST_VISITS / size));
+    let greedy = closing(graph);
+    if greedy.len() < searched.len() { greedy } else { searched }
+}
+
 /// Those who close a cycle with the accepted ones before them.
 fn closing(graph: &Digraph) -> Vec<usize> {
-    let mut aborted = Vec::new();
+    let (mut accepted, mut aborted) = (vec![false; graph.len()], Vec::new());
     for i in 0..graph.len() {
-        let accepted = |it: usize| it <= i && !aborted.contains(&it);
-        if graph.only(accepted).cycle_through(i).is_some() {
-            aborted.push(i);
+        match graph.cycle_within(i, |it| accepted[it]) {
+            Some(_) => aborted.push(i),
+            None => accepted[i] = true,
         }
     }
     aborted
