@@ -16,6 +16,7 @@ pub mod locks;
 pub mod membership;
 pub mod memory;
 pub mod program;
+pub mod retransmission;
 pub mod serial;
 pub mod staleness;
 pub mod store;

@@ -23,6 +23,7 @@ use super::config::{Config, Control, Deadlock, Mutant};
 use super::disk::Write;
 use super::message::{Body, Call, End, Item, Msg, Reply, Timer, TxnId};
 use crate::machines::program::{Need, Next, Op, Reason, Run, Style};
+use crate::machines::retransmission;
 use crate::sim::{Cx, NodeId, OpId, SortedMap, Span, Status};
 
 /// A client. All but `config` is volatile: a new one needs nothing else.
@@ -121,11 +122,11 @@ impl Client {
         match (timer, &mut work.phase) {
             (Timer::Retry(_), Phase::Running(server, msg)) => {
                 cx.send(*server, msg.clone());
-                arm_retry(cx, &self.config, lane);
+                self.arm_next_retry(cx, lane);
             }
             (Timer::Retry(_), Phase::Committing(body)) => {
                 cx.send(self.config.coordinator, Msg::Commit { txn: work.txn, body: body.clone() });
-                arm_retry(cx, &self.config, lane);
+                self.arm_next_retry(cx, lane);
             }
             (Timer::Patience(_), Phase::Running(server, Msg::Access { need, .. }))
                 if self.config.breaks(Mutant::TimeoutWithoutAbort) =>
@@ -270,7 +271,8 @@ impl Client {
             return self.finish(cx, lane, Err(reason));
         }
         // The more attempts have failed, the longer the next one may wait.
-        let longer = config.backoff.max.saturating_mul(1 << (work.txn.attempt - 1).min(6));
+        let longer =
+            config.backoff.max.saturating_mul(1 << (work.txn.attempt - 1).min(config.most_doublings()));
         work.txn.attempt += 1;
         (work.run, work.step, work.phase) = (Run::default(), 0, Phase::Waiting);
         work.epochs.clear();
@@ -291,6 +293,13 @@ impl Client {
         self.idle.push(lane);
         if let Some((op, program)) = self.queue.pop_front() {
             self.begin(cx, op, program);
+        }
+    }
+
+    /// Arms the timer after a retransmission.
+    fn arm_next_retry(&self, cx: &mut Cx<'_, Node>, lane: u32) {
+        if let Some(retry) = self.config.retry {
+            cx.arm(Timer::Retry(lane), retransmission::interval(retry, self.lanes.len() - self.idle.len()));
         }
     }
 

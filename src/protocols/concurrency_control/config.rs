@@ -140,6 +140,18 @@ impl Config {
         }
     }
 
+    /// Returns how often a client's longest backoff doubles at most.
+    ///
+    /// Most controls let one of the transactions in a conflict commit. Lock timeouts and `Policy::All` may abort them all, so
+    /// a backlog livelocks unless the backoff grows until few transactions run at the same time.
+    pub(super) fn most_doublings(&self) -> u32 {
+        match self.control {
+            Control::Locking { deadlock: Deadlock::Timeout { .. } } => 12,
+            Control::Graph { policy: Policy::All, batch } if batch > 0 => 12,
+            _ => 6,
+        }
+    }
+
     pub(super) fn breaks(&self, rule: Mutant) -> bool {
         self.mutant == Some(rule)
     }

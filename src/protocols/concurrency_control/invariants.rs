@@ -7,15 +7,18 @@
 //! | NoDeadlock | Rosenkrantz, Stearns and Lewis (1978), theorem of wound-wait and wait-die |
 //! | VersionsBehind | notes, Definition 6.4: the servers commit on OK, and not before |
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
 use super::config::{Config, Control, Deadlock};
-use super::disk::{Disk, Write};
+use super::disk::{Disk, Prepared, Write};
 use super::message::TxnId;
 use super::server::Server;
-use crate::machines::locks::{Mode, WaitGraph};
-use crate::sim::{self, Broken, SortedMap, Step, StepKind, View};
+use crate::machines::locks::{Mode, Recent, WaitGraph};
+use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -44,7 +47,7 @@ impl sim::Monitor<Node> for Monitor {
             self.check_commits(&writes, node.disk, report);
         }
         match node.state {
-            Some(Node::Server(server)) => check_server(view, step, server, node.disk, report),
+            Some(Node::Server(server)) => check_server(view, step, server, node.disk, &writes, report),
             Some(Node::Client(_) | Node::Coordinator(_)) | None => {}
         }
     }
@@ -73,7 +76,7 @@ impl Monitor {
             let Some(ended) = disk.ended.get(lane) else { continue };
             let commit = ended.end.is_ok();
             if self.outcomes.insert(ended.txn, commit).is_some_and(|it| it != commit) {
-                report.push(broken("DecidedOnce", format!("{:?} was decided otherwise before", ended.txn)));
+                report.push(broken("DecidedOnce", format!("{} has two outcomes", show(ended.txn))));
             }
         }
     }
@@ -88,13 +91,16 @@ impl Monitor {
             }
             let committed = self.outcomes.get(txn) == Some(&true);
             if wrote && !committed {
-                report
-                    .push(broken("CommitDecided", format!("{txn:?} is carried out, and was not committed")));
+                report.push(broken(
+                    "CommitDecided",
+                    format!("{} is applied, but was not committed", show(*txn)),
+                ));
             }
             // In timestamp order something newer may be there already.
             let there = |key: &str| wrote || disk.item(key).version >= prepared.serial;
             if committed && !prepared.share.writes.iter().all(|(key, _)| there(key)) {
-                report.push(broken("NothingDropped", format!("{txn:?} is dropped, and was committed")));
+                report
+                    .push(broken("NothingDropped", format!("{} is dropped, but was committed", show(*txn))));
             }
         }
     }
@@ -105,13 +111,20 @@ fn check_server(
     step: &Step<'_, Node>,
     server: &Server,
     disk: &Disk,
+    inverses: &[Write],
     report: &mut Vec<Broken>,
 ) {
     match server.config.control {
         Control::Locking { deadlock } => {
-            check_locks(step, server, disk, report);
+            // An exploration merges equal states, whose records of changes may differ.
+            let recent =
+                server.table.recent().filter(|_| step.kind == StepKind::Handler && view.now.is_some());
+            match recent {
+                Some(recent) => check_changed_locks(step.node, server, disk, (recent, inverses), report),
+                None => check_all_locks(step.node, server, disk, report),
+            }
             if matches!(deadlock, Deadlock::WoundWait | Deadlock::WaitDie) {
-                check_waits(view, report);
+                check_waits(view, step.node, server, recent, report);
             }
         }
         Control::Graph { .. } => check_versions(view, &server.config, step, disk, report),
@@ -119,33 +132,84 @@ fn check_server(
     }
 }
 
-fn check_locks(step: &Step<'_, Node>, server: &Server, disk: &Disk, report: &mut Vec<Broken>) {
-    let id = step.node.0;
-    for (key, holders) in server.table.holders() {
-        if holders.len() > 1 && holders.values().any(|mode| *mode == Mode::Exclusive) {
-            report.push(broken("LocksCompatible", format!("at node {id} {key} is held by {holders:?}")));
-        }
+fn check_all_locks(id: NodeId, server: &Server, disk: &Disk, report: &mut Vec<Broken>) {
+    server.table.holders().for_each(|(key, holders)| check_compatible(id, key, holders, report));
+    disk.prepared.iter().for_each(|(txn, it)| check_prepared(id, server, *txn, it, report));
+}
+
+/// Checks the locks that a step has changed, and the transactions that it has prepared or taken locks from.
+fn check_changed_locks(
+    id: NodeId,
+    server: &Server,
+    disk: &Disk,
+    (recent, inverses): (&Recent<TxnId>, &[Write]),
+    report: &mut Vec<Broken>,
+) {
+    for key in &recent.keys {
+        server.table.holders_of(key).into_iter().for_each(|it| check_compatible(id, key, it, report));
     }
-    for (txn, prepared) in &disk.prepared {
-        let lacks = |key: &str, mode| server.table.held(*txn, key).is_none_or(|held| held < mode);
-        let reads = prepared.share.reads.iter().find(|(key, _)| lacks(key, Mode::Shared));
-        let writes = prepared.share.writes.iter().find(|(key, _)| lacks(key, Mode::Exclusive));
-        if let Some(key) = reads.map(|(key, _)| key).or(writes.map(|(key, _)| key)) {
-            report.push(broken("PreparedLocked", format!("at node {id} {txn:?} has no lock on {key}")));
-        }
+    let voted =
+        inverses.iter().filter_map(|it| if let Write::Prepared(txn, _) = it { Some(txn) } else { None });
+    for txn in voted.chain(&recent.released) {
+        disk.prepared.get(txn).into_iter().for_each(|it| check_prepared(id, server, *txn, it, report));
     }
 }
 
-/// Nobody waits for himself, through all servers together.
-fn check_waits(view: &View<'_, Node>, report: &mut Vec<Broken>) {
-    let mut graph = WaitGraph::default();
-    for (_, node) in view.nodes() {
-        if let Some(Node::Server(server)) = node.state {
-            server.table.pairs().for_each(|(waiter, blocker)| graph.wait(waiter, blocker));
+fn check_compatible(id: NodeId, key: &str, holders: &BTreeMap<TxnId, Mode>, report: &mut Vec<Broken>) {
+    if holders.len() > 1 && holders.values().any(|mode| *mode == Mode::Exclusive) {
+        let names: Vec<_> = holders.iter().map(|(txn, mode)| format!("{} ({mode:?})", show(*txn))).collect();
+        report.push(broken(
+            "LocksCompatible",
+            format!("at {id:?}, {key} is locked by {}", names.join(" and ")),
+        ));
+    }
+}
+
+fn check_prepared(id: NodeId, server: &Server, txn: TxnId, prepared: &Prepared, report: &mut Vec<Broken>) {
+    let lacks = |key: &str, mode| server.table.held(txn, key).is_none_or(|held| held < mode);
+    let reads = prepared.share.reads.iter().find(|(key, _)| lacks(key, Mode::Shared));
+    let writes = prepared.share.writes.iter().find(|(key, _)| lacks(key, Mode::Exclusive));
+    if let Some(key) = reads.map(|(key, _)| key).or(writes.map(|(key, _)| key)) {
+        let detail = format!("{} is prepared at {id:?}, but has no lock on {key}", show(txn));
+        report.push(broken("PreparedLocked", detail));
+    }
+}
+
+/// Checks that the wait-for graph of all servers has no cycle. A new cycle runs through a lock that has just changed.
+fn check_waits(
+    view: &View<'_, Node>,
+    id: NodeId,
+    server: &Server,
+    recent: Option<&Recent<TxnId>>,
+    report: &mut Vec<Broken>,
+) {
+    let table = |id: NodeId| match (view.get)(id)?.state? {
+        Node::Server(server) => Some(&server.table),
+        _ => None,
+    };
+    let mut open: Vec<(NodeId, &Arc<str>)> = match recent {
+        Some(recent) if !recent.contended => return,
+        Some(recent) => recent.keys.iter().map(|key| (id, key)).collect(),
+        None => server.table.holders().map(|(key, _)| (id, key)).collect(),
+    };
+    let (mut graph, mut locks, mut blockers) = (WaitGraph::default(), BTreeSet::new(), BTreeSet::new());
+    while let Some((at, key)) = open.pop() {
+        let Some(here) = table(at).filter(|_| locks.insert((at, key))) else { continue };
+        for (waiter, blocker) in here.edges_of(key) {
+            graph.wait(waiter, blocker);
+            if !blockers.insert(blocker) {
+                continue;
+            }
+            for other in &server.config.servers {
+                open.extend(
+                    table(*other).into_iter().flat_map(|it| it.keys_of(blocker)).map(|key| (*other, key)),
+                );
+            }
         }
     }
-    if let Some(names) = graph.cycle() {
-        report.push(broken("NoDeadlock", format!("{names:?} wait for each other")));
+    if let Some(cycle) = graph.cycle() {
+        let names: Vec<_> = cycle.into_iter().map(show).collect();
+        report.push(broken("NoDeadlock", format!("{} wait for each other", names.join(" and "))));
     }
 }
 
@@ -162,14 +226,19 @@ fn check_versions(
         flatten(write, &mut writes);
         for write in &writes {
             let Write::Item(key, _) = write else { continue };
-            let (held, known) = (disk.item(key).version, coordinator.disk.versions.get(key).copied());
-            if held > known.unwrap_or(0) {
+            let (held, known) =
+                (disk.item(key).version, coordinator.disk.versions.get(key).copied().unwrap_or(0));
+            if held > known {
                 let detail =
-                    format!("node {} has {key} at {held}, the coordinator knows {known:?}", step.node.0);
+                    format!("{:?} has version {held} of {key}, the coordinator only {known}", step.node);
                 report.push(broken("VersionsBehind", detail));
             }
         }
     });
+}
+
+fn show(txn: TxnId) -> String {
+    format!("transaction {} of {:?} (attempt {})", txn.age, txn.client, txn.attempt)
 }
 
 fn broken(invariant: &'static str, detail: String) -> Broken {

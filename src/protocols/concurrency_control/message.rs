@@ -76,7 +76,7 @@ pub type End = Result<(), Reason>;
 pub struct Report {
     /// The server's incarnation, and which of its reports: the latest counts.
     pub number: (u32, u32),
-    /// Pairs of one who waits and one he waits for.
+    /// The edges of the wait-for graph, as (waiter, blocker): those of `LockTable::edges`.
     pub pairs: Vec<(TxnId, TxnId)>,
     /// How many locks those in the pairs have here.
     pub locks: Vec<(TxnId, u32)>,

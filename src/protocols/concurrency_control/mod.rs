@@ -89,6 +89,11 @@ impl Protocol for Node {
             Self::Client(client) => client.on_call(cx, op, call),
         }
     }
+    fn edited(&mut self, _: &Disk) {
+        if let Self::Server(server) = self {
+            server.edited();
+        }
+    }
     fn status(&self, disk: &Disk) -> Status {
         match self {
             Self::Server(server) => server.status(disk),

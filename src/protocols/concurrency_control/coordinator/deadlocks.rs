@@ -23,7 +23,8 @@ impl Coordinator {
         let mut graph = WaitGraph::default();
         for report in self.reports.values() {
             let doomed: Vec<TxnId> = self.doomed_in(report).collect();
-            let alive = report.pairs.iter().filter(|(a, b)| !doomed.contains(a) && !doomed.contains(b));
+            let lives = |txn| doomed.binary_search(txn).is_err();
+            let alive = report.pairs.iter().filter(|(a, b)| lives(a) && lives(b));
             alive.for_each(|(waiter, blocker)| graph.wait(*waiter, *blocker));
             report.locks.iter().for_each(|(owner, count)| graph.locks(*owner, *count));
         }
@@ -38,7 +39,7 @@ impl Coordinator {
         self.doomed.get(&txn.session()).is_some_and(|it| it.place() >= txn.place())
     }
 
-    /// Those in a report who had to die. Its locks name everybody who waits or is waited for.
+    /// Returns the victims in a report, in order. Its locks name everybody who waits or is waited for.
     fn doomed_in<'a>(&'a self, report: &'a Report) -> impl Iterator<Item = TxnId> + 'a {
         report.locks.iter().map(|(it, _)| *it).filter(|it| self.is_doomed(*it))
     }

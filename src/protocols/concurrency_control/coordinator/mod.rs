@@ -24,7 +24,7 @@ use super::config::{Config, Control};
 use super::disk::{Disk, Ended, Write};
 use super::message::{Body, Call, End, Msg, Reply, Report, Serial, Timer, TxnId};
 use crate::machines::serial::validate;
-use crate::sim::{Cx, NodeId, OpId, Status};
+use crate::sim::{Aside, Cx, NodeId, OpId, Status};
 
 pub use rounds::Round;
 
@@ -55,6 +55,9 @@ pub struct Coordinator {
     /// Whether the timer to ask again is set.
     #[serde(default)]
     resending: bool,
+    /// An index of the transactions in `batch` and `rounds`; `None` until it is needed.
+    #[serde(skip)]
+    open: Aside<Option<BTreeSet<TxnId>>>,
 }
 
 impl Coordinator {
@@ -69,6 +72,7 @@ impl Coordinator {
             reports: BTreeMap::new(),
             doomed: BTreeMap::new(),
             resending: false,
+            open: Aside(None),
         }
     }
 
@@ -134,8 +138,10 @@ impl Coordinator {
             Some(it) if it.txn.place() > txn.place() => return, // the client has gone on
             _ => {}
         }
-        let gathered = self.batch.iter().any(|(it, _)| *it == txn);
-        if gathered || self.rounds.values().any(|round| round.txn == txn) {
+        let open = self.open.get_or_insert_with(|| {
+            self.batch.iter().map(|(it, _)| *it).chain(self.rounds.values().map(|it| it.txn)).collect()
+        });
+        if !open.insert(txn) {
             return;
         }
         match self.config.control {
@@ -151,15 +157,21 @@ impl Coordinator {
     }
 
     /// A transaction has ended: that is written down, with what follows from it, and told.
-    fn finish(cx: &mut Cx<'_, Node>, txn: TxnId, end: End, mut writes: Vec<Write>) {
+    fn finish(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, end: End, mut writes: Vec<Write>) {
+        if let Some(open) = self.open.as_mut() {
+            open.remove(&txn);
+        }
         writes.push(Write::Ended(txn.session(), Some(Ended { txn, end })));
         cx.write(Write::All(writes));
         cx.send(txn.client, Msg::Outcome { txn, end });
     }
 
     fn keep_resending(&mut self, cx: &mut Cx<'_, Node>) {
+        if self.resending {
+            return;
+        }
         let needed = !self.rounds.is_empty() || !cx.disk().decided.is_empty() || self.waits_for_doomed();
-        if let (true, false, Some(retry)) = (needed, self.resending, self.config.retry) {
+        if let (true, Some(retry)) = (needed, self.config.retry) {
             self.resending = true;
             cx.arm(Timer::Resend, retry);
         }

@@ -44,7 +44,7 @@ impl Coordinator {
     pub(super) fn open_round(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, body: &Body) {
         let shares = shares(&self.config, body);
         if shares.is_empty() {
-            return Self::finish(cx, txn, Ok(()), vec![]);
+            return self.finish(cx, txn, Ok(()), vec![]);
         }
         let serial = self.next_serial(cx.disk());
         let shares = shares.into_iter().map(|(server, share)| (server, Arc::new(share))).collect();
@@ -65,14 +65,14 @@ impl Coordinator {
         let Some(round) = self.rounds.remove(&serial) else { return };
         let servers = round.shares.keys().copied().collect();
         let decided = Decided { txn: round.txn, servers, items: vec![] };
-        Self::finish(cx, round.txn, Ok(()), vec![Write::Decided(serial, Some(decided.into()))]);
+        self.finish(cx, round.txn, Ok(()), vec![Write::Decided(serial, Some(decided.into()))]);
         self.tell(cx, serial);
     }
 
     /// A round ends without a commit. Nothing but the outcome is written: who asks later hears the same.
     fn give_up(&mut self, cx: &mut Cx<'_, Node>, serial: Serial, reason: Reason) {
         let Some(round) = self.rounds.remove(&serial) else { return };
-        Self::finish(cx, round.txn, Err(reason), vec![]);
+        self.finish(cx, round.txn, Err(reason), vec![]);
         for server in round.shares.keys() {
             cx.send(*server, Msg::Decide { serial, txn: round.txn, commit: false });
         }

@@ -30,7 +30,7 @@ impl Coordinator {
         let mut fresh = Vec::new();
         for (txn, body) in std::mem::take(&mut self.batch) {
             if self.is_stale(cx.disk(), &body) {
-                Self::finish(cx, txn, Err(Reason::Stale), vec![]);
+                self.finish(cx, txn, Err(Reason::Stale), vec![]);
             } else {
                 fresh.push((txn, body));
             }
@@ -39,7 +39,7 @@ impl Coordinator {
             fresh.iter().map(|(_, body)| self.footprint(cx.disk(), body)).collect();
         let verdict = validate(&footprints, policy);
         for at in verdict.aborted {
-            Self::finish(cx, fresh[at].0, Err(Reason::Cycle), vec![]);
+            self.finish(cx, fresh[at].0, Err(Reason::Cycle), vec![]);
         }
         for at in verdict.order {
             let (txn, body) = &fresh[at];
@@ -69,11 +69,11 @@ impl Coordinator {
             servers.insert(self.config.server_of(key));
         }
         if items.is_empty() {
-            return Self::finish(cx, txn, Ok(()), vec![]);
+            return self.finish(cx, txn, Ok(()), vec![]);
         }
         let serial = self.next_serial(cx.disk());
         writes.push(Write::Decided(serial, Some(Decided { txn, servers, items }.into())));
-        Self::finish(cx, txn, Ok(()), writes);
+        self.finish(cx, txn, Ok(()), writes);
         self.tell(cx, serial);
     }
 }

@@ -109,20 +109,21 @@ impl Server {
     /// Tells the coordinator who waits for whom, when that has changed, or again if there is anybody.
     fn report(&mut self, cx: &mut Cx<'_, Node>, again: bool) {
         let Some(Deadlock::Detect { .. }) = self.config.deadlock() else { return };
-        let pairs = self.table.waits();
+        if !again && self.table.recent().is_some_and(|it| !it.contended) {
+            return;
+        }
+        let mut pairs: Vec<_> = self.table.edges().collect();
+        pairs.sort_unstable();
+        pairs.dedup();
         let changed = pairs != self.reported.pairs;
         if !(changed || again && !pairs.is_empty()) {
             return;
         }
-        let mut ends: Vec<TxnId> = pairs.iter().map(|(waiter, _)| *waiter).collect();
+        let mut ends: Vec<TxnId> = pairs.iter().map(|(_, blocker)| *blocker).collect();
         ends.dedup();
-        let waiting = ends.len();
-        for (_, blocker) in &pairs {
-            if ends[..waiting].binary_search(blocker).is_err() && !ends[waiting..].contains(blocker) {
-                ends.push(*blocker);
-            }
-        }
-        ends.sort_unstable();
+        ends.extend(pairs.iter().map(|(waiter, _)| *waiter));
+        ends.sort();
+        ends.dedup();
         let locks = ends.into_iter().map(|it| (it, self.table.count(it) as u32)).collect();
         let epoch = cx.disk().incarnation;
         let count =

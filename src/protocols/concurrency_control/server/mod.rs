@@ -21,7 +21,8 @@ use super::disk::{Disk, Prepared, Write};
 use super::message::{End, Item, Msg, Report, Serial, Share, Timer, TxnId};
 use crate::machines::locks::LockTable;
 use crate::machines::program::Need;
-use crate::sim::{Cx, NodeId, Status};
+use crate::sim::{Aside, Cx, NodeId, Status};
+use timestamps::ByKey;
 
 /// A server. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -50,6 +51,9 @@ pub struct Server {
     /// Whether the sweep timer is set.
     #[serde(default)]
     sweeping: bool,
+    /// In timestamp order: an index of the prepared transactions, while there are many.
+    #[serde(skip)]
+    by_key: Aside<Option<ByKey>>,
 }
 
 impl Server {
@@ -64,6 +68,7 @@ impl Server {
             over: BTreeMap::new(),
             reported: Arc::default(),
             sweeping: false,
+            by_key: Aside(None),
         }
     }
 
@@ -76,6 +81,7 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        self.table.track();
         match msg {
             Msg::Access { txn, step, key, need } => {
                 self.clock = self.clock.max(txn.age);
@@ -98,11 +104,17 @@ impl Server {
     }
 
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
+        self.table.track();
         if timer == Timer::Sweep {
             self.sweeping = false;
             self.sweep(cx);
             self.keep_sweeping(cx);
         }
+    }
+
+    /// Drops the index of the disk, which was changed from outside.
+    pub(super) fn edited(&mut self) {
+        *self.by_key = None;
     }
 
     pub(super) fn status(&self, disk: &Disk) -> Status {
@@ -152,6 +164,9 @@ impl Server {
             (_, Control::Locking { .. }) => self.vote_locked(cx, txn, &share, known.is_some()),
             _ => self.vote_in_order(cx, serial, txn, &share),
         };
+        if let Some(index) = self.by_key.as_mut().filter(|_| vote.is_ok()) {
+            index.add(txn, &share);
+        }
         let prepared = Prepared { serial, share };
         match vote {
             Ok(()) if known != Some(serial) => cx.write(Write::Prepared(txn, Some(prepared))),
@@ -175,6 +190,9 @@ impl Server {
                 self.carry_out(cx.disk(), serial, &prepared.share, &mut writes);
             }
             cx.write(Write::All(writes));
+            if let Some(index) = self.by_key.as_mut() {
+                index.remove(txn, &prepared.share);
+            }
             self.drop_owner(cx, txn);
         } else if !commit && !cx.disk().prepared.contains_key(&txn) {
             self.drop_owner(cx, txn);
