@@ -28,6 +28,11 @@ impl Locks {
         }
     }
 
+    /// Returns the transaction that holds the lock on `key`.
+    pub fn holder(&self, key: &Key) -> Option<Txn> {
+        self.0.get(key).copied()
+    }
+
     /// Who holds what, by key.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Key, &Txn)> {
         self.0.iter()

@@ -37,6 +37,12 @@ impl Txn {
     pub fn number(self) -> u64 {
         (u64::from(self.client.0) << 48) | (self.seq & 0xffff_ffff_ffff)
     }
+
+    /// Returns the name for the detail of a violation, in which the world writes out the name of the client.
+    pub fn named(self) -> String {
+        let text = self.to_string();
+        format!("{:?}.{}", self.client, text.split_once('.').map_or("", |(_, rest)| rest))
+    }
 }
 
 /// As `client.count`, or `client.incarnation.count` after the client's first crash.

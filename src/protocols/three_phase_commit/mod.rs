@@ -153,10 +153,14 @@ impl sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = two_phase::INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {
+        let client = |id: NodeId| match (view.get)(id)?.state? {
+            Node::Client(client) => Some(&*client.config),
+            _ => None,
+        };
         let locks = (view.get)(step.node).and_then(|node| match node.state {
             Some(Node::Participant(participant)) => Some(&participant.locks),
             _ => None,
         });
-        two_phase::check(view, step, locks, report);
+        two_phase::check_with_clients(view, step, locks, &client, report);
     }
 }

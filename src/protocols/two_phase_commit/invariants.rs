@@ -14,11 +14,21 @@
 use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
-use crate::machines::commitment::{Decision, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write};
-use crate::sim::{self, Broken, Protocol, SortedSet, Step, StepKind, View};
+use super::config::ClientConfig;
+use crate::machines::commitment::{
+    Decision, Key, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write,
+};
+use crate::sim::{self, Broken, NodeId, Protocol, SortedSet, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["Agreement", "DecisionStable", "CommitValid", "AppliedOnce", "LocksHeld"];
+
+/// Up to this many locks of a participant are all checked after each step. Of more, only those of the transactions that the
+/// step has written a record about.
+const FEW_LOCKS: usize = 16;
+
+/// Returns the configuration of a client that is up.
+pub(crate) type Clients<'f, 'a> = &'f dyn Fn(NodeId) -> Option<&'a ClientConfig>;
 
 /// The invariants of two-phase commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,11 +38,15 @@ impl sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {
+        let client = |id: NodeId| match (view.get)(id)?.state? {
+            Node::Client(client) => Some(&*client.config),
+            _ => None,
+        };
         let locks = (view.get)(step.node).and_then(|node| match node.state {
             Some(Node::Participant(participant)) => Some(&participant.locks),
             _ => None,
         });
-        check(view, step, locks, report);
+        check_with_clients(view, step, locks, &client, report);
     }
 }
 
@@ -44,15 +58,33 @@ pub fn check<P: Protocol<Disk = Ledger>>(
     locks: Option<&Locks>,
     report: &mut Vec<Broken>,
 ) {
+    check_with_clients(view, step, locks, &|_| None, report);
+}
+
+/// As [`check`], but reads only the disks of the nodes that the client of a transaction can have involved.
+pub(crate) fn check_with_clients<P: Protocol<Disk = Ledger>>(
+    view: &View<'_, P>,
+    step: &Step<'_, P>,
+    locks: Option<&Locks>,
+    clients: Clients<'_, '_>,
+    report: &mut Vec<Broken>,
+) {
     let Some(node) = (view.get)(step.node) else { return };
-    if let Some(locks) = locks {
-        check_locks(step, node.disk, locks, report);
+    match locks {
+        Some(locks) if locks.iter().len() > FEW_LOCKS && step.kind == StepKind::Handler => {
+            check_written_locks(step, node.disk, locks, report);
+        }
+        Some(locks) => check_locks(step, node.disk, locks, report),
+        None => {}
     }
     if step.kind == StepKind::Edited {
         // What was there before is not known; what is there now is looked at as a whole.
         let ledger = node.disk;
         let txns: SortedSet<Txn> = ledger.open.keys().chain(ledger.settled.keys()).copied().collect();
-        txns.into_iter().for_each(|txn| check_decisions(view, txn, report));
+        for txn in txns {
+            let lists = [listed(ledger.open.get(&txn), ledger.settled.get(&txn)), None];
+            check_decisions(view, txn, &involved(view.len, step.node, clients(txn.client), lists), report);
+        }
         return;
     }
     (step.writes)(&mut |inverse| {
@@ -62,14 +94,53 @@ pub fn check<P: Protocol<Disk = Ledger>>(
             check_stable(step, node.disk, *txn, settled.as_ref(), report);
             check_applied(step, node.disk, *txn, open.as_ref(), values.is_empty(), report);
         }
-        check_decisions(view, *txn, report);
+        let now = listed(node.disk.open.get(txn), node.disk.settled.get(txn));
+        let lists = [now, listed(open.as_ref(), settled.as_ref())];
+        check_decisions(view, *txn, &involved(view.len, step.node, clients(txn.client), lists), report);
     });
 }
 
+/// Returns all participants of a transaction, if these records of one node name them.
+fn listed<'a>(open: Option<&'a Open>, settled: Option<&'a Settled>) -> Option<&'a Participants> {
+    match (open, settled) {
+        (Some(Open::Prepared { participants, .. }), _)
+        | (_, Some(Settled::Committed { participants, .. })) => Some(participants),
+        (Some(Open::Collecting(collecting)), _) => Some(&collecting.participants),
+        _ => None,
+    }
+}
+
+/// Returns the nodes that may have a record of a transaction, in order: all `len` nodes if too little is known.
+fn involved(
+    len: u32,
+    writer: NodeId,
+    client: Option<&ClientConfig>,
+    lists: [Option<&Participants>; 2],
+) -> Vec<NodeId> {
+    let mut nodes: Vec<NodeId> = lists.into_iter().flatten().flat_map(|it| it.iter().copied()).collect();
+    match client {
+        Some(client) if !nodes.is_empty() => nodes.push(client.coordinator),
+        Some(client) if !client.participants.is_empty() => {
+            nodes.extend(client.participants.iter().chain([&client.coordinator]));
+        }
+        _ => nodes.extend((0..len).map(NodeId)),
+    }
+    nodes.push(writer);
+    nodes.sort_unstable();
+    nodes.dedup();
+    nodes
+}
+
 /// All that have decided have decided the same; who committed was allowed to by everybody.
-fn check_decisions<P: Protocol<Disk = Ledger>>(view: &View<'_, P>, txn: Txn, report: &mut Vec<Broken>) {
+fn check_decisions<P: Protocol<Disk = Ledger>>(
+    view: &View<'_, P>,
+    txn: Txn,
+    involved: &[NodeId],
+    report: &mut Vec<Broken>,
+) {
+    let nodes = || involved.iter().filter_map(|id| Some((*id, (view.get)(*id)?)));
     let (mut committed, mut aborted) = (None, None);
-    for (id, node) in view.nodes() {
+    for (id, node) in nodes() {
         match node.disk.settled.get(&txn) {
             Some(Settled::Committed { participants, .. }) => committed = Some((id, participants)),
             Some(Settled::Aborted) => aborted = Some(id),
@@ -78,13 +149,12 @@ fn check_decisions<P: Protocol<Disk = Ledger>>(view: &View<'_, P>, txn: Txn, rep
     }
     let Some((decider, participants)) = committed else { return };
     if let Some(aborted) = aborted {
-        let detail =
-            format!("node {} has committed {}, node {} has aborted it", decider.0, show(txn), aborted.0);
+        let detail = format!("{decider:?} has committed {}, {aborted:?} has aborted it", show(txn));
         report.push(broken("Agreement", detail));
     }
     // Nodes may know of others' part in it by their own records only.
     let mut lists: Vec<&Participants> = vec![participants];
-    for (_, node) in view.nodes() {
+    for (_, node) in nodes() {
         match node.disk.open.get(&txn) {
             Some(Open::Prepared { participants, .. }) => lists.push(participants),
             Some(Open::Collecting(collecting)) => lists.push(&collecting.participants),
@@ -94,13 +164,13 @@ fn check_decisions<P: Protocol<Disk = Ledger>>(view: &View<'_, P>, txn: Txn, rep
     let ready = |ledger: &Ledger| {
         ledger.staged(txn).is_some() || ledger.decision(txn).is_some() // an abort is a matter of agreement
     };
+    lists.dedup();
     let unready = lists
         .into_iter()
         .flat_map(|it| it.iter())
         .find(|id| (view.get)(**id).is_none_or(|node| !ready(node.disk)));
     if let Some(unready) = unready {
-        let detail =
-            format!("node {} has committed {}, node {} has no vote", decider.0, show(txn), unready.0);
+        let detail = format!("{decider:?} has committed {}, {unready:?} has no vote", show(txn));
         report.push(broken("CommitValid", detail));
     }
 }
@@ -115,7 +185,12 @@ fn check_stable<P: Protocol<Disk = Ledger>>(
 ) {
     let (before, now) = (before.map(Settled::decision), ledger.decision(txn));
     if before.is_some() && now != before {
-        let detail = format!("node {} turns {before:?} of {} into {now:?}", step.node.0, show(txn));
+        let [before, now] = [before, now].map(|it| match it {
+            Some(Decision::Commit) => "committed",
+            Some(Decision::Abort) => "aborted",
+            None => "undecided",
+        });
+        let detail = format!("{:?} changes {} from {before} to {now}", step.node, show(txn));
         report.push(broken("DecisionStable", detail));
     }
 }
@@ -138,7 +213,7 @@ fn check_applied<P: Protocol<Disk = Ledger>>(
         _ => !untouched,
     };
     if wrong {
-        let detail = format!("node {} does not apply {} once, as it was prepared", step.node.0, show(txn));
+        let detail = format!("{:?} does not apply {} once, as it was prepared", step.node, show(txn));
         report.push(broken("AppliedOnce", detail));
     }
 }
@@ -150,17 +225,44 @@ fn check_locks<P: Protocol<Disk = Ledger>>(
     locks: &Locks,
     report: &mut Vec<Broken>,
 ) {
-    let mut wanted: Vec<_> =
-        ledger.in_doubt().flat_map(|(txn, staged)| staged.keys.iter().map(move |key| (key, txn))).collect();
-    wanted.sort();
-    if !wanted.iter().map(|(key, txn)| (*key, txn)).eq(locks.iter()) {
-        let detail = format!("node {} is in doubt about {wanted:?} and has locked {locks:?}", step.node.0);
-        report.push(broken("LocksHeld", detail));
+    for (txn, staged) in ledger.in_doubt() {
+        staged.keys.iter().for_each(|key| check_lock(step.node, ledger, locks, (key, txn), report));
     }
+    locks.iter().for_each(|(key, txn)| check_lock(step.node, ledger, locks, (key, *txn), report));
+}
+
+/// Checks the locks of the transactions that a step has written a record about.
+fn check_written_locks<P: Protocol<Disk = Ledger>>(
+    step: &Step<'_, P>,
+    ledger: &Ledger,
+    locks: &Locks,
+    report: &mut Vec<Broken>,
+) {
+    (step.writes)(&mut |inverse| {
+        let Write::Record(record) = inverse else { return };
+        for open in [record.open.as_ref(), ledger.open.get(&record.txn)] {
+            let Some(Open::Prepared { staged, .. }) = open else { continue };
+            staged
+                .keys
+                .iter()
+                .for_each(|key| check_lock(step.node, ledger, locks, (key, record.txn), report));
+        }
+    });
+}
+
+/// Checks that a transaction holds the lock on a key exactly if it is in doubt and uses the key.
+fn check_lock(id: NodeId, ledger: &Ledger, locks: &Locks, (key, txn): (&Key, Txn), report: &mut Vec<Broken>) {
+    let needs = ledger.staged(txn).is_some_and(|it| it.keys.contains(key));
+    let detail = match (needs, locks.holder(key) == Some(txn)) {
+        (true, false) => format!("{id:?} is in doubt about {}, but has not locked {key} for it", show(txn)),
+        (false, true) => format!("{id:?} has locked {key} for {}, but is not in doubt about it", show(txn)),
+        _ => return,
+    };
+    report.push(broken("LocksHeld", detail));
 }
 
 fn show(txn: Txn) -> String {
-    format!("transaction {txn}")
+    format!("transaction {}", txn.named())
 }
 
 fn broken(invariant: &'static str, detail: String) -> Broken {

@@ -67,6 +67,7 @@ use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status
 pub use client::Client;
 pub use config::{ClientConfig, Config, Mutant};
 pub use coordinator::Coordinator;
+pub(crate) use invariants::check_with_clients;
 pub use invariants::{INVARIANTS, Monitor, check};
 pub use message::{Call, Msg, Reply, Timer};
 pub use participant::Participant;
