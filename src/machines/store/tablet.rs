@@ -16,7 +16,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
 use crate::machines::commitment::Txn;
-use crate::sim::{Reading, SortedMap, SortedSet, Value};
+use crate::sim::{Aside, Reading, SortedMap, SortedSet, Value};
 
 /// The time of a version, in nanoseconds.
 pub type Stamp = Reading;
@@ -169,6 +169,9 @@ pub struct Tablet {
     /// Those that have left, and of which it is not known whether the other group has them.
     #[serde(default)]
     leaving: SortedMap<Stamp, Arc<Move>>,
+    /// Whether it is known that no two prepared transactions write the same key.
+    #[serde(skip)]
+    disjoint: Aside<bool>,
 }
 
 impl Default for Tablet {
@@ -185,6 +188,7 @@ impl Default for Tablet {
             horizon: never(),
             moves: Vec::new(),
             leaving: SortedMap::new(),
+            disjoint: Aside(false),
         }
     }
 }
@@ -241,8 +245,10 @@ impl Tablet {
             Record::Prepare(it) if !self.outcomes.contains_key(&it.owner.txn) => {
                 self.in_order.insert((it.stamp, it.owner.txn));
                 let own = (it.stamp, it.owner.txn);
+                *self.disjoint |= self.prepared.is_empty();
                 for (key, _) in it.writes.iter() {
                     let first = self.writing.entry(key.clone()).or_insert(own);
+                    *self.disjoint &= *first == own;
                     *first = own.min(*first);
                 }
                 self.prepared.insert(it.owner.txn, it.clone());
@@ -310,6 +316,9 @@ impl Tablet {
             for (key, _) in it.writes.iter() {
                 if self.writing.get(key).is_some_and(|(_, writer)| *writer == txn) {
                     self.writing.remove(key);
+                    if *self.disjoint {
+                        continue;
+                    }
                     // Locks leave nobody else, but a log may.
                     let others = self.prepared.values().filter(|it| it.writes.iter().any(|it| it.0 == *key));
                     if let Some(next) = others.map(|it| (it.stamp, it.owner.txn)).min() {

@@ -21,7 +21,7 @@ use crate::machines::store::Op;
 use crate::machines::store::tablet::{End, Record, Stamp, Writes};
 use crate::protocols::spanner::server::Group;
 use crate::raft;
-use crate::sim::{self, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, View};
+use crate::sim::{self, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -88,8 +88,16 @@ impl sim::Monitor<Node> for Monitor {
             Some(Node::Server(server)) => {
                 for (group, it) in &server.groups {
                     self.check_raft(*group, view, step, report);
+                    let applied = self.replicas.get(&(step.node, *group)).map_or(0, |it| it.applied);
                     self.check_log(step.node, *group, it, node.disk, report);
-                    check_locks(step.node, *group, it, report);
+                    // An exploration merges equal states, whose records of changes may differ.
+                    let tracked = step.kind == StepKind::Handler && view.now.is_some();
+                    match tracked.then(|| changed(it, node.disk.groups.get(group)?, applied)).flatten() {
+                        Some(txns) => check_locks(step.node, *group, it, txns, report),
+                        None => {
+                            check_locks(step.node, *group, it, it.tablet().prepared().keys().copied(), report)
+                        }
+                    }
                 }
             }
             Some(Node::Master(_)) => {}
@@ -104,15 +112,19 @@ impl sim::Monitor<Node> for Monitor {
 
 impl Monitor {
     /// A client has begun to commit something, or has been answered.
-    fn check_client(&mut self, client: NodeId, committing: Vec<Txn>) {
+    fn check_client(&mut self, client: NodeId, mut committing: Vec<Txn>) {
+        committing.sort_unstable();
         let ours = |txn: &Txn| txn.client == client;
         let first = Txn { client, seq: 0 };
         let last = Txn { client, seq: u64::MAX };
+        if self.open.range(first..=last).map(|(txn, _)| txn).eq(&committing) {
+            return;
+        }
         let over: Vec<Txn> = self
             .open
             .range(first..=last)
             .map(|(txn, _)| *txn)
-            .filter(|it| !committing.contains(it))
+            .filter(|it| committing.binary_search(it).is_err())
             .collect();
         for txn in over {
             self.open.remove(&txn);
@@ -177,8 +189,11 @@ impl Monitor {
                 }
                 if let Some((txn, end)) = log.ended(record) {
                     if !first_of(&txn) && self.ends[&txn] != end {
-                        let detail =
-                            format!("{txn} ends as {end:?} in group {group}, and as {:?}", self.ends[&txn]);
+                        let detail = format!(
+                            "{} ends as {end:?} in group {group}, and as {:?}",
+                            txn.named(),
+                            self.ends[&txn]
+                        );
                         report.push(broken("DecidedOnce", detail));
                     }
                     check_order(txn, end, &self.open, report);
@@ -203,7 +218,7 @@ impl Monitor {
             for (key, _) in writes.iter() {
                 if let Some(at) = replica.reads.get(key).filter(|at| *stamp <= **at) {
                     let detail =
-                        format!("node {} has shown {key} at {at}, and gets a version of {stamp}", node.0);
+                        format!("{node:?} has served a read of {key} at {at}, and gets a version of {stamp}");
                     report.push(broken("ReadsStand", detail));
                 }
             }
@@ -260,21 +275,43 @@ fn check_order(txn: Txn, end: End, open: &SortedMap<Txn, Stamp>, report: &mut Ve
     if let (End::Committed(stamp), Some(answered)) = (end, open.get(&txn))
         && stamp <= *answered
     {
-        let detail = format!("{txn} is stamped {stamp}, and began after one of {answered} had been answered");
+        let detail = format!(
+            "{} has timestamp {stamp}, but began after one with {answered} had been answered",
+            txn.named()
+        );
         report.push(broken("ExternalConsistency", detail));
     }
 }
 
-/// Who is prepared has all its locks at the leader.
-fn check_locks(node: NodeId, group: u32, it: &Group, report: &mut Vec<Broken>) {
+/// Returns the transactions that a leader's last turn has taken locks from, or that were prepared after index `applied`.
+fn changed(it: &Group, disk: &raft::Disk, applied: u64) -> Option<Vec<Txn>> {
+    let Some(office) = &it.office else { return Some(Vec::new()) };
+    let mut txns: Vec<Txn> = office.table.recent()?.released.iter().map(|it| it.txn).collect();
+    for index in applied + 1..=it.server().applied {
+        if let raft::Command::Apply { op: Op::Tablet(record), .. } = &*disk.log.entry(index)?.command {
+            txns.extend(record.txn());
+        }
+    }
+    Some(txns)
+}
+
+/// Checks that those of `txns` that are prepared have all their locks at the leader.
+fn check_locks(
+    node: NodeId,
+    group: u32,
+    it: &Group,
+    txns: impl IntoIterator<Item = Txn>,
+    report: &mut Vec<Broken>,
+) {
     let Some(office) = &it.office else { return };
-    for (txn, prepared) in it.tablet().prepared() {
+    for txn in txns {
+        let Some(prepared) = it.tablet().prepared().get(&txn) else { continue };
         let lacks = |key: &str, mode| office.table.held(prepared.owner, key) < Some(mode);
         let read = prepared.reads.iter().find(|key| lacks(key, Mode::Shared));
         let written = prepared.writes.iter().map(|(key, _)| key).find(|key| lacks(key, Mode::Exclusive));
         if let Some(key) = read.or(written) {
             let detail =
-                format!("{txn} is prepared in group {group} and has no lock on {key} at node {}", node.0);
+                format!("{} is prepared in group {group} and has no lock on {key} at {node:?}", txn.named());
             report.push(broken("PreparedLocked", detail));
         }
     }

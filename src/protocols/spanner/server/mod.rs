@@ -81,7 +81,12 @@ struct Turn<'t, 'c> {
     replies: VecDeque<(OpId, raft::Reply)>,
     /// Whether there are transactions to look after.
     busy: bool,
+    /// Whether something has happened that may end the wait of a read.
+    progressed: bool,
 }
+
+/// Up to this many waiting reads are tried again after every turn; more only after a turn that has made progress.
+const FEW_READS: usize = 16;
 
 impl Turn<'_, '_> {
     /// TT.now().
@@ -220,8 +225,14 @@ impl Server {
     fn turn(&mut self, cx: &mut Cx<'_, Node>, group: u32, body: impl FnOnce(&mut Group, &mut Turn<'_, '_>)) {
         let Some(it) = self.groups.get_mut(&group) else { return };
         let (config, clock, curious) = (&*self.config, &self.clock, &self.curious[..]);
-        let mut turn = Turn { cx, config, clock, curious, group, replies: VecDeque::new(), busy: false };
+        let replies = VecDeque::new();
+        let mut turn = Turn { cx, config, clock, curious, group, replies, busy: false, progressed: false };
+        let applied = it.server().applied;
+        if let Some(office) = &mut it.office {
+            office.table.track();
+        }
         body(it, &mut turn);
+        turn.progressed |= it.server().applied != applied;
         it.settle(&mut turn);
         let busy = turn.busy;
         if let Some(sweep) = self.config.sweep.filter(|_| busy && !self.sweeping) {
@@ -356,11 +367,12 @@ impl Group {
     fn settle(&mut self, turn: &mut Turn<'_, '_>) {
         loop {
             while let Some((op, reply)) = turn.replies.pop_front() {
+                turn.progressed = true;
                 self.on_reply(turn, op, reply);
             }
             self.mind_office(turn);
             self.give_if_free(turn);
-            if !self.waiting.is_empty() {
+            if !self.waiting.is_empty() && (turn.progressed || self.waiting.len() <= FEW_READS) {
                 self.serve(turn);
             }
             if turn.replies.is_empty() {
@@ -374,9 +386,9 @@ impl Group {
         if self.alarm.is_some_and(|alarm| alarm <= stamp) {
             return;
         }
-        if let Some(now) = turn.now() {
-            self.alarm = Some(stamp);
-            turn.cx.arm(Timer::Passed(turn.group), Span::exactly(turn.clock.until(stamp, now)));
-        }
+        // A clock that is not synchronized yet cannot tell how long that is: look again soon.
+        let wait = turn.now().map_or(turn.config.heartbeat, |now| turn.clock.until(stamp, now));
+        self.alarm = Some(stamp);
+        turn.cx.arm(Timer::Passed(turn.group), Span::exactly(wait));
     }
 }

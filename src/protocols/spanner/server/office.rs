@@ -222,6 +222,7 @@ impl Group {
             Some(office) if serves && office.term == term => {}
             None if !serves => {}
             _ => {
+                turn.progressed = true;
                 let old = self.office.take();
                 if let Some((_, op)) = old.as_ref().and_then(|it| it.leaving) {
                     turn.cx.reply_at_once(op, Reply::Done);
@@ -310,16 +311,18 @@ impl Group {
 
     /// Some stamps may have passed.
     pub(super) fn on_passed(&mut self, turn: &mut Turn<'_, '_>) {
-        self.alarm = None;
+        (self.alarm, turn.progressed) = (None, true);
         while let Some((stamp, txn)) = self.office.as_ref().and_then(|it| it.passing.first().copied()) {
             if !turn.has_passed(stamp) {
                 return self.wake_at(turn, stamp);
             }
+            // An entry may be left from a read of the transaction. That must not end its commit wait.
+            let is_stale = matches!(self.tablet().outcome(txn), Some(End::Committed(it)) if stamp < it);
             let Some(office) = &mut self.office else { return };
             office.passing.pop_first();
             match office.members.get(&txn).map(|it| &it.stage) {
                 Some(Stage::Reading { .. }) => self.answer_lock(turn, txn),
-                Some(Stage::Passing { .. }) => self.end(turn, txn, stamp),
+                Some(Stage::Passing { .. }) if !is_stale => self.end(turn, txn, stamp),
                 _ => {}
             }
         }
@@ -338,10 +341,11 @@ impl Group {
     pub(super) fn sweep(&mut self, turn: &mut Turn<'_, '_>) {
         let Some(office) = &mut self.office else { return };
         let patience = turn.config.patience;
+        turn.progressed = true;
         let is_prepared = |it: &Member| matches!(it.stage, Stage::Prepared { logged: true, over: false, .. });
         let mut wanted = SortedSet::new();
         if office.members.values().any(is_prepared) {
-            wanted.extend(office.table.pairs().filter(|(waiter, it)| waiter < it).map(|(_, it)| it));
+            wanted.extend(office.table.blocking_older());
             // Nobody can queue for keys that are to go, so an older one may wait for whoever holds them up.
             let going = office.giving.as_ref().filter(|it| !it.is_cut());
             let held_up = office.table.holders().filter(|(key, _)| going.is_some_and(|it| it.what.has(key)));
