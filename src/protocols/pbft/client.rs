@@ -15,6 +15,7 @@ use super::config::{Config, Mutant};
 use super::disk::Write;
 use super::message::{Msg, Reply, Request, Timer};
 use crate::machines::answered::Session;
+use crate::machines::retransmission;
 use crate::machines::store::{Answer, Op};
 use crate::sim::{Cx, NodeId, OpId, Status};
 
@@ -96,7 +97,8 @@ impl Client {
         for replica in &self.config.replicas {
             cx.send(*replica, Msg::Request { request: asking.request.clone() });
         }
-        cx.arm(timer, self.config.retry);
+        let open = self.lanes.iter().filter(|it| it.asking.is_some()).count();
+        cx.arm(timer, retransmission::interval(self.config.retry, open));
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {

@@ -4,6 +4,12 @@ use distlab_data::{Deserialize, Serialize};
 use crate::machines::store::MachineKind;
 use crate::sim::{NodeId, Span, Time};
 
+/// Up to this size of the state, in words of 8 bytes, checkpoints are exactly [`Config::checkpoint`] requests apart.
+const SMALL_STATE: u64 = 4_096;
+
+/// The most words of a larger state that a checkpoint hashes for each request since the last one.
+const WORDS_PER_REQUEST: u64 = 200;
+
 /// How a cluster is set up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -21,7 +27,7 @@ pub struct Config {
     pub timeout: Time,
     /// How long a client waits for answers before it asks all replicas.
     pub retry: Span,
-    /// After how many requests replicas compare their states, and forget what led there.
+    /// After how many requests replicas compare their states, and forget what led there: more if the state is large.
     pub checkpoint: u64,
     /// Whether the first primary lies to the others, and how.
     #[serde(default)]
@@ -52,9 +58,17 @@ impl Config {
         self.replicas.get(at as usize).copied()
     }
 
-    /// How far ahead of the last checkpoint replicas work.
-    pub(super) fn window(&self) -> u64 {
-        self.checkpoint.saturating_mul(2)
+    /// Returns the number of requests between checkpoints, for a state of `words` machine words.
+    ///
+    /// A checkpoint copies and hashes the whole state. The interval doubles as the state grows, so that the cost per request
+    /// stays bounded. Replicas agree on it, because they have the same state at each checkpoint.
+    pub(super) fn interval(&self, words: u64) -> u64 {
+        let least = self.checkpoint.max(1);
+        match words {
+            ..=SMALL_STATE => least,
+            _ => least
+                .saturating_mul(words.div_ceil(least.saturating_mul(WORDS_PER_REQUEST)).next_power_of_two()),
+        }
     }
 }
 

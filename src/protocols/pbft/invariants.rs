@@ -8,7 +8,7 @@
 use distlab_data::{Deserialize, Serialize};
 
 use super::Node;
-use super::disk::Write;
+use super::disk::{Disk, Write};
 use super::message::digest;
 use super::proof::Proof;
 use crate::sim::{self, Broken, SortedMap, Step, StepKind, View};
@@ -28,9 +28,6 @@ impl sim::Monitor<Node> for Monitor {
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {
         let Some(disk) = (view.get)(step.node).map(|it| it.disk) else { return };
-        if step.kind == StepKind::Crash {
-            return; // what is gone was certain for others
-        }
         let mut changed = Vec::new();
         (step.writes)(&mut |write| {
             if let Write::Slot(number, _) = write {
@@ -38,16 +35,34 @@ impl sim::Monitor<Node> for Monitor {
             }
         });
         changed.dedup();
+        if step.kind == StepKind::Crash {
+            // A replica counts its own vote before that is durable. If a crash undoes the only commit, it never had an effect.
+            let has = |disk: &Disk, number: u64| {
+                disk.stable.number >= number
+                    || disk.slots.get(&number).is_some_and(|it| it.committed.is_some())
+            };
+            for number in changed.into_iter().filter(|it| !view.nodes().any(|(_, node)| has(node.disk, *it)))
+            {
+                self.agreed.remove(&number);
+            }
+            return;
+        }
         for number in changed {
             let Some(agreed) = disk.slots.get(&number).and_then(|it| it.committed.as_ref()) else { continue };
             let own = digest(&agreed.proposal);
             let known = *self.agreed.entry(number).or_insert(own);
             if known != own {
-                let detail = format!("node {} has another request {number} than others", step.node.0);
+                let detail = format!(
+                    "{:?} commits another request with sequence number {number} than other replicas",
+                    step.node
+                );
                 report.push(Broken { invariant: "SameRequests".into(), detail });
             }
             if agreed.proposal.as_ref().is_some_and(|it| !it.is_genuine()) {
-                let detail = format!("node {} carries out what no client has asked: {number}", step.node.0);
+                let detail = format!(
+                    "{:?} commits a request that no client sent, with sequence number {number}",
+                    step.node
+                );
                 report.push(Broken { invariant: "OnlyAsked".into(), detail });
             }
         }

@@ -1,4 +1,5 @@
 //! Checkpoints, and how a replica learns of what it has missed: from anybody, since all of it is proven.
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use super::Node;
@@ -14,9 +15,40 @@ pub(super) fn hash(state: &replicas::Replica) -> u64 {
     Fingerprint::of(state)
 }
 
+/// Counts the words of 8 bytes that hashing a value takes.
+struct Words(u64);
+
+impl Hasher for Words {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len().div_ceil(8) as u64;
+    }
+    fn finish(&self) -> u64 {
+        self.0
+    }
+}
+
 impl Replica {
+    /// Returns how much longer than configured the interval is that follows a checkpoint with this state, in requests.
+    pub(super) fn extension(&self, state: &replicas::Replica) -> u64 {
+        let mut words = Words(0);
+        state.hash(&mut words);
+        self.config.interval(words.finish()) - self.config.checkpoint.max(1)
+    }
+
+    /// Returns the number of requests from the last checkpoint of this replica to its next.
+    pub(super) fn interval(&self) -> u64 {
+        self.config.checkpoint.max(1).saturating_add(self.extended)
+    }
+
+    /// Returns the highest sequence number that may be agreed on before the next checkpoint is stable.
+    pub(super) fn high_water_mark(&self, cx: &Cx<'_, Node>) -> u64 {
+        let interval = self.config.checkpoint.saturating_add(self.stable_extended);
+        cx.disk().stable.number.saturating_add(interval.saturating_mul(2))
+    }
+
     /// Tells the others how its state is.
     pub(super) fn compare(&mut self, cx: &mut Cx<'_, Node>) {
+        self.extended = self.extension(&self.state);
         if self.executed <= cx.disk().stable.number {
             return;
         }
@@ -39,15 +71,17 @@ impl Replica {
     fn settle(&mut self, cx: &mut Cx<'_, Node>, number: u64, state: u64) {
         let alike = self.checkpoints.iter().filter(|(_, it)| **it == (number, state));
         let by: Vec<NodeId> = alike.map(|(node, _)| *node).collect();
-        let Some(own) = self.states.get(&number).filter(|it| hash(it) == state).cloned() else { return };
-        if by.len() >= self.config.quorum as usize && number > cx.disk().stable.number {
-            let proofs = prove(Said::Checkpoint(number, state), by);
-            self.keep(cx, Arc::new(Stable { number, state: own, proofs }));
+        if by.len() < self.config.quorum as usize || number <= cx.disk().stable.number {
+            return;
         }
+        let Some(own) = self.states.get(&number).filter(|it| hash(it) == state).cloned() else { return };
+        let proofs = prove(Said::Checkpoint(number, state), by);
+        self.keep(cx, Arc::new(Stable { number, state: own, proofs }));
     }
 
     fn keep(&mut self, cx: &mut Cx<'_, Node>, stable: Arc<Stable>) {
         let number = stable.number;
+        self.stable_extended = self.extension(&stable.state);
         cx.write(Write::Stable(stable));
         let old: Vec<u64> = cx.disk().slots.range(..=number).map(|(number, _)| *number).collect();
         old.into_iter().for_each(|it| cx.write(Write::Slot(it, None)));
@@ -95,6 +129,7 @@ impl Replica {
     fn take_over(&mut self, cx: &mut Cx<'_, Node>, stable: &Stable) {
         cx.note("takes over a checkpoint", stable.number);
         (self.executed, self.state) = (stable.number, stable.state.clone());
+        self.extended = self.extension(&self.state);
         self.last = self.last.max(self.executed);
         let done = |it: &Arc<Request>| self.state.recall(&it.command.session, self.memory()).is_some();
         let open = self.pending.iter().filter(|(_, it)| !done(it));

@@ -24,6 +24,8 @@
 //! - Signatures are modelled: see `proof.rs`.
 //! - Before a replica asks for another primary, it says once more what it has said, for messages that got lost.
 //! - A replica keeps what it has agreed to on its disk, so a crash is no lie. The paper has no disks.
+//! - A checkpoint copies and hashes the whole state, where the paper has copy-on-write and incremental digests. To bound the
+//!   cost per request, the interval between checkpoints grows with a large state: see `Config::interval`.
 //! - Reads are requests like others.
 mod client;
 mod config;

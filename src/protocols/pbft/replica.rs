@@ -78,6 +78,12 @@ pub struct Replica {
     /// Its own name.
     #[serde(default)]
     id: NodeId,
+    /// The number of requests by which the current checkpoint interval exceeds the configured one, for a large state.
+    #[serde(default)]
+    pub(super) extended: u64,
+    /// The same for the interval that follows the stable checkpoint.
+    #[serde(default)]
+    pub(super) stable_extended: u64,
 }
 
 /// What replicas have said about a number: the latest of each.
@@ -122,6 +128,8 @@ impl Replica {
             waits: false,
             heard_of: SortedMap::new(),
             id: NodeId::default(),
+            extended: 0,
+            stable_extended: 0,
         }
     }
 
@@ -141,6 +149,8 @@ impl Replica {
             0 => replicas::Replica::new(&self.config.machine),
             _ => disk.stable.state.clone(),
         };
+        self.stable_extended = if disk.stable.number == 0 { 0 } else { self.extension(&self.state) };
+        self.extended = self.stable_extended;
         self.last = disk.slots.keys().last().copied().unwrap_or(self.executed);
         self.execute(cx, false);
         if !self.view.begun {
@@ -300,13 +310,14 @@ impl Replica {
 
     /// The primary gives a request the next number, unless too much is open: then it waits for the next checkpoint.
     pub(super) fn propose(&mut self, cx: &mut Cx<'_, Node>, request: Arc<Request>) {
-        if self.last >= cx.disk().stable.number + self.config.window() {
+        if self.last >= self.high_water_mark(cx) {
             return;
         }
         self.last += 1;
         let (view, number, proposal) = (self.view.number, self.last, Some(request));
-        self.send_all(cx, &Msg::PrePrepare { view, number, proposal: proposal.clone() });
-        self.accept(cx, number, proposal);
+        // The message waits for the disk: a primary that forgot a proposal in a crash would give its number out again.
+        self.accept(cx, number, proposal.clone());
+        self.send_all(cx, &Msg::PrePrepare { view, number, proposal });
     }
 
     /// The primary proposes what has no number in this view.
@@ -323,7 +334,7 @@ impl Replica {
     /// Whether something about a number is of use: not what is settled, nor what is too far ahead.
     fn concerns(&self, cx: &Cx<'_, Node>, view: u32, number: u64) -> bool {
         let stable = cx.disk().stable.number;
-        view >= self.view.number && number > stable && number <= stable + self.config.window()
+        view >= self.view.number && number > stable && number <= self.high_water_mark(cx)
     }
 
     fn on_pre_prepare(
@@ -344,6 +355,12 @@ impl Replica {
         let genuine = proposal.as_ref().is_none_or(|it| it.is_genuine());
         if !genuine && !self.config.breaks(Mutant::TrustPrimary) {
             return cx.note("nobody has asked that", number);
+        }
+        // A new view starts after a checkpoint that may not be stable here yet. The numbers up to it are taken.
+        let checkpointed = self.checkpoints.get(&cx.id).is_some_and(|it| number <= it.0);
+        let committed = cx.disk().slots.get(&number).and_then(|it| it.committed.as_ref());
+        if checkpointed && committed.is_some_and(|it| it.proposal != proposal) {
+            return;
         }
         // What was proposed first in a view stays, whatever else the primary says.
         if cx.disk().slots.get(&number).is_none_or(|it| it.view != view) {
@@ -426,7 +443,7 @@ impl Replica {
                     cx.send(session.client, Msg::Reply { view, lane, seq, answer });
                 }
             }
-            if self.executed.is_multiple_of(self.config.checkpoint.max(1)) {
+            if self.executed.is_multiple_of(self.interval()) {
                 self.compare(cx);
             }
         }
@@ -439,7 +456,10 @@ impl Replica {
     /// Says again what it has said about open numbers.
     fn say_again(&self, cx: &mut Cx<'_, Node>) {
         let view = self.view.number;
-        let open = cx.disk().slots.range(self.executed + 1..).filter(|(_, it)| it.view == view);
+        // Beyond its last proposal a primary may have slots of a start of this view that a crash has cut short.
+        let last = if self.leads(cx.id) { self.last } else { u64::MAX };
+        let open =
+            cx.disk().slots.range(self.executed + 1..).filter(|(at, it)| it.view == view && **at <= last);
         let open: Vec<(u64, Proposal, bool)> = open
             .map(|(number, it)| {
                 let prepared = it.prepared.as_ref().is_some_and(|it| it.view == view);

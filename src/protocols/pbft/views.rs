@@ -37,7 +37,8 @@ impl Replica {
     /// No new primary yet: either it is none, or not enough want it.
     pub(super) fn on_no_new_view(&mut self, cx: &mut Cx<'_, Node>) {
         let number = self.view.number;
-        let want = self.changes.values().filter(|it| it.view == number).count();
+        // A replica that is ahead never comes back to this view, so it counts too.
+        let want = self.changes.values().filter(|it| it.view >= number).count();
         if want >= self.config.quorum as usize && self.nudges > 0 {
             return self.want_view(cx, number.saturating_add(1));
         }
@@ -82,35 +83,41 @@ impl Replica {
         let changes: Vec<_> =
             want.map(|(from, it)| (*from, it.clone(), Proof::that(*from, &Said::Change(it)))).collect();
         if changes.len() >= self.config.quorum as usize {
-            let new = Arc::new(NewView { view, changes });
-            self.send_all(cx, &Msg::NewView { view: new.clone() });
-            self.begin_view(cx, new);
+            self.begin_view(cx, Arc::new(NewView { view, changes }), true);
         }
     }
 
     pub(super) fn on_new_view(&mut self, cx: &mut Cx<'_, Node>, new: &Arc<NewView>) {
         let is_new = new.view > self.view.number || new.view == self.view.number && !self.view.begun;
         if is_new && self.config.is_proven_view(new) {
-            self.begin_view(cx, new.clone());
+            self.begin_view(cx, new.clone(), false);
         }
     }
 
-    fn begin_view(&mut self, cx: &mut Cx<'_, Node>, new: Arc<NewView>) {
+    /// Enters a view, and with `announces` tells the other replicas once that is on disk.
+    fn begin_view(&mut self, cx: &mut Cx<'_, Node>, new: Arc<NewView>, announces: bool) {
         self.view = View { number: new.view, begun: true };
-        cx.write(Write::View(self.view));
         cx.note("view", new.view.into());
         let (base, agreed) = match self.config.breaks(Mutant::ForgetPrepared) {
             true => (self.executed, SortedMap::new()),
             false => what_is_left(&new),
         };
-        self.begun = Some(new);
+        self.begun = Some(new.clone());
         if base > cx.disk().stable.number {
             self.ask_what_it_missed(cx);
         }
         self.last = agreed.keys().last().copied().unwrap_or(base).max(self.executed);
         let stable = cx.disk().stable.number;
+        // A primary records the view last: after a crash in between it must not lead without these proposals.
+        if !announces {
+            cx.write(Write::View(self.view));
+        }
         for (number, proposal) in agreed.into_iter().filter(|it| it.0 > stable) {
             self.accept(cx, number, proposal);
+        }
+        if announces {
+            cx.write(Write::View(self.view));
+            self.send_all(cx, &Msg::NewView { view: new });
         }
         let view = self.view.number;
         let early = std::mem::take(&mut self.early);
