@@ -175,7 +175,9 @@ impl Connection {
         let takes = takes(at.config, kind, &segment.payload);
         // Both have opened it: the other end's SYN comes twice, the second time with its ACK.
         let both = self.state == State::SynReceived && kind == Kind::SynAck && place == 0;
-        if !both && !self.inc.wants(at.config, place, takes) {
+        // An acknowledgement that takes a number needs no room, and is never sent again.
+        let counted = kind == Kind::Ack && takes > 0 && place >= self.inc.next as i64;
+        if !both && !counted && !self.inc.wants(at.config, place, takes) {
             return self.on_unwanted(cx, at, kind, place);
         }
         match kind {

@@ -36,8 +36,7 @@ pub fn check<'a>(id: NodeId, host: &dyn Fn(NodeId) -> Option<&'a Host>, report: 
     let by_segment = own.config.by_segment();
     for (socket, one) in own.connections() {
         if one.out.exceeds() && !by_segment {
-            let detail =
-                format!("node {} has sent more to node {} than that has room for", id.0, socket.peer.0);
+            let detail = format!("{id:?} has sent more than the receive window of {:?} allows", socket.peer);
             report.push(Broken { invariant: "WithinWindow".into(), detail });
         }
         let back = Socket { peer: id, port: socket.port };
@@ -65,23 +64,19 @@ fn check_stream(id: NodeId, reader: &Connection, writer: &Connection, report: &m
     };
     if inc.garbled || inc.received > out.written {
         let detail = format!(
-            "node {} was given {} bytes, not all the next ones of the {} written",
-            id.0, inc.received, out.written
+            "{id:?} was given {} bytes, not all the next ones of the {} written",
+            inc.received, out.written
         );
         broken("BytesInOrder", detail);
     }
     if out.oldest > inc.next {
-        let detail = format!(
-            "node {} expects number {} of the stream, and {} is acknowledged",
-            id.0, inc.next, out.oldest
-        );
+        let detail =
+            format!("{id:?} expects number {} of the stream, and {} is acknowledged", inc.next, out.oldest);
         broken("AcknowledgedArrived", detail);
     }
     if inc.ended && !(out.closed && inc.received == out.written) {
-        let detail = format!(
-            "node {} takes the stream for ended after {} of {} bytes",
-            id.0, inc.received, out.written
-        );
+        let detail =
+            format!("{id:?} takes the stream for ended after {} of {} bytes", inc.received, out.written);
         broken("EndIsLast", detail);
     }
 }

@@ -150,7 +150,9 @@ impl Outgoing {
         }
         let window = self.oldest.saturating_add(self.reno.window);
         let limit = if config.breaks(Mutant::IgnoreWindow) { u64::MAX } else { self.edge.min(window) };
-        let room = limit.saturating_sub(self.next);
+        // Where segments are counted, acknowledgements take numbers but get no answer: they alone must not fill the window.
+        let room =
+            limit.saturating_sub(self.next).max(u64::from(config.by_segment() && self.flight.is_empty()));
         if let Some(first) = self.waiting.front_mut() {
             let full = u64::from(config.mss.max(1));
             let wanted = if config.by_segment() { 1 } else { first.len().min(full) };
