@@ -12,12 +12,16 @@
 //! Transfer  --enough there--> Money, to the account named          [on_call]
 //! Money     --> the balance grows                                  [on_message]
 //! ```
+use std::hash::{Hash, Hasher};
+
 use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Span, Status, Time, Value};
+use crate::sim::{
+    Cx, Fingerprint, NodeId, OpId, Operation, Outcome, Protocol, Request, Span, Status, Time, Value,
+};
 
 /// An account.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
     /// What it has.
@@ -34,6 +38,18 @@ pub struct Node {
     /// See `sent`.
     #[serde(default)]
     pub received: u64,
+    /// If `peers` is empty: the number of accounts, which are the first nodes of the world. No account then needs a list.
+    #[serde(default)]
+    pub accounts: u32,
+}
+
+/// Snapshots send accounts in messages. The fingerprint of a run does not depend on how the other accounts are given.
+impl Hash for Node {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let counted: Vec<NodeId> = (0..self.accounts).map(NodeId).collect();
+        let peers = if self.peers.is_empty() { &counted } else { &self.peers };
+        (self.balance, peers, self.every, self.sent, self.received).hash(state);
+    }
 }
 
 /// The only message.
@@ -82,6 +98,18 @@ pub enum Reply {
 }
 
 impl Node {
+    fn count(&self) -> u32 {
+        if self.peers.is_empty() { self.accounts } else { self.peers.len() as u32 }
+    }
+
+    /// Returns the account at `index` among all but `me`.
+    fn other(&self, me: NodeId, index: u32) -> Option<NodeId> {
+        if self.peers.is_empty() {
+            return Some(NodeId(index + u32::from(index >= me.0))).filter(|it| it.0 < self.accounts);
+        }
+        self.peers.iter().copied().filter(|peer| *peer != me).nth(index as usize)
+    }
+
     fn pay(&mut self, cx: &mut Cx<'_, Self>, to: NodeId, amount: u64) {
         self.balance -= amount;
         self.sent += amount;
@@ -113,11 +141,8 @@ impl Protocol for Node {
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, Timer::Send: Timer) {
-        let me = cx.id;
-        let mut others = self.peers.iter().copied().filter(|peer| *peer != me);
-        let others_count = self.peers.len().saturating_sub(1) as u32;
-        let chosen = cx.choose(others_count) as usize;
-        if let Some(to) = others.nth(chosen)
+        let chosen = cx.choose(self.count().saturating_sub(1));
+        if let Some(to) = self.other(cx.id, chosen)
             && self.balance > 0
         {
             let most = u32::try_from(self.balance).unwrap_or(u32::MAX - 1);
@@ -138,6 +163,13 @@ impl Protocol for Node {
     fn status(&self, (): &()) -> Status {
         let facts = [("balance", self.balance), ("sent", self.sent), ("received", self.received)];
         facts.map(|(name, value)| (name, Value::Int(value as i64))).to_vec()
+    }
+
+    /// Transfers 1, or 0 from an empty account, to an account that depends on the key. That may be this account.
+    fn compose(&self, request: &Request) -> Option<Call> {
+        let index = Fingerprint::of(&request.key).checked_rem(self.count().into())? as u32;
+        let to = self.peers.get(index as usize).copied().unwrap_or(NodeId(index));
+        Some(Call::Transfer { to, amount: self.balance.min(1) })
     }
 
     fn describe(Call::Transfer { to, amount }: &Call, _: Option<&Reply>) -> Operation {

@@ -30,8 +30,7 @@ impl sim::Monitor<Node> for Monitor {
         let commander = generals.next();
         let mut differ = |invariant: &'static str, other: NodeId| {
             if let Some(it) = loyal(other).filter(|it| *it != decided) {
-                let detail =
-                    format!("general {} decides to {decided:?}, general {} to {it:?}", step.node.0, other.0);
+                let detail = format!("{:?} decides to {decided:?}, {other:?} to {it:?}", step.node);
                 report.push(Broken { invariant: invariant.into(), detail });
             }
         };

@@ -136,7 +136,11 @@ impl Protocol for Node {
 
     fn status(&self, (): &()) -> Status {
         let word = |order: Order| if order == Order::Attack { "attack" } else { "retreat" };
-        vec![("decided", self.decided.map(word).into()), ("heard", (self.heard.len() as i64).into())]
+        vec![
+            ("decided", self.decided.map(word).into()),
+            ("heard", (self.heard.len() as i64).into()),
+            ("undecided", i64::from(self.decided.is_none()).into()),
+        ]
     }
 }
 

@@ -39,15 +39,15 @@ impl sim::Monitor<Node> for Monitor {
         }
         if let Some((other, by)) = self.inside.iter().find(|(other, _)| **other != step.node) {
             let detail = format!(
-                "node {} enters by request ({}, {}) while node {} is inside by request ({}, {})",
-                step.node.0, stamp.counter, stamp.process.0, other.0, by.counter, by.process.0
+                "{:?} enters by request ({}, {:?}) while {other:?} is inside by request ({}, {:?})",
+                step.node, stamp.counter, stamp.process, by.counter, by.process
             );
             report.push(Broken { invariant: "MutualExclusion".into(), detail });
         }
         if let Some(latest) = self.latest.filter(|latest| *latest >= stamp) {
             let detail = format!(
-                "request ({}, {}) is granted after ({}, {}), which is later",
-                stamp.counter, stamp.process.0, latest.counter, latest.process.0
+                "request ({}, {:?}) is granted after ({}, {:?}), which is later",
+                stamp.counter, stamp.process, latest.counter, latest.process
             );
             report.push(Broken { invariant: "GrantOrder".into(), detail });
         }

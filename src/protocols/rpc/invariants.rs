@@ -52,10 +52,10 @@ impl sim::Monitor<Node> for Monitor {
             let runs = self.runs.entry(key).or_default();
             *runs = if lost { runs.saturating_sub(1) } else { *runs + 1 };
             if *runs > 1 && remembers {
-                report.push(broken("RunsOnce", key, "was carried out twice"));
+                report.push(broken("RunsOnce", key, "was executed twice"));
             }
             if !lost && self.failed.contains(&key) {
-                report.push(broken("FailedHasNotRun", key, "had failed, and was carried out"));
+                report.push(broken("FailedHasNotRun", key, "was executed after it had failed"));
             }
         }
         match step.kind {
@@ -74,10 +74,10 @@ impl Monitor {
             let has_run = self.runs.get(&key).is_some_and(|runs| *runs > 0);
             match outcome {
                 Outcome::Ok if !has_run && !self.earlier.contains(&key) => {
-                    report.push(broken("DoneHasRun", key, "was answered, and not carried out"));
+                    report.push(broken("DoneHasRun", key, "succeeded, but was not executed"));
                 }
                 Outcome::Fail if has_run => {
-                    report.push(broken("FailedHasNotRun", key, "failed, and was carried out"));
+                    report.push(broken("FailedHasNotRun", key, "failed, but was executed"));
                 }
                 Outcome::Fail => {
                     self.failed.insert(key);
@@ -101,9 +101,9 @@ fn open<'a>(client: NodeId, node: &NodeView<'a, Node>) -> impl Iterator<Item = K
 }
 
 fn broken(invariant: &'static str, key: Key, what: &str) -> Broken {
-    let Key { client: NodeId(client), session, number } = key;
+    let Key { client, session, number } = key;
     Broken {
         invariant: invariant.into(),
-        detail: format!("call {number} of node {client}, life {session}, {what}"),
+        detail: format!("call {number} of {client:?} (incarnation {session}) {what}"),
     }
 }
