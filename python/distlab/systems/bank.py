@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Unpack
+from typing import Any, Unpack
 
 from .. import units
+from .._checked import checked
 from .._core import nanoseconds
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
@@ -13,12 +14,17 @@ from ..cluster.options import ClusterOptions
 from ..cluster.provocation import Limit
 from ..cluster.snapshot import Snapshot
 from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
+from ..cluster.workload import Load, Workload, pause
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
+from .sizes import MOST_CLIENTS, limited_names
 
 __all__ = ["Bank"]
 
 _MOST = 2**62
+
+_LISTED = 100
+"""Up to this many accounts, the state of each one names all of them; of more it has only the number."""
 
 
 class Bank(Cluster):
@@ -29,7 +35,7 @@ class Bank(Cluster):
     Parameters
     ----------
     accounts : int or list of str
-        How many (``n0, n1, ...``), or their names.
+        How many (``n0, n1, ...``; at most 100,000), or their names.
     balance : int or mapping of str to int
         The initial balance of each account.
     every : duration
@@ -50,7 +56,7 @@ class Bank(Cluster):
 
     _protocol = "bank"
     _limit = Limit(("lossy",), options={"accounts": 3, "balance": 100}, check=lambda bank: _count(bank, 300))
-    tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS))
+    tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 
     def __init__(
         self,
@@ -60,7 +66,7 @@ class Bank(Cluster):
         every: Duration = "1ms",
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = units.names(accounts, "accounts")
+        names = limited_names(accounts, "accounts", most=MOST_CLIENTS)
         if isinstance(balance, Mapping):
             if set(balance) != set(names):
                 raise ParameterError("balance", dict(balance), f"an amount for each of {names}")
@@ -72,7 +78,8 @@ class Bank(Cluster):
         wait = nanoseconds(every, "every")
         if options.get("network") is None:
             options["network"] = Network(fifo=True)
-        nodes = {name: {"bank": {"balance": balances[name], "peers": names, "every": wait}} for name in names}
+        others = {"peers": names} if len(names) <= _LISTED else {"accounts": len(names)}
+        nodes = {name: {"bank": {"balance": balances[name], "every": wait, **others}} for name in names}
         super().__init__(nodes, **options)
 
     @property
@@ -107,6 +114,45 @@ class Bank(Cluster):
             raise ParameterError("amount", amount, "less than 2**62")
         call = {"bank": {"transfer": {"to": self._known(dst), "amount": amount}}}
         return self.call(self._known(src), call)
+
+    @checked
+    def workload(
+        self,
+        *,
+        rate: float | None = None,
+        arrivals: str = "poisson",
+        think: Any = None,
+        start: Duration | None = None,
+        until: Duration | None = None,
+        limit: int | None = None,
+    ) -> Load:
+        """Start a workload: all accounts transfer 1 at a time to random accounts, or 0 if they are empty.
+
+        Parameters
+        ----------
+        rate, arrivals, think, until, limit
+            As for :class:`distlab.Workload`. A transfer takes no time, so without ``rate`` and ``limit``, ``think`` is
+            1 ms by default.
+        start : duration, optional
+            The time of the first request; now by default.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Bank(3, every=0, seed=1)
+        >>> load = bank.workload(rate=100, limit=50)
+        >>> bank.run().total, load.counts()["ok"]
+        (300, 50)
+        """
+        names, begin = self.nodes, self.now if start is None else start
+        wait, keys = pause(think, rate, limit), 10 * len(names)
+        return self.load(Workload(names, rate, arrivals, wait, keys, start=begin, until=until, limit=limit))
+
+    def _promised(self) -> str | None:
+        """Check that all money that was sent has arrived or is in flight. No model applies to the history."""
+        facts = [self.status(name) for name in self.nodes]
+        _count(self, sum(it["balance"] + it["sent"] - it["received"] for it in facts))
+        return super()._promised()
 
     @staticmethod
     def money(snapshot: Snapshot) -> int:

@@ -14,8 +14,10 @@ from .._saved import savable
 from ..cluster import Cluster
 from ..cluster.options import ClusterOptions, as_data
 from ..cluster.provocation import Limit, Provocation
+from ..cluster.tolerance import Tolerance
 from ..errors import ParameterError
 from ..units import Duration
+from .sizes import limited_names
 
 if TYPE_CHECKING:
     from ..exploring.exploration import Exploration
@@ -70,7 +72,7 @@ class Generals(Cluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many generals (``g0, g1, ...``), or their names.
+        How many generals (``g0, g1, ...``; at most 10,000), or their names.
     rounds : int
         How often orders are passed on: as often as there may be traitors. This is the m of the algorithm OM(m).
     order : {"attack", "retreat"}, optional
@@ -111,6 +113,7 @@ class Generals(Cluster):
 
     _protocol = "generals"
     _limit = Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four")
+    tolerance = Tolerance(heals="24h", idle=("undecided",))  # its only faults are its traitors
     _kept = ("_anybody", "_config", "_settings", "_traitors")
     mutants: ClassVar[tuple[str, ...]] = ("trust_commander", "count_all")
     _provoked: ClassVar[Mapping[str, Provocation]] = {
@@ -134,13 +137,13 @@ class Generals(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = units.names(nodes, "nodes", "g")
+        names = limited_names(nodes, "nodes", "g")
         if len(names) < 2:
             raise ParameterError("nodes", nodes, "a commander and at least one lieutenant")
         most = max(len(names) - 2, 0)
         if units.count(rounds, "rounds", least=0) > most:
             raise ParameterError("rounds", rounds, f"at most {most}, the number of generals less two")
-        if _messages(len(names), rounds) > MOST_MESSAGES:
+        if _has_too_many_messages(len(names), rounds):
             allowed = f"fewer rounds or generals: this takes more than {MOST_MESSAGES:,} messages"
             raise ParameterError("rounds", rounds, allowed)
         if mutant is not None:
@@ -183,8 +186,8 @@ class Generals(Cluster):
             return [name for name in names if name in traitors]
         self._anybody = units.count(traitors, "traitors", least=0, most=len(names))
         dice = random.Random(f"traitors {seed}")
-        order = sorted(names, key=lambda _: dice.random())
-        return [name for name in names if name in order[: self._anybody]]
+        chosen = set(sorted(names, key=lambda _: dice.random())[: self._anybody])
+        return [name for name in names if name in chosen]
 
     # -- what came of it ------------------------------------------------------------------------------
 
@@ -278,10 +281,14 @@ class Generals(Cluster):
             raise ParameterError("cluster", self, "one with oral messages")
         names, rounds, count = self.nodes, config["rounds"], len(self._traitors)
         words = {name: _said(len(names), rounds, name == names[0]) for name in names}
-        casts = list(itertools.combinations(names, count))
-        ways = sum(2 ** sum(words[it] for it in cast) * (1 if names[0] in cast else 2) for cast in casts)
+        # The lieutenants are alike: the number of ways depends only on whether the commander is a traitor.
+        first, other, lieutenants = words[names[0]], words[names[1]], len(names) - 1
+        ways = math.comb(lieutenants, count) * 2 ** min(count * other + 1, 64)
+        ways += math.comb(lieutenants, count - 1) * 2 ** min(first + (count - 1) * other, 64) if count else 0
         if ways > MOST_WAYS:
-            raise ParameterError("rounds", rounds, f"at most {MOST_WAYS:,} ways to lie; here are {ways:,}")
+            here = f"{ways:,}" if ways < 2**64 else "more than 2**64"
+            raise ParameterError("rounds", rounds, f"at most {MOST_WAYS:,} ways to lie; here are {here}")
+        casts = itertools.combinations(names, count)
         return [verdict for cast in casts for verdict in self._lies_of(cast, words, config)]
 
     def _lies_of(self, cast: tuple[str, ...], words: Mapping[str, int], config: dict[str, Any]) -> Iterator[Verdict]:
@@ -311,8 +318,9 @@ class Generals(Cluster):
         return [math.perm(len(self.nodes) - 1, it + 1) for it in range(self._config["rounds"] + 1)]
 
 
-def _messages(generals: int, rounds: int) -> int:
-    return sum(math.perm(generals - 1, it + 1) for it in range(rounds + 1))
+def _has_too_many_messages(generals: int, rounds: int) -> bool:
+    totals = itertools.accumulate(math.perm(generals - 1, it + 1) for it in range(rounds + 1))
+    return any(it > MOST_MESSAGES for it in totals)
 
 
 def _said(generals: int, rounds: int, commands: bool) -> int:

@@ -20,6 +20,7 @@ from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
 from ..cluster.workload import Load, Workload
 from ..errors import ParameterError
 from ..units import Duration
+from .sizes import limited_names
 
 __all__ = ["EntryOp", "MutualExclusion"]
 
@@ -48,7 +49,7 @@ class MutualExclusion(Cluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many nodes (``n0, n1, ...``), or their names.
+        How many nodes (``n0, n1, ...``; at most 10,000), or their names.
     algorithm : {"lamport", "ricart_agrawala"}
         Lamport's algorithm sends 3(n - 1) messages for each entry and needs FIFO channels; that of Ricart and Agrawala
         sends 2(n - 1), on any channels.
@@ -117,7 +118,7 @@ class MutualExclusion(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = units.names(nodes, "nodes")
+        names = limited_names(nodes, "nodes")
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         units.choice(algorithm, "algorithm", ("lamport", "ricart_agrawala"))

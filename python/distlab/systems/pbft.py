@@ -16,12 +16,16 @@ from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError
 from ..units import Duration
+from .sizes import limited_names
 from .store import StoreCluster, contents, machine_kind, machine_spec
 
 __all__ = ["Pbft"]
 
 PHASES = ("request", "pre_prepare", "prepare", "commit", "reply")
 """The kinds of messages that a request takes."""
+
+MOST_REPLICAS = 2_000
+"""With more replicas, the 2n^2 messages of a single request would not fit into memory."""
 
 
 def lie_to_clients(cluster: Any) -> None:
@@ -42,22 +46,26 @@ class Pbft(StoreCluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many replicas, or their names. 3f + 1 are needed to tolerate f that lie.
+        How many replicas (at most 2,000), or their names. 3f + 1 are needed to tolerate f that lie.
     machine : {"kv", "counter", "lock", "queue", "list"} or class
         The state machine that is replicated, as for :class:`distlab.Raft`.
     quorum : int, optional
         How many replicas must agree; by default more than half of all and those that may lie together. With fewer, two
-        requests may get the same number.
+        requests may get the same number. If it needs replicas that may lie, ``tolerance`` has no Byzantine faults.
     timeout : duration
         How long a replica waits for a request to be executed before it wants another primary. It doubles with each
         primary that fails.
     retry : duration or (duration, duration)
-        How long a client waits for answers before it sends its request to all replicas.
+        How long a client waits for answers before it sends its request to all replicas. With more than 8 open
+        requests it waits longer between further copies, so that they do not saturate the primary.
     checkpoint : int
-        After how many requests replicas compare their states and delete older messages.
+        After how many requests replicas compare their states and delete older messages. Once the state has more than
+        about 800 keys, the interval doubles as the state grows, so that the cost of a request stays the same.
     two_faced : bool or list of str
         Whether the first primary lies: it waits for two requests, and gives both the same number. The replicas in the
         list get the second request, the others the first; with True that is random, and an exploration tries every way.
+        That primary stays silent afterwards, so ``tolerance`` has no further Byzantine faults, and does not require
+        that all replicas catch up.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: SameRequests, OnlyAsked.
     mutant : str, optional
@@ -127,7 +135,7 @@ class Pbft(StoreCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = units.names(nodes, "nodes")
+        names = limited_names(nodes, "nodes", most=MOST_REPLICAS)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         count, faulty = len(names), (len(names) - 1) // 3
@@ -153,6 +161,10 @@ class Pbft(StoreCluster):
         if isinstance(network, Network):
             options["network"] = replace(network, count_kinds=True)
         Cluster.__init__(self, {name: {"pbft": {"server": {"config": config}}} for name in names}, **options)
+        if faces is not None:
+            self.tolerance = replace(self.tolerance, alike=(), liars=False)
+        elif self.quorum > count - faulty:
+            self.tolerance = replace(self.tolerance, liars=False)
 
     @property
     def faulty(self) -> int:

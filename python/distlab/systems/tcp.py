@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpack, overload
 
 import numpy as np
@@ -66,6 +68,12 @@ _UNREAD: Mapping[str, Any] = {
     "b": [("listen",), ("wait", "1s"), ("recv", 60_000)],
 }
 """More than there is room for, until the program reads it."""
+
+_MOST_ROUNDS = 1_000
+"""The most requests that ``endure`` appends to the default programs."""
+
+_OUTLASTS = 60 * units.SECOND
+"""A host that retransmits for this many nanoseconds is taken to outlast any random fault."""
 
 _ERRORS = {"refused": "refused", "timed_out": "timed out", "reset": "reset", "ended": "ended early"}
 
@@ -204,11 +212,12 @@ class Tcp(Cluster):
         The congestion control: none, or slow start, congestion avoidance, fast retransmit and fast recovery (RFC 5681).
     counts : {"bytes", "segments"}
         What sequence numbers count: bytes, SYN and FIN, as in TCP; or segments, as in the figures of the lecture notes.
-        There, a lost acknowledgement is not sent again, although its number is missing.
+        There, a lost acknowledgement is not sent again, although its number is missing; so ``tolerance`` has no losses.
     least, most : duration
         The shortest and the longest retransmission timeout. Before the first round trip is measured, it is 1 s.
     tries, repeats : int
-        How often at most a SYN, and any other segment, is retransmitted.
+        How often at most a SYN, and any other segment, is retransmitted. A host that gives up does not tell the other
+        one, which may wait for ever. If that can happen within a minute, ``tolerance`` has only duplicates.
     keep_alive : duration, optional
         After this time without a segment from the other end, the host sends up to 9 probes at the same interval. By
         default it sends none.
@@ -257,7 +266,10 @@ class Tcp(Cluster):
         most_down=ALL,
         heals="2h",  # without congestion control each lost segment waits for its own, doubled timeout
         idle=("steps",),
+        load={"rate": 4.0},  # requests and responses that follow the default programs; yours get none
     )
+    _kept = ("_has_default_programs",)
+    _has_default_programs = False
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         **dict.fromkeys(("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early"), Provocation(_MUCH, within=())),
@@ -318,6 +330,23 @@ class Tcp(Cluster):
             for step in program:
                 self.call(name, {"tcp": step})
         self._deeds.clear()  # the programs are part of making it
+        self._has_default_programs = a is None
+        if (tolerance := _narrowed(self.tolerance, config)) != self.tolerance:
+            self.tolerance = tolerance
+
+    def _put_clients(self, start: float, until: float) -> None:
+        """Append a second connection to the default programs, which end before most faults begin."""
+        if not self._has_default_programs or self.tolerance.load is None:
+            return
+        rounds = min(math.ceil((until - start) * self.tolerance.load["rate"]), _MOST_ROUNDS)
+        wait, request, response = ("wait", (until - start) / max(rounds, 1)), 2_500, 100
+        programs = {
+            "a": [("connect",), *[("send", request), ("recv", response), wait] * rounds, ("eof",), ("close",)],
+            "b": [("listen",), *[("recv", request), ("send", response)] * rounds, ("close",)],
+        }
+        for name in "ba":  # b listens before a connects
+            for step in _steps(programs[name], name):
+                self.call(name, {"tcp": step})
 
     def run(self, until: Duration | None = None, *, progress: bool = False) -> Self:
         """Run until a simulated time; with None, until no event is left.
@@ -445,6 +474,19 @@ class Tcp(Cluster):
         return super().explore(None if depth is None else units.count(depth, "depth"), **options)
 
 
+def _narrowed(tolerance: Tolerance, config: Mapping[str, Any]) -> Tolerance:
+    """Return the part of the fault model under which both programs end, with these options."""
+
+    def persists(first: int, retransmissions: int) -> bool:
+        return bool(sum(min(first << it, config["most"]) for it in range(retransmissions + 1)) >= _OUTLASTS)
+
+    if not persists(units.SECOND, config["tries"]) or not persists(config["least"], config["repeats"]):
+        return replace(tolerance, hazards=("duplicates",))  # a host that gives up does not tell the other one
+    if config["counts"] == "segments":
+        return replace(tolerance, hazards=tuple(it for it in tolerance.hazards if it not in LOSSES))
+    return tolerance
+
+
 def _due(world: World) -> list[int]:
     """When anything happens but a probe of a silent connection, in order."""
     return [it["at_ns"] for it in world.pending(False) if it["label"] != "silence"]
@@ -481,7 +523,7 @@ def _steps(program: Any, name: str) -> list[Any]:
         raise ParameterTypeError(name, program, "a list of steps, such as ('send', 67)")
     connected = False
     steps: list[Any] = []
-    for place, given in enumerate(program):
+    for place, given in enumerate(units.listed(program, name, "a list of steps")):
         parameter = f"{name}[{place}]"
         step = (given,) if isinstance(given, str) else given
         if not isinstance(step, list | tuple) or not step or not isinstance(step[0], str):

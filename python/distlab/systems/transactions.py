@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple, Unpack
 
 import numpy as np
@@ -21,6 +23,7 @@ from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tole
 from ..cluster.workload import YCSB, Keys, Load, Workload, Zipf
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..units import Duration
+from .sizes import KEY_ENTRIES, check_placement, check_width, client_names, limited_names, new_clients
 
 __all__ = ["Transaction", "TransactionClient", "Transactions", "Validation", "contention", "validate"]
 
@@ -55,6 +58,9 @@ PROVOKED: Mapping[str, Provocation] = {
     "commit_on_first_vote": Provocation({"control": "2pl"}),
 }
 """The runs that expose mutants which show only in some situations."""
+
+MOST_CONFLICTS = 5_000_000
+"""The most pairs of accesses to the same key, one of them a write, in a batch for :func:`validate`."""
 
 _OPERATIONS = {"get": (), "put": ("value",), "add": ("by",), "take": ("by",), "append": ("value",)}
 
@@ -170,7 +176,7 @@ class Transactions(Cluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many data servers, or their names. The coordinator is called ``tc``.
+        How many data servers (at most 10,000), or their names. The coordinator is called ``tc``.
     control : {"occ", "timestamp", "2pl", "none"}
         The concurrency control. ``"occ"``: optimistic and centralized, where the coordinator looks for a serial order.
         ``"timestamp"``: optimistic and distributed, where each server validates its part in timestamp order. ``"2pl"``:
@@ -191,9 +197,13 @@ class Transactions(Cluster):
     attempts : int or None
         How often a client tries a transaction before it gives up; None: until it commits.
     backoff : (duration, duration)
-        How long it waits before the next attempt: a random time between these, of which the longer doubles each time.
+        How long it waits before the next attempt: a random time between these, of which the longer doubles each time,
+        up to 6 times. With ``deadlock="timeout"``, or ``policy="all"`` and a ``batch``, it doubles up to 12 times:
+        these may abort all transactions of a conflict, so a backlog drains only when few of them run at the same time.
     retry : duration, (duration, duration) or None
-        How long a node waits for an answer before it sends its message again; None: it never does.
+        How long a node waits for an answer before it sends its message again; None: it never does. Then
+        ``tolerance`` has no crashes and no lost messages. A client with more than 8 open transactions waits longer
+        between further copies, so that they do not saturate a server.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: DecidedOnce, CommitDecided, NothingDropped,
         LocksCompatible, PreparedLocked, NoDeadlock, VersionsBehind.
@@ -250,7 +260,7 @@ class Transactions(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        servers = units.names(nodes, "nodes")
+        servers = limited_names(nodes, "nodes")
         if "tc" in servers:
             raise ParameterError("nodes", servers, "names other than tc, which is the coordinator's")
         if mutant is not None:
@@ -258,6 +268,7 @@ class Transactions(Cluster):
         if placement is not None and not isinstance(placement, Mapping):
             raise ParameterTypeError("placement", placement, "a mapping of keys to servers")
         pinned = dict(placement or {})
+        check_placement(pinned, len(servers) + 1)
         for key, server in pinned.items():
             if server not in servers:
                 raise ParameterError(f"placement[{key!r}]", server, "one of " + ", ".join(servers))
@@ -280,6 +291,10 @@ class Transactions(Cluster):
             },
             **options,
         )
+        if retry is None:
+            self.tolerance = without_retries(self.tolerance)
+        if attempts != 1:
+            self.tolerance = replace(self.tolerance, heals="5min")  # a backlog drains slowly, between backoffs
 
     # -- who there is ---------------------------------------------------------------------------------
 
@@ -346,11 +361,14 @@ class Transactions(Cluster):
     @journaled
     def client(self, name: str) -> TransactionClient:
         """Return the client with this name. The first call with a name adds it to the cluster."""
-        if units.name(name, "name", "the name of a client") in self.nodes:
-            raise ParameterError("name", name, "a name that is not a server's")
-        if name not in self._world.names:
-            self._join({name: {"concurrency_control": {"client": {"config": self._config}}}})
+        self._add_clients([units.name(name, "name", "the name of a client")])
         return TransactionClient(self, name)
+
+    def _add_clients(self, names: Sequence[str]) -> None:
+        """Add those of these clients that do not exist yet."""
+        client = {"concurrency_control": {"client": {"config": self._config}}}
+        if new := new_clients(names, self.nodes, self._world.names):
+            self._join(dict.fromkeys(new, client))
 
     @journaled
     @checked
@@ -392,7 +410,9 @@ class Transactions(Cluster):
         >>> load.counts()["ok"], sum(bank.values().values())
         (200, 0)
         """
-        names = [self.client(name).name for name in units.names(clients, "clients", "c")]
+        check_width(width)
+        names = client_names(clients, len(self._servers) + KEY_ENTRIES * len(self._config["placement"]))
+        self._add_clients(names)
         begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])
         mixes = {"stock": {"read_modify_write": 1.0}, "bank": {"transfer": 0.9, "read": 0.1}}
@@ -401,6 +421,11 @@ class Transactions(Cluster):
         return self.load(
             Workload(names, rate, arrivals, think, start=begin, first_value=earlier + 1, **options)  # type: ignore[arg-type]
         )
+
+
+def without_retries(tolerance: Tolerance) -> Tolerance:
+    """Return the part of a fault model that is left if no message is ever sent again."""
+    return replace(tolerance, hazards=tuple(it for it in tolerance.hazards if it not in (*CRASHES, *LOSSES)))
 
 
 def aborted(notes: Mapping[str, int]) -> dict[str, int]:
@@ -485,6 +510,9 @@ def validate(transactions: Mapping[str, str], policy: str = "all") -> Validation
     names = list(transactions)
     cluster = Transactions(1, trace="off")
     batch = [_footprint(name, text) for name, text in transactions.items()]
+    reads, writes = (Counter(key for it in batch for key, _ in it[kind]) for kind in ("reads", "writes"))
+    if (conflicts := sum(count * (count + reads[key]) for key, count in writes.items())) > MOST_CONFLICTS:
+        raise ParameterError("transactions", conflicts, f"at most {MOST_CONFLICTS:,} pairs of conflicting accesses")
     op = cluster.call("tc", {"concurrency_control": {"validate": {"batch": batch, "policy": policy}}})
     cluster.run_until(op)
     verdict = op.reply["concurrency_control"]["validated"]["verdict"]

@@ -20,6 +20,8 @@ from ...cluster.tolerance import ALL, CRASHES, Amid, Tolerance
 from ...cluster.workload import Keys, Load, Workload
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
+from ..sizes import MOST_CLIENTS, client_names, limited_names, new_clients
+from ..transactions import without_retries
 from .doubts import DECIDED, doubts
 
 __all__ = ["AtomicCommit", "CommitClient", "CommitOp"]
@@ -187,7 +189,7 @@ class AtomicCommit(Cluster):
         **options: Unpack[ClusterOptions],
     ) -> None:
         """Makes the world: a coordinator and participants that share a configuration."""
-        names = units.names(participants, "participants", "db")
+        names = limited_names(participants, "participants", "db", MOST_CLIENTS)
         if "tc" in names:
             raise ParameterError("participants", names, "names other than tc, which is the coordinator's")
         if config["mutant"] is not None:
@@ -204,6 +206,13 @@ class AtomicCommit(Cluster):
         coordinator = {"tc": {self._protocol: {"coordinator": {"config": dict(config)}}}}
         others = {name: {self._protocol: {"participant": {"config": dict(config)}}} for name in names}
         super().__init__({**coordinator, **others}, **options)
+        if retry is None:
+            self.tolerance = without_retries(self.tolerance)
+
+    def _put_clients(self, start: float, until: float) -> None:
+        if self.tolerance.load is not None:
+            load = {"width": min(2, len(self._participants)), **self.tolerance.load}
+            self.workload(**load, start=start, until=until)
 
     # -- who there is ---------------------------------------------------------------------------------
 
@@ -268,15 +277,14 @@ class AtomicCommit(Cluster):
     @journaled
     def client(self, name: str) -> CommitClient:
         """Return the client with this name. The first call with a name adds it to the cluster."""
-        return self._client(name, 2)
-
-    def _client(self, name: str, width: int) -> CommitClient:
-        if units.name(name, "name", "the name of a client") in self.nodes:
-            raise ParameterError("name", name, "a name that is not the coordinator's or a participant's")
-        if name not in self._world.names:
-            config = {**self._client_config, "width": width}
-            self._join({name: {self._protocol: {"client": {"config": config}}}})
+        self._add_clients([units.name(name, "name", "the name of a client")], 2)
         return CommitClient(self, name)
+
+    def _add_clients(self, names: Sequence[str], width: int) -> None:
+        """Add those of these clients that do not exist yet."""
+        client = {self._protocol: {"client": {"config": {**self._client_config, "width": width}}}}
+        if new := new_clients(names, self.nodes, self._world.names):
+            self._join(dict.fromkeys(new, client))
 
     @journaled
     def workload(
@@ -324,7 +332,8 @@ class AtomicCommit(Cluster):
         """
         if units.count(width, "width") > len(self._participants):
             raise ParameterError("width", width, f"at most the number of participants ({len(self._participants)})")
-        names = [self._client(name, width).name for name in units.names(clients, "clients", "c")]
+        names = client_names(clients, len(self._participants))
+        self._add_clients(names, width)
         begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])
         asked = {"read_modify_write": 1.0} if mix is None else mix

@@ -69,12 +69,13 @@ class ThreePhaseCommit(AtomicCommit):
     Parameters
     ----------
     participants : int or list of str
-        How many databases (``db0, db1, ...``), or their names. The coordinator is called ``tc``.
+        How many databases (``db0, db1, ...``; at most 100,000), or their names. The coordinator is called ``tc``.
     acks : bool
         Whether participants acknowledge decisions: six messages per participant instead of five.
     abort_on_missing_ack : bool
         Whether the coordinator aborts if an acknowledgement of a pre-commit is missing. The lecture notes say so, but
-        nodes may then decide differently. If False it commits, as in Skeen's protocol.
+        nodes may then decide differently. If False it commits, as in Skeen's protocol. ``tolerance`` stays the same,
+        so that a swarm finds that flaw.
     vote_timeout : duration or (duration, duration)
         How long the coordinator waits for votes before it aborts.
     prepare_timeout : duration or (duration, duration)
@@ -87,7 +88,8 @@ class ThreePhaseCommit(AtomicCommit):
     poll_timeout : duration or (duration, duration)
         How long it waits for their answers; longer than a round trip.
     retry : duration, (duration, duration) or None
-        How long a client waits for the result before it asks again; None: it never asks again.
+        How long a client waits for the result before it asks again; None: it never asks again. Then
+        ``tolerance`` has no crashes and no lost messages.
     no_probability : float
         The probability that a participant votes NO although it could commit.
     check_invariants : bool or list of str

@@ -26,7 +26,7 @@ class TwoPhaseCommit(AtomicCommit):
     Parameters
     ----------
     participants : int or list of str
-        How many databases (``db0, db1, ...``), or their names. The coordinator is called ``tc``.
+        How many databases (``db0, db1, ...``; at most 100,000), or their names. The coordinator is called ``tc``.
     presumed_abort : bool
         Whether the coordinator writes a record only when a transaction commits. One without a record was aborted.
     acks : bool
@@ -42,7 +42,8 @@ class TwoPhaseCommit(AtomicCommit):
     ack_timeout : duration or (duration, duration)
         How long the coordinator waits for acknowledgements before it sends a decision again.
     retry : duration, (duration, duration) or None
-        How long a client waits for the result before it asks again; None: it never asks again.
+        How long a client waits for the result before it asks again; None: it never asks again. Then
+        ``tolerance`` has no crashes and no lost messages.
     no_probability : float
         The probability that a participant votes NO although it could commit.
     check_invariants : bool or list of str

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack, cast
 
 from ... import units
@@ -19,10 +20,11 @@ from ...cluster.workload import Load, Workload
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...exploring.exploration import Exploration
 from ...units import Duration
+from ..sizes import KEY_ENTRIES, client_names, new_clients
 from ..tcp import Segments, captured
 from .exploring import ends, example, has_calls
 from .retry import Retry
-from .service import Question, Service, attributes, methods, plain, state_of
+from .service import Question, Service, attributes, methods, plain, refuse_async, state_of
 from .stack import LAYERS, CallStack, Layer, traced
 from .waiting import Waiting
 
@@ -189,7 +191,7 @@ class Rpc(Cluster):
         (``Counter.Add`` and ``.Read``), or your own :class:`Service`. A single one runs on the node ``server``. Several
         run on one node each, named by the key of the mapping, or by the service's name in lower case.
     clients : int or list of str
-        How many clients (``c0, c1, ...``), or their names; ``client(name)`` adds more.
+        How many clients (``c0, c1, ...``; at most 100,000), or their names; ``client(name)`` adds more.
     semantics : {"exactly-once", "at-most-once", "at-least-once", "maybe"}
         How often a method may run for one call. With ``"maybe"`` a request is sent only once.
     retry : Retry, optional
@@ -197,7 +199,8 @@ class Rpc(Cluster):
         ``"at-most-once"`` there are at most 5 requests.
     transport : {"datagrams", "tcp"}
         What carries the messages. TCP with ``semantics="maybe"`` behaves like Go's ``net/rpc``: nothing is sent again,
-        there is no timeout, and a client whose connection has broken never connects again.
+        there is no timeout, and a client whose connection has broken never connects again; so
+        ``tolerance`` then has no crashes.
     codec : {"json", "compact"}
         The format of messages: the same bytes as Go's ``net/rpc/jsonrpc``, or a shorter one.
     compute : duration, pair of durations, or mapping
@@ -217,6 +220,8 @@ class Rpc(Cluster):
     ------
     ParameterError
         If ``retry`` contradicts ``semantics``, such as a number of tries where requests are sent until answered, ...
+    ParameterTypeError
+        If a method of a service is defined with ``async def``.
     SerializationError
         If a service has attributes that are not data.
 
@@ -284,7 +289,7 @@ class Rpc(Cluster):
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         offers = _offers(services)
-        names = units.names(clients, "clients", "c")
+        names = client_names(clients, KEY_ENTRIES * len(offers))
         if taken := [name for name in names if name in offers]:
             raise ParameterError("clients", names, f"no server's name ({taken[0]})")
         if not isinstance(costs, Mapping | None):
@@ -309,6 +314,9 @@ class Rpc(Cluster):
         options.setdefault("trace", "full")
         servers = {node: {"rpc": {"config": self._config, "service": offer}} for node, (_, offer) in offers.items()}
         super().__init__({**servers, **{name: {"rpc": {"config": self._config}} for name in names}}, **options)
+        if (semantics, transport) == ("maybe", "tcp"):
+            hazards = tuple(it for it in self.tolerance.hazards if it not in CRASHES)
+            self.tolerance = replace(self.tolerance, hazards=hazards)
 
     @property
     def servers(self) -> list[str]:
@@ -318,7 +326,8 @@ class Rpc(Cluster):
     @property
     def clients(self) -> list[str]:
         """The names of the clients."""
-        return [name for name in self._world.names if name not in self.servers]
+        servers = set(self.servers)
+        return [name for name in self._world.names if name not in servers]
 
     @journaled
     def client(self, name: str) -> RpcClient:
@@ -403,9 +412,9 @@ class Rpc(Cluster):
         (100, 100)
         """
         command = (units.text(method, "method", "'Service.method'"), *(json.dumps(plain(it, "args")) for it in args))
-        names = (
-            self.clients if clients is None else [self.client(it).name for it in units.names(clients, "clients", "c")]
-        )
+        names = self.clients if clients is None else client_names(clients, KEY_ENTRIES * len(self.servers))
+        for name in new_clients(names, self.servers, self._world.names):
+            self.client(name)
         self._usual = [method, *args]
         return self.load(
             Workload(
@@ -559,6 +568,7 @@ def _offer(service: Any, parameter: str) -> tuple[str, Any]:
         allowed = "'arith', 'counter', or an instance of a class derived from distlab.Service"
         raise ParameterTypeError(parameter, service, allowed)
     kind = type(service)
+    refuse_async(kind, parameter)
     if not methods(kind):
         raise ParameterError(parameter, service, "a service with a method that can be called")
     try:

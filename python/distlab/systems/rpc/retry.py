@@ -55,10 +55,10 @@ class Retry(Setting):
     budget: float | tuple[float, float] | None = None
 
     def waits(self, count: int) -> list[float]:
-        """Return the waits of the first ``count`` requests, in seconds, without jitter."""
+        """Return the waits of the first ``count`` requests (at most 1,000,000), in seconds, without jitter."""
         data, waits = self.to_data(), []
         wait = data["first"]
-        for _ in range(units.whole(count, "count", "how many waits, 0 or more")):
+        for _ in range(units.count(count, "count", least=0, most=10**6)):
             waits.append(units.seconds(wait))
             wait = min(wait * data["factor"] // _THOUSAND, data["most"] or 2**64)
         return waits

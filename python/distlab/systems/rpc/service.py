@@ -20,7 +20,7 @@ from ..._core import nanoseconds
 from ...errors import CallFailed, ParameterTypeError
 from ...units import Duration
 
-__all__ = ["Question", "Service", "attributes", "methods", "plain", "state_of"]
+__all__ = ["Question", "Service", "attributes", "methods", "plain", "refuse_async", "state_of"]
 
 _DEEPEST = 100
 _ALLOWED = "None, bool, int of 64 bits, finite float, str, or a list or a dict with string keys of these"
@@ -58,7 +58,7 @@ class Service:
     beginning, and only the changes of its last run are kept. Methods run concurrently, and each has the effect of
     running alone: if one has used attributes that methods change, and then waits for another service, others that do
     the same, or that would change what it has asked, wait until it ends. Like a node's handlers, a method must not use
-    clocks, random numbers or globals.
+    clocks, random numbers or globals, and must not be ``async def``.
 
     Examples
     --------
@@ -106,6 +106,9 @@ class Service:
                 if isinstance(result, _Asks):
                     place, it = result
                     return ["asks", json.dumps([place, it.method, it.params, it.deadline, it.attempt, uses])]
+            if inspect.iscoroutine(result):  # of a private method, or behind a decorator
+                result.close()
+                raise ParameterTypeError(f"{name}()", result.__qualname__, "a result: `async def` is not supported")
             if isinstance(result, Question):
                 raise ParameterTypeError(f"{name}()", result, f"the reply to it, by yield {result}")
             return ["done", json.dumps(plain(result, f"{name}()"))]
@@ -122,6 +125,20 @@ class Service:
 def methods(service: type) -> dict[str, Callable[..., Any]]:
     """Return the methods of a service that clients can call, by name."""
     return {name: getattr(service, name) for name in dir(service) if _is_method(service, name)}
+
+
+def refuse_async(service: type, parameter: str) -> None:
+    """Raise an error if a method that clients can call is a coroutine function or an asynchronous generator."""
+    for name, method in methods(service).items():
+        if any(is_async(it) for it in (method, inspect.unwrap(method)) for is_async in _ASYNC):
+            allowed = "a plain method; to call another service, write `reply = yield self.call(...)` instead of `await`"
+            problem = (
+                f"{service.__name__}.{name} is defined with `async def`, which never runs here: expected {allowed}"
+            )
+            raise ParameterTypeError(parameter, method, allowed, problem)
+
+
+_ASYNC = (inspect.iscoroutinefunction, inspect.isasyncgenfunction)
 
 
 def _is_method(service: type, name: str) -> bool:

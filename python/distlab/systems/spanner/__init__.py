@@ -23,6 +23,16 @@ from ...cluster.workload import YCSB, Keys, Load, Workload
 from ...errors import ParameterError, ParameterTypeError
 from ...judging.history import History
 from ...units import Duration
+from ..sizes import (
+    KEY_ENTRIES,
+    MOST_CLIENTS,
+    MOST_ENTRIES,
+    check_placement,
+    check_width,
+    client_names,
+    limited_names,
+    new_clients,
+)
 from ..transactions import aborted
 from .client import SpannerClient, SpannerRead, SpannerSteps, SpannerTransaction, name_of
 from .clocks import masters
@@ -50,6 +60,12 @@ __all__ = [
 SKEWED = ("clients", "all", "none")
 MOST_SERVERS = 25
 """How many servers a zone has at most, unless it is said otherwise."""
+
+MOST_ZONES = 1_000
+"""The most zones."""
+
+MOST_REPLICAS = 100_000
+"""The most replicas of all groups together."""
 
 
 @savable
@@ -151,7 +167,8 @@ class Spanner(Cluster):
     ------
     ParameterError
         If there are no groups, a range is given to an unknown group, a zone has too few servers for the replicas of one
-        group, or ``epsilon`` or ``skewed`` is given beside ``truetime``.
+        group, or ``epsilon`` or ``skewed`` is given beside ``truetime``; if there are more than 1,000 zones,
+        100,000 replicas in all, or so many servers that their configurations would not fit into memory.
 
     Notes
     -----
@@ -219,9 +236,9 @@ class Spanner(Cluster):
         for parameter, given in (("epsilon", epsilon), ("skewed", skewed)):
             if given is not None and truetime is not None:
                 raise ParameterError(parameter, given, "None beside truetime: masters say how far clocks are off")
-        self._groups = units.names(groups, "groups", "g")
+        self._groups = limited_names(groups, "groups", "g", MOST_CLIENTS)
         copies = units.count(replicas, "replicas", most=1_000)
-        places = units.names(copies if zones is None else zones, "zones", "z")
+        places = limited_names(copies if zones is None else zones, "zones", "z", MOST_ZONES)
         first = None if home is None else places.index(units.choice(home, "home", places))
         layout, by_zone = _layout(len(self._groups), copies, places, servers, first)
         self._servers = [name for names in by_zone.values() for name in names]
@@ -265,20 +282,22 @@ class Spanner(Cluster):
     def _ranges(self, placement: Mapping[str, str] | None) -> dict[str, int]:
         if placement is not None and not isinstance(placement, Mapping):
             raise ParameterTypeError("placement", placement, "a mapping of keys, where ranges begin, to groups")
-        found = {}
+        check_placement(placement or {}, len(self._servers))
+        found, numbers = {}, {group: number for number, group in enumerate(self._groups)}
         for key, group in (placement or {}).items():
             units.text(key, "placement", "names of keys, where ranges begin")
-            if group not in self._groups:
+            if not isinstance(group, str) or group not in numbers:
                 raise ParameterError(f"placement[{key!r}]", group, "one of " + ", ".join(self._groups))
-            found[key] = self._groups.index(group)
+            found[key] = numbers[group]
         return found
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         """Hardware clocks are what they are before anybody looks at them."""
         self._world.spawn(dict(nodes))
         bound = self._clocks[0].get("bounded", 0)
+        servers = set(self._servers)
         for name in nodes:
-            if self._skewed == "all" or (self._skewed == "clients" and name not in self._servers):
+            if self._skewed == "all" or (self._skewed == "clients" and name not in servers):
                 ahead = random.Random(f"clock {self.seed} {name}").randint(-bound, bound)
                 self._world.apply({"clock_jump": {"node": name, "by": ahead}})
         with self._explained():
@@ -365,16 +384,18 @@ class Spanner(Cluster):
 
     @journaled
     def _add_client(self, name: str) -> None:
+        self._add_clients([name])
+
+    def _add_clients(self, names: Sequence[str]) -> None:
+        """Add clients that do not exist yet."""
         known = self._leads()
         leaders = [known.get(group, (0, None)) for group in range(len(self._groups))]
-        zone = self._places[len(self._world.names) % len(self._places)]  # as the network counts
-        data = {
-            "config": self._config,
-            "clock": self._clocks[zone],
-            "zone": zone,
-            "leaders": [{"node": node, "term": term} for term, node in leaders],
-        }
-        self._join({name: {"spanner": {"client": data}}})
+        shared = {"config": self._config, "leaders": [{"node": node, "term": term} for term, node in leaders]}
+        nodes = {}
+        for index, name in enumerate(names, len(self._world.names)):
+            zone = self._places[index % len(self._places)]  # as the network counts
+            nodes[name] = {"spanner": {"client": {**shared, "clock": self._clocks[zone], "zone": zone}}}
+        self._join(nodes)
 
     def _latest_at(self, node: str) -> int:
         """``TT.now().latest`` at a node, in nanoseconds."""
@@ -663,7 +684,12 @@ class Spanner(Cluster):
         >>> load.counts()["ok"], bank.history.check("strict-serializable").ok
         (200, True)
         """
-        names = [self.client(name).name for name in units.names(clients, "clients", "c")]
+        check_width(width)
+        entries = _entries(len(self._groups), len(self._config["groups"][0]), len(self._servers))
+        names = client_names(clients, entries + KEY_ENTRIES * len(self._config["ranges"]))
+        existing = self._world.names
+        if new := new_clients(names, existing[: len(self._places)], existing):  # servers and time masters come first
+            self._add_clients(new)
         begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])
         if isinstance(mix, str):
@@ -679,6 +705,11 @@ class Spanner(Cluster):
         return f"{super().__repr__()[:-1]}, {len(self._groups)} groups{wait}>"
 
 
+def _entries(groups: int, replicas: int, servers: int) -> int:
+    """Return the memory of one node's configuration, as a multiple of that of an entry in a list of nodes."""
+    return groups * (replicas + 8) + 4 * servers
+
+
 def _layout(
     groups: int, replicas: int, zones: Sequence[str], servers: int | None, home: int | None
 ) -> tuple[list[list[str]], dict[str, list[str]]]:
@@ -688,6 +719,12 @@ def _layout(
     count = most if servers is None else units.count(servers, "servers", most=100_000)
     if count < in_one:
         raise ParameterError("servers", servers, f"at least {in_one}: so many replicas of a group are in one zone")
+    if groups * replicas > (limit := min(MOST_REPLICAS, MOST_ENTRIES // (100 * replicas))):
+        raise ParameterError("groups", groups, f"at most {limit // replicas:,}, with {replicas:,} replicas each")
+    total = count * len(zones)
+    if total * _entries(groups, replicas, total) > MOST_ENTRIES:
+        allowed = f"fewer servers or groups: each of {total:,} servers has a list of all servers and replicas"
+        raise ParameterError("servers", count, allowed)
     by_zone = {zone: [f"{zone}.{i}" for i in range(count)] for zone in zones}
 
     def place(group: int, replica: int) -> str:

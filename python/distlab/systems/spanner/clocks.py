@@ -8,6 +8,7 @@ from typing import Any
 from ... import units
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
+from ..sizes import MOST_PEERS
 from ..timekeeping import interval, tolerance
 
 __all__ = ["masters"]
@@ -39,6 +40,8 @@ def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str,
     atomic = units.count(given["atomic"], "truetime['atomic']", least=0, most=1_000)
     if gps + atomic == 0:
         raise ParameterError("truetime['gps']", gps, "at least one master, gps or atomic")
+    if (gps + atomic) * len(zones) > MOST_PEERS:
+        raise ParameterError("truetime", dict(options), f"at most {MOST_PEERS:,} masters in all zones together")
     common = {
         "poll": interval(given["poll"], "truetime['poll']"),
         "patience": interval(given["patience"], "truetime['patience']"),

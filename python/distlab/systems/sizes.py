@@ -1,0 +1,71 @@
+"""Limits on the numbers of nodes, for systems in which every node has its own copy of the configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Sized
+from numbers import Integral
+
+from .. import units
+from ..errors import ParameterError
+
+__all__ = [
+    "KEY_ENTRIES",
+    "MOST_CLIENTS",
+    "MOST_ENTRIES",
+    "MOST_PEERS",
+    "check_placement",
+    "check_width",
+    "client_names",
+    "limited_names",
+    "new_clients",
+]
+
+MOST_ENTRIES = 10**8
+"""The most entries in the configurations of all servers together, and of all clients of a workload."""
+
+MOST_PEERS = 10_000
+"""The most nodes that each have a list of all the others."""
+
+MOST_CLIENTS = 100_000
+"""The most clients of a workload, and the most nodes that have no list of the others."""
+
+MOST_WIDTH = 10_000
+"""The most keys in a transaction of a workload."""
+
+KEY_ENTRIES = 16
+"""The memory of a key or a service in a configuration, as a multiple of that of an entry in a list of nodes."""
+
+
+def limited_names(value: int | Sequence[str], parameter: str, prefix: str = "n", most: int = MOST_PEERS) -> list[str]:
+    """Return names as ``units.names`` does, but refuse more than ``most``."""
+    if isinstance(value, Integral):
+        units.count(value, parameter, most=most)
+    names = units.names(value, parameter, prefix)
+    if len(names) > most:
+        raise ParameterError(parameter, len(names), f"at most {most:,} names")
+    return names
+
+
+def client_names(value: int | Sequence[str], entries: int) -> list[str]:
+    """Return the names of clients, each of which has a configuration with this many entries."""
+    return limited_names(value, "clients", "c", min(MOST_CLIENTS, MOST_ENTRIES // entries))
+
+
+def new_clients(names: Sequence[str], servers: Sequence[str], existing: Sequence[str]) -> list[str]:
+    """Return the names that are not among ``existing``; refuse the name of a server."""
+    if taken := sorted(set(names).intersection(servers)):
+        raise ParameterError("name", taken[0], "the name of a client, which no server has")
+    known = set(names).intersection(existing)
+    return [name for name in names if name not in known]
+
+
+def check_placement(placement: Sized, nodes: int) -> None:
+    """Refuse a placement of keys that is too large for each of this many nodes to have a copy."""
+    if len(placement) > (most := MOST_ENTRIES // (KEY_ENTRIES * nodes)):
+        raise ParameterError("placement", len(placement), f"at most {most:,} keys: each of {nodes:,} nodes has a copy")
+
+
+def check_width(width: int | tuple[int, int]) -> None:
+    """Refuse transactions of more than `MOST_WIDTH` keys."""
+    for it in width if isinstance(width, tuple) else (width,):
+        units.count(it, "width", most=MOST_WIDTH)
