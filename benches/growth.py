@@ -155,6 +155,7 @@ def tcp(size: Size, options: dict[str, Any]) -> dl.Cluster:
 
 
 TIMERS = ("operations", "nodes", "faults")
+LOAD = ("clients", "contention")
 MANY_NODES = {"nodes": {"nodes": 30, "operations": 20}}
 
 SYSTEMS: Mapping[str, Entry] = {
@@ -183,6 +184,8 @@ SYSTEMS: Mapping[str, Entry] = {
     "ThreePhaseCommit": Entry(store(dl.ThreePhaseCommit)),
     "Transactions": Entry(store(dl.Transactions)),
     "Transactions:2pl": Entry(store(dl.Transactions, control="2pl")),
+    "Transactions:timestamp": Entry(store(dl.Transactions, control="timestamp"), LOAD),
+    "Transactions:wound": Entry(store(dl.Transactions, control="2pl", deadlock="wound_wait"), LOAD),
     "TrueTime": Entry(lambda size, options: loaded(dl.TrueTime(size.nodes, **options).run_for("2s"), size), TIMERS),
     "TwoPhaseCommit": Entry(store(dl.TwoPhaseCommit)),
 }
@@ -272,8 +275,8 @@ def main() -> int:
     given = arguments()
     if missing := [it.__name__ for it in every_system() if it.__name__ not in SYSTEMS]:
         sys.exit(f"no entry in SYSTEMS for {', '.join(missing)}")
-    print(f"{'':<40} {'size':>13} {'us per event':>19} {'growth of the time':>21}")
-    print(f"{'system':<18} {'dimension':<10} invariants  small  large     small     large per event per message")
+    print(f"{'':<44} {'size':>13} {'us per event':>19} {'growth of the time':>21}")
+    print(f"{'system':<22} {'dimension':<10} invariants  small  large     small     large per event per message")
     flagged = 0
     for name, entry in SYSTEMS.items():
         if given.systems and not {name, name.partition(":")[0]} & {*given.systems}:
@@ -281,7 +284,7 @@ def main() -> int:
         for dimension in (it for it in entry.dimensions if it in given.dimensions):
             for invariants in given.invariants:
                 figures, flag = compare(entry, dimension, invariants == "on", given.repeats, given.limit)
-                print(f"{name:<18} {dimension:<10} {invariants:<10} {figures}", flush=True)
+                print(f"{name:<22} {dimension:<10} {invariants:<10} {figures}", flush=True)
                 flagged += flag
     print(f"{flagged} flagged")
     return 1 if flagged else 0
