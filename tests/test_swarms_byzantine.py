@@ -24,7 +24,7 @@ def pbft(seed):
         checkpoint=draw.of(20, 1, 3, 1000),
         two_faced=draw.of(False, False, False, nodes >= 4 and quorum is None),
         seed=seed,
-        **draw.environment(loss=quorum is None),  # if all replicas must agree, nearly every loss costs a view change
+        **draw.environment(),
     )
 
 

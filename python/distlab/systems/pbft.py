@@ -161,10 +161,11 @@ class Pbft(StoreCluster):
         if isinstance(network, Network):
             options["network"] = replace(network, count_kinds=True)
         Cluster.__init__(self, {name: {"pbft": {"server": {"config": config}}} for name in names}, **options)
+        # A quorum may now need every correct replica, so each lost message can cost a timeout.
         if faces is not None:
-            self.tolerance = replace(self.tolerance, alike=(), liars=False)
+            self.tolerance = replace(self.tolerance, heals="10min", alike=(), liars=False)
         elif self.quorum > count - faulty:
-            self.tolerance = replace(self.tolerance, liars=False)
+            self.tolerance = replace(self.tolerance, heals="10min", liars=False)
 
     @property
     def faulty(self) -> int:
