@@ -483,3 +483,17 @@ def test_global_random_numbers_and_the_wall_clock_are_warned_of():
     for kind, words in ((Gambles, "calls random.uniform.*cx.choose"), (Looks, "calls time.time.*cx.now")):
         with pytest.warns(RuntimeWarning, match=words):
             dl.Cluster.of([kind()])
+
+
+def test_a_request_in_the_instant_of_a_resume_does_not_overtake_those_that_waited():
+    class Log(dl.Node):
+        def on_start(self, cx):
+            self.ops = []
+
+        def on_call(self, cx, op, call):
+            self.ops.append(op)
+
+    cluster = dl.Cluster.of([Log()])
+    cluster.at("0.15s").pause("n0").at("0.5s").resume("n0")
+    cluster.workload(rate=10, arrivals="fixed", limit=8)
+    assert cluster.run().node("n0").ops == list(range(8))

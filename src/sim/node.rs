@@ -56,6 +56,9 @@ pub(super) struct Machine<P: Protocol> {
     #[serde(default)]
     pub(super) interface: Interface,
     pub(super) waiting: VecDeque<Input<P>>,
+    /// The time of its last resume, and the number of the first event that re-queued a waiting input.
+    #[serde(default)]
+    pub(super) resumed: (Time, u64),
     pub(super) wander: Wander,
     /// How its clock wanders.
     pub(super) clock_rng: Rng,
@@ -115,6 +118,7 @@ impl<P: Protocol> Node<P> {
             down: false,
             paused: false,
             waiting: VecDeque::new(),
+            resumed: (0, 0),
             processor,
             omissions: Vec::new(),
             lies: Vec::new(),

@@ -118,7 +118,6 @@ class Monitored(Journal):
     if TYPE_CHECKING:
 
         def _explained(self) -> AbstractContextManager[None]: ...
-        def fork(self) -> Self: ...
 
     @property
     def _is_all_python(self) -> bool:
@@ -232,14 +231,6 @@ class Monitored(Journal):
 
         more = ", ..." if len(world.names) > 7 else ""
         return ", ".join(f"{name} {state(name)}" for name in world.names[:7]) + more
-
-    def _without_predicates(self) -> Self:
-        """Return this cluster, or a fork if it checks predicates after each step: an exploration checks them itself."""
-        if not self._checked:
-            return self
-        fork = self.fork()
-        fork._check_each_step({})
-        return fork
 
     def _watch_again(self, names: Iterable[str]) -> None:
         """Check the predicates that were watched when the cluster was saved. A file holds their names, not code."""

@@ -212,6 +212,7 @@ class Diary(NamedTuple):
     made: tuple[tuple[Any, ...], dict[str, Any]] | None
     deeds: tuple[Deed, ...]
     left_out: int
+    history: str = ""  # code for the history that this belongs to; empty if a recorded call checks it by itself
 
     @property
     def time(self) -> float:
@@ -292,6 +293,13 @@ class Diary(NamedTuple):
     def replay(self) -> str:
         """Python code that repeats the run up to that time."""
         return self.replay_then("")
+
+    def replay_of_check(self, model: str, options: Mapping[str, Any]) -> str:
+        """Return code that repeats the run and the failed check of its history."""
+        if not self.history:
+            return self.replay
+        arguments = ", ".join(["{}", *(f"{name}={{}}" for name in options)])
+        return self.replay_then(f"{self.history}.check({arguments}).raise_if_bad()", model, *options.values())
 
     def replay_then(self, statement: str, *values: Any) -> str:
         """Return the code of :attr:`replay`, followed by a statement in which each ``{}`` is one of the values."""

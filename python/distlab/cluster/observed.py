@@ -188,10 +188,13 @@ class Observed(Journal):
         """The history: all operations so far."""
         return self._told(History._of(self._world.history(self._asked_before), spec=self._spec))
 
-    def _told(self, history: History) -> History:
-        """A history that knows of which run it is, for whoever finds it wrong."""
-        history._diary = self._diary()
+    def _told(self, history: History, code: str = "cluster.history") -> History:
+        """Attach the record of the run to a history, for the replay of a failed check. ``code`` returns the history."""
+        history._diary = self._diary()._replace(history="" if self._is_writing else code)
         return history
+
+    def _check_results(self) -> None:
+        """Raise an error if, after a run under faults, a result is wrong that is not in the history."""
 
     def _promised(self) -> str | None:
         """The model that its history keeps to, as it is set up; None: nothing is promised."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from numbers import Integral
 from typing import TYPE_CHECKING, Any
 
@@ -23,6 +23,11 @@ VALUES_APART = 10_000_000
 """Distance between the first values that two workloads write."""
 
 
+def _overridable(method: Callable[..., Load]) -> Callable[..., Load]:
+    """Hide a signature from type checkers: each built-in system overrides the method with parameters of its own."""
+    return method
+
+
 class OwnNodes(Journal):
     """Gives nodes written in Python the workloads and roles that built-in systems define for themselves."""
 
@@ -32,6 +37,7 @@ class OwnNodes(Journal):
 
         def load(self, workload: Workload) -> Load: ...
 
+    @_overridable
     @journaled
     def workload(
         self,

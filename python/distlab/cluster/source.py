@@ -66,8 +66,9 @@ class Source(Definitions):
         return ", ".join([*map(self.code, arguments), *(f"{name}={self.code(it)}" for name, it in options.items())])
 
     def use(self, thing: Any, name: str = "") -> str:
-        is_exported = str(thing.__module__).startswith("distlab") and getattr(self._known["dl"], thing.__name__, None)
-        return f"dl.{thing.__name__}" if is_exported is thing else super().use(thing, name)
+        if str(thing.__module__).startswith("distlab") and getattr(self._known["dl"], thing.__name__, None) is thing:
+            return f"dl.{thing.__name__}"
+        return super().use(thing, name)
 
     def code(self, value: Any) -> str:
         if (own := getattr(type(value), "_as_code", None)) is not None:
@@ -124,7 +125,8 @@ def _is_plain_object(value: Any) -> bool:
     is_ours = kind.__module__.startswith("distlab")
     has_native_base = any(it.__module__ in sys.stdlib_module_names - {"abc", "typing"} for it in kind.__mro__[:-1])
     has_slots = any(vars(it).get("__slots__") for it in kind.__mro__)
-    return not (is_ours or has_native_base or has_slots or kind.__reduce_ex__ is not object.__reduce_ex__)
+    pickles_itself = any("__reduce_ex__" in vars(it) for it in kind.__mro__[:-1])
+    return not (is_ours or has_native_base or has_slots or pickles_itself)
 
 
 def _constructor_arguments(value: Any) -> dict[str, Any] | None:
@@ -164,7 +166,7 @@ def _same(value: Any, default: Any) -> bool:
 def _import_folders(lines: Iterable[str]) -> list[str]:
     """Return the folders that a new process needs on its path to import the user's modules in these lines."""
     installed = [Path(sysconfig.get_path(it)).resolve() for it in ("stdlib", "purelib", "platlib")]
-    folders = {}
+    folders: dict[str, None] = {}
     for name in re.findall(r"^(?:from|import) ([\w.]+)", "\n".join(lines), re.MULTILINE):
         file = getattr(sys.modules.get(name), "__file__", None)
         if file is None or name.partition(".")[0] == "distlab":

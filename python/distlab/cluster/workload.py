@@ -341,7 +341,8 @@ class Load:
     def history(self) -> History:
         """The history of its operations."""
         raw = self._cluster._world.history()
-        return self._cluster._told(History._of(raw, raw["load"] == self.number, self._cluster._spec))
+        history = History._of(raw, raw["load"] == self.number, self._cluster._spec)
+        return self._cluster._told(history, f"dl.Load(cluster, {self.number}).history")
 
     @property
     def columns(self) -> dict[str, Any]:

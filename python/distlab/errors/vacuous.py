@@ -9,12 +9,14 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from types import FrameType
 
+from .base import DistlabError
+
 __all__ = ["VacuousWarning", "quietly", "warn_vacuous"]
 
 _QUIET = ContextVar("quiet", default=False)
 
 
-class VacuousWarning(RuntimeWarning):
+class VacuousWarning(DistlabError, RuntimeWarning):
     """A check found no error because it had nothing to check: no fault, no request, no result or no state.
 
     The result gives the same reason in its attribute ``vacuous``. To make such checks fail, turn the warning into an

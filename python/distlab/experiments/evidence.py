@@ -21,7 +21,8 @@ class Evidence(Savable):
     faults : int
         The number of injected faults, without their repairs.
     requests, successes : int
-        The number of client requests, and of those that were answered with ``"ok"``.
+        The number of client requests, and of those that were answered with ``"ok"``. If there are workloads, only
+        their requests count.
     """
 
     faults: int = 0
@@ -31,7 +32,9 @@ class Evidence(Savable):
     @classmethod
     def of(cls, cluster: Cluster) -> Evidence:
         """Return the evidence of a cluster's run so far."""
-        outcomes = cluster._world.outcomes()["outcome"]
+        ops = cluster._world.outcomes()
+        is_load = ops["load"] >= 0
+        outcomes = ops["outcome"][is_load] if is_load.any() else ops["outcome"]  # some systems make calls to set up
         return cls(len(cluster._diary().plan.strikes), len(outcomes), int(np.count_nonzero(outcomes == 0)))
 
     def __add__(self, other: Evidence) -> Evidence:

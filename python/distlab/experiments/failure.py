@@ -18,7 +18,8 @@ from ..cluster.invariants import Invariants
 from ..cluster.journal import Diary
 from ..cluster.plan import Plan, brief
 from ..errors import (
-    ConsistencyViolation, DistlabError,
+    ConsistencyViolation,
+    DistlabError,
     InvariantViolation,
     ParameterError,
     UnknownNode,

@@ -237,6 +237,7 @@ def _run(
 
 
 def _check_history(cluster: Cluster) -> None:
+    cluster._check_results()
     model = cluster._promised()
     if model is not None and len(history := cluster._settled()):
         with quietly():  # Evidence reports a run without results

@@ -101,6 +101,8 @@ def replay(
                 if strict:
                     raise
                 break
+        if invariants is not False:
+            fork._check_now()
         fork._steps.append(len(fork._world.trace()["kind"]))
         for name, predicate in always.items():
             with quietly():

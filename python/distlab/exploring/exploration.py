@@ -23,7 +23,7 @@ from ..errors.vacuous import quietly, warn_vacuous
 from ..judging.records import table
 from .clusters import setup
 from .counterexample import Counterexample
-from .explorable import Explorable, is_cluster, python_nodes
+from .explorable import Explorable, is_cluster
 from .specification import Spec, parts
 from .specs import BuiltIn
 
@@ -590,7 +590,7 @@ def _vacuity(
     has_property = bool(found.properties)
     if operations is not None:
         calls, answered, succeeded = operations
-        in_python = len(python_nodes(system))
+        in_python = len(system._world.python_nodes())
         # An open request to a built-in system may be meant to abort: its invariants are checked all the same.
         if found.complete and calls and not succeeded and (given["calls"] or in_python):
             return "no call ever succeeds" if answered else "no call is ever answered"
@@ -630,8 +630,12 @@ def _of_cluster(
     """Explores a cluster from where it is; its counterexamples hold a fork that stands there."""
     if not isinstance(budget, Budget):
         raise ParameterTypeError("faults", budget, "a distlab.Budget")
-    asked = setup(cluster, budget, invariants, groups, given)
+    built_in, own = cluster._split_invariants(invariants)
+    asked = setup(cluster, budget, not cluster._is_all_python and built_in, groups, given)
     base = cluster.fork()
+    base._check_each_step({})  # the exploration checks them, as properties
+    taken = {name for name, _, _ in claims}
+    claims = [*((name, "always", it) for name, it in own.items() if name not in taken), *claims]
     predicates = {name: predicate for name, _, predicate in claims}
     more = {"predicates": predicates, "calls": asked["calls"], "options": again}
     return _explored(base, lambda it: base._world.explore(asked, claims, settings, it), settings, progress, **more)

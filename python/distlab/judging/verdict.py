@@ -7,6 +7,7 @@ import io
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from .. import units
@@ -161,9 +162,16 @@ class Verdict(Savable):
         if self.ok is None:
             raise BudgetExceeded("check", f"{self!r}: allow more with time_limit=, states= or memory=")
         if not self.ok:
-            run = self.history._diary
-            raise ConsistencyViolation(self, *((run.seed, run.time, run.plan, run.replay) if run else ()))
+            if (run := self.history._diary) is None:
+                raise ConsistencyViolation(self)
+            replay = run.replay_of_check(self.model, self._options)
+            raise ConsistencyViolation(self, run.seed, run.time, run.plan, replay)
         return self
+
+    @cached_property
+    def _options(self) -> dict[str, Any]:
+        """The arguments of :func:`check` that a replay needs. They may be code, so they are not pickled."""
+        return {}
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the witness or the counterexample: :func:`distlab.plot.verdict`."""
@@ -338,6 +346,7 @@ def check(
         if order is not None:
             passed = time.perf_counter() - began
             return _reported(Verdict(True, model, "order of timestamps", len(order), passed, history, order=order))
+    given = {"spec": spec, "initial": initial, "versions": versions}
     spec = _chosen(spec, history, _name(model))
     if initial is not None and not (spec is None or isinstance(spec, str)):
         raise ParameterError(
@@ -350,6 +359,7 @@ def check(
     asked = own if initial is None else {"spec": own, "initial": initial}
     raw = read.native.check(model, asked, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
+    verdict._options.update({name: it for name, it in given.items() if it is not None})
     return _reported(verdict, own_spec=not (spec is None or isinstance(spec, str)))
 
 

@@ -240,10 +240,12 @@ impl<P: Protocol> World<P> {
     fn resume(&mut self, id: NodeId) -> Result<(), Error> {
         let machine = &mut self.nodes[id.index()].machine;
         machine.paused = false;
-        // What arrives while this is worked off comes later: the queue of one instant is in order.
-        for input in std::mem::take(&mut machine.waiting) {
+        for (place, input) in std::mem::take(&mut machine.waiting).into_iter().enumerate() {
             let event = Event::Served { node: id, incarnation: machine.incarnation, input: input.into() };
-            self.core.queue.push(self.core.now, event);
+            let number = self.core.queue.push(self.core.now, event);
+            if place == 0 && !self.manual {
+                machine.resumed = (self.core.now, number);
+            }
         }
         Ok(())
     }

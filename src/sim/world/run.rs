@@ -235,6 +235,14 @@ impl<P: Protocol> World<P> {
             node.machine.waiting.push_back(input);
             return Ok(());
         }
+        let (resumed_at, backlog) = node.machine.resumed;
+        if self.core.now == resumed_at
+            && (1..backlog).contains(&self.core.cause)
+            && !matches!(input, Input::Start)
+        {
+            self.queue_behind_backlog(id, input);
+            return Ok(());
+        }
         self.core.metrics.events += 1;
         self.last_node = Some(id);
         let mut both = Both(self.fingerprint, node.fingerprint);
@@ -261,6 +269,13 @@ impl<P: Protocol> World<P> {
             self.tell_new_watchers();
         }
         if self.watch.is_some() { self.look(id, StepKind::Handler) } else { Ok(()) }
+    }
+
+    /// Re-queues an input that is due in the instant of a resume, so that it does not overtake those that have waited.
+    #[cold]
+    fn queue_behind_backlog(&mut self, node: NodeId, input: Input<P>) {
+        let incarnation = self.nodes[node.index()].machine.incarnation;
+        self.core.queue.push(self.core.now, Event::Served { node, incarnation, input: input.into() });
     }
 
     /// Stops a world that runs away.

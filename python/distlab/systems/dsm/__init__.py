@@ -566,15 +566,16 @@ class Dsm(Cluster):
             load.setdefault("machines", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
             if "variables" not in load and self._is_used():
                 load["variables"] = self._add_variables()  # the results of the caller's own work stay as they are
-            start += 1e-9  # a request in the instant in which a machine resumes would overtake those that wait there
         self.workload(**load, start=start, until=until)
 
     def _is_used(self) -> bool:
         """Return True if a workload or an operation has been started, or code is planned."""
         return bool(self._loaded or self._agenda or {*self._world.history()["kinds"]} - {*AT_ONCE})
 
-    def _promised(self) -> str | None:
+    def _check_results(self) -> None:
         _complete(self)  # no consistency model holds for a memory that has lost pages
+
+    def _promised(self) -> str | None:
         if self.tolerance.consistent is not None:
             return self.tolerance.consistent
         if self._lacking(self._program_records()):

@@ -200,9 +200,8 @@ class MapReduce(Gfs):
             number = self._world.call("coordinator", {"map_reduce": {"submit": spec}})
             self._saved_jobs = {**self._saved_jobs, number: {**saved, "planned": True}}
 
-    def _promised(self) -> str | None:
-        check_jobs(self)  # the result of a job is not in the history, so no consistency model covers it
-        return super()._promised()
+    def _check_results(self) -> None:
+        check_jobs(self)
 
     # -- who there is ---------------------------------------------------------------------------------
 
