@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from ..errors import InvariantViolation, PropertyViolation
 from ._definitions import Definitions
-from .explorable import python_nodes
 from .specification import Spec
 from .specs import BuiltIn
 
@@ -37,7 +36,7 @@ def source(found: Counterexample, name: str) -> str:
 def _cluster_test(found: Counterexample, needed: Definitions) -> list[str]:
     needed.use(sys.modules["distlab"], "dl")
     saved = found.system.save()
-    classes = {type(it) for it in python_nodes(found.system).values() if it is not None} | _classes_named_in(saved)
+    classes = {type(it) for it in found.system._world.python_nodes().values()} | _classes_named_in(saved)
     names = [needed.use(it) for it in sorted(classes, key=lambda it: it.__qualname__)]
     is_built_in = found._predicate is None and found.property in found.system.invariants()
     claim = f"invariants=[{found.property!r}]" if is_built_in else _claim(found, needed)

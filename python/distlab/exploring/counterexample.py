@@ -24,7 +24,7 @@ from ..errors import InvariantViolation, ParameterError, ParameterTypeError, Sav
 from ..judging.records import table
 from ._regression_test import source
 from ._step_text import StepText
-from .explorable import is_cluster, python_nodes
+from .explorable import is_cluster
 from .specification import Spec
 from .specs import BuiltIn
 
@@ -200,7 +200,7 @@ class Counterexample:
         """Return the steps of a cluster with their replies, and its state after the last one, as rows of text."""
         if self.replies is None:
             return StepText(()).rows(self.actions, ()), []
-        text = StepText(python_nodes(self.system).keys())
+        text = StepText(self.system._world.python_nodes().keys())
         last = self.lasso if self.closes and self.lasso is not None else -1
         return text.rows(self.actions, self.replies), text.state(self.states[last]) if self.states else []
 
@@ -323,7 +323,7 @@ class Counterexample:
 
     def __reduce__(self) -> tuple[Any, ...]:
         if self._is_cluster:
-            own = dict.fromkeys(type(it) for it in python_nodes(self.system).values() if it is not None)
+            own = dict.fromkeys(type(it) for it in self.system._world.python_nodes().values())
             return _opened, (save_data(_KIND, self._data()), None, [it for it in own if _importable(it)])
         left_out = ("system", "property", "replies", "_predicate", "_options")
         known = {name: it for name, it in vars(self).items() if name not in left_out}

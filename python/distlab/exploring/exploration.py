@@ -23,7 +23,7 @@ from ..errors.vacuous import quietly, warn_vacuous
 from ..judging.records import table
 from .clusters import setup
 from .counterexample import Counterexample
-from .explorable import Explorable, is_cluster, python_nodes
+from .explorable import Explorable, is_cluster
 from .specification import Spec, parts
 from .specs import BuiltIn
 
@@ -590,7 +590,7 @@ def _vacuity(
     has_property = bool(found.properties)
     if operations is not None:
         calls, answered, succeeded = operations
-        in_python = len(python_nodes(system))
+        in_python = len(system._world.python_nodes())
         # An open request to a built-in system may be meant to abort: its invariants are checked all the same.
         if found.complete and calls and not succeeded and (given["calls"] or in_python):
             return "no call ever succeeds" if answered else "no call is ever answered"
