@@ -89,3 +89,14 @@ def test_timestamp_order_stays_serializable_with_many_prepared_transactions():
     loaded(cluster, 200, 1_000, keys=500, mix={"read": 0.3, "read_modify_write": 0.7})
     assert cluster.aborts()["timestamp"] > 50
     assert cluster.history.check("strict-serializable").ok
+
+
+def test_many_timers_of_one_coordinator():
+    def cost(clients):
+        cluster = dl.TwoPhaseCommit(3, seed=1)
+        cluster.workload(clients, keys=100_000, limit=2 * clients)
+        began = time.process_time()
+        cluster.run_for("1min")
+        return (time.process_time() - began) / cluster.metrics["events"]
+
+    assert cost(10_000) < 6 * min(cost(100) for _ in range(3))

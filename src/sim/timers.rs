@@ -1,9 +1,10 @@
 //! A node's timers. Heartbeats push election timers back all the time, so re-arming a timer to a later time
 //! only writes the new time down: its old entry in the queue, when it comes up, is put back at the right time.
 use std::cmp::Ordering;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use distlab_data::{Deserialize, Serialize};
+use serde::Serializer;
 
 use super::protocol::Time;
 
@@ -23,10 +24,74 @@ struct Slot<T> {
     queued: Option<(Time, u64)>,
 }
 
+/// Slots by name. They are saved as one sorted list.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(from = "VecDeque<Slot<T>>")]
+struct Slots<T> {
+    /// Sorted by name.
+    list: VecDeque<Slot<T>>,
+    /// Slots whose insertion into `list` would have moved more than [`MOST_MOVED`] others.
+    overflow: BTreeMap<T, Slot<T>>,
+}
+
+/// The most slots that arming a timer moves.
+const MOST_MOVED: usize = 32;
+
+impl<T> From<VecDeque<Slot<T>>> for Slots<T> {
+    fn from(list: VecDeque<Slot<T>>) -> Self {
+        Self { list, overflow: BTreeMap::new() }
+    }
+}
+
+impl<T: Ord + Serialize> Serialize for Slots<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.iter().collect::<Vec<_>>().serialize(serializer)
+    }
+}
+
+impl<T: Ord> Slots<T> {
+    fn find(&self, name: &T) -> Result<usize, usize> {
+        // Names that count up come at the end, and are the ones that are looked for.
+        let (mut low, mut high) = (0, self.list.len());
+        let mut at = high.saturating_sub(1);
+        while low < high {
+            match self.list[at].name.cmp(name) {
+                Ordering::Less => low = at + 1,
+                Ordering::Equal => return Ok(at),
+                Ordering::Greater => high = at,
+            }
+            at = low.midpoint(high);
+        }
+        Err(low)
+    }
+
+    fn get(&self, name: &T) -> Option<&Slot<T>> {
+        self.find(name).map_or_else(|_| self.overflow.get(name), |index| self.list.get(index))
+    }
+
+    fn get_mut(&mut self, name: &T) -> Option<&mut Slot<T>> {
+        match self.find(name) {
+            Ok(index) => self.list.get_mut(index),
+            Err(_) => self.overflow.get_mut(name),
+        }
+    }
+
+    /// Returns all slots in the order of their names.
+    fn iter(&self) -> impl Iterator<Item = &Slot<T>> {
+        let (mut list, mut overflow) = (self.list.iter().peekable(), self.overflow.values().peekable());
+        std::iter::from_fn(move || {
+            overflow
+                .next_if(|it| list.peek().is_none_or(|first| it.name < first.name))
+                .or_else(|| list.next())
+        })
+    }
+}
+
 /// All timers of a node, sorted by name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Deserialize<'de>"))]
 pub struct Timers<T> {
-    slots: VecDeque<Slot<T>>,
+    slots: Slots<T>,
     idle: usize,
     /// How many idle slots make a sweep worth its walk.
     sweep_at: usize,
@@ -40,7 +105,7 @@ const SWEEP: usize = 16;
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
-        Self { slots: VecDeque::new(), idle: 0, sweep_at: SWEEP }
+        Self { slots: VecDeque::new().into(), idle: 0, sweep_at: SWEEP }
     }
 }
 
@@ -56,34 +121,23 @@ pub enum Due {
 }
 
 impl<T: Ord + Clone> Timers<T> {
-    fn find(&self, name: &T) -> Result<usize, usize> {
-        // Names that count up come at the end, and are the ones that are looked for.
-        let (mut low, mut high) = (0, self.slots.len());
-        let mut at = high.saturating_sub(1);
-        while low < high {
-            match self.slots[at].name.cmp(name) {
-                Ordering::Less => low = at + 1,
-                Ordering::Equal => return Ok(at),
-                Ordering::Greater => high = at,
-            }
-            at = low.midpoint(high);
-        }
-        Err(low)
-    }
-
     /// Arms a timer; true when it needs an entry in the queue at `(at, number)`.
     pub fn arm(&mut self, name: T, due: i64, span: (i64, i64), at: Time, number: u64) -> bool {
-        let index = match self.find(&name) {
-            Ok(index) => {
-                self.idle -= usize::from(self.slots[index].due.is_none());
-                index
+        let found = self.slots.find(&name);
+        let Slots { list, overflow } = &mut self.slots;
+        let new = |name| Slot { name, due: None, span, at, number, queued: None };
+        let (slot, is_new) = match found {
+            Ok(index) => (&mut list[index], false),
+            Err(index) if index.min(list.len() - index) <= MOST_MOVED && !overflow.contains_key(&name) => {
+                list.insert(index, new(name));
+                (&mut list[index], true)
             }
-            Err(index) => {
-                self.slots.insert(index, Slot { name, due: None, span, at, number, queued: None });
-                index
+            Err(_) => {
+                let is_new = !overflow.contains_key(&name);
+                (overflow.entry(name).or_insert_with_key(|name| new(name.clone())), is_new)
             }
         };
-        let slot = &mut self.slots[index];
+        self.idle -= usize::from(!is_new && slot.due.is_none());
         (slot.due, slot.span, slot.at, slot.number) = (Some(due), span, at, number);
         slot.needs_entry()
     }
@@ -95,14 +149,12 @@ impl<T: Ord + Clone> Timers<T> {
 
     /// Whether a timer is armed for when something is done.
     pub fn awaits_work(&self, name: &T) -> bool {
-        self.find(name).is_ok_and(|at| self.slots[at].due.is_some() && self.slots[at].span == WHEN_DONE)
+        self.slots.get(name).is_some_and(|it| it.due.is_some() && it.span == WHEN_DONE)
     }
 
     /// Cancels a timer.
     pub fn disarm(&mut self, name: &T) {
-        if let Ok(index) = self.find(name)
-            && self.slots[index].due.take().is_some()
-        {
+        if self.slots.get_mut(name).is_some_and(|it| it.due.take().is_some()) {
             self.idle += 1;
             self.sweep();
         }
@@ -111,9 +163,9 @@ impl<T: Ord + Clone> Timers<T> {
     /// An entry of the queue came up at `(at, number)`.
     pub fn came_up(&mut self, name: &T, at: Time, number: u64) -> Due {
         // Of names that count up, the first comes up first.
-        let is_first = self.slots.front().is_some_and(|it| it.name == *name);
-        let Ok(index) = (if is_first { Ok(0) } else { self.find(name) }) else { return Due::Stale };
-        let slot = &mut self.slots[index];
+        let is_first = self.slots.list.front().is_some_and(|it| it.name == *name);
+        let found = if is_first { self.slots.list.front_mut() } else { self.slots.get_mut(name) };
+        let Some(slot) = found else { return Due::Stale };
         if slot.queued != Some((at, number)) {
             return Due::Stale;
         }
@@ -148,15 +200,14 @@ impl<T: Ord + Clone> Timers<T> {
     /// When the timer is due that the queue's entry with this number stands for, and the number given when it was
     /// armed; `None`: it stands for none.
     pub fn due(&self, name: &T, entry: u64) -> Option<(Time, u64)> {
-        let slot = &self.slots[self.find(name).ok()?];
+        let slot = self.slots.get(name)?;
         let stands = slot.due.is_some() && slot.queued.is_some_and(|(_, number)| number == entry);
         stands.then_some((slot.at, slot.number))
     }
 
     /// The queue's entry with this number is gone without having come up.
     pub fn forget(&mut self, name: &T, entry: u64) {
-        if let Ok(index) = self.find(name) {
-            let slot = &mut self.slots[index];
+        if let Some(slot) = self.slots.get_mut(name) {
             slot.queued = slot.queued.filter(|&(_, number)| number != entry);
         }
     }
@@ -164,13 +215,14 @@ impl<T: Ord + Clone> Timers<T> {
     /// The clock's rate changed: computes all times again; returns the entries the queue now needs.
     pub fn reclock(&mut self, now: Time, time_of: impl Fn(i64) -> Option<Time>) -> Vec<(T, Time, u64)> {
         let mut needed = Vec::new();
-        for slot in &mut self.slots {
+        for slot in self.slots.list.iter_mut().chain(self.slots.overflow.values_mut()) {
             let Some(due) = slot.due.filter(|_| slot.span != WHEN_DONE) else { continue };
             slot.at = time_of(due).map_or(Time::MAX, |at| at.max(now));
             if slot.needs_entry() {
                 needed.push((slot.name.clone(), slot.at, slot.number));
             }
         }
+        needed.sort_by(|a, b| a.0.cmp(&b.0));
         needed
     }
 
@@ -178,16 +230,17 @@ impl<T: Ord + Clone> Timers<T> {
     /// in the queue stays, for that entry to find. Constant time amortized: the next sweep waits until the
     /// slots have doubled.
     fn sweep(&mut self) {
-        while self.slots.len() > SWEEP
-            && self.slots.front().is_some_and(|it| it.due.is_none() && it.queued.is_none())
-        {
-            self.slots.pop_front();
+        let Slots { list, overflow } = &mut self.slots;
+        let is_used = |it: &Slot<T>| it.due.is_some() || it.queued.is_some();
+        while list.len() > SWEEP && list.front().is_some_and(|it| !is_used(it)) {
+            list.pop_front();
             self.idle -= 1;
         }
         if self.idle > self.sweep_at {
-            self.slots.retain(|it| it.due.is_some() || it.queued.is_some());
-            self.idle = self.slots.iter().filter(|it| it.due.is_none()).count();
-            self.sweep_at = SWEEP.max(2 * self.slots.len());
+            list.retain(is_used);
+            overflow.retain(|_, it| is_used(it));
+            self.idle = list.iter().chain(overflow.values()).filter(|it| it.due.is_none()).count();
+            self.sweep_at = SWEEP.max(2 * (list.len() + overflow.len()));
         }
     }
 }
