@@ -14,6 +14,7 @@ from .._saved import refuse_later, write_whole
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
 from ..judging.records import table
 from ..units import Duration
+from ._durations import in_nanoseconds
 from .by_hand import ByHand
 from .faults import Call, FaultVerbs, Hazard
 from .invariants import Invariants, Monitored
@@ -260,6 +261,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     def strike(self, fault: str | Mapping[str, Any]) -> Self:
         if not isinstance(fault, str | Mapping):
             raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
+        fault = in_nanoseconds(fault, "fault")
         meant = to_core(fault, self._world.names, self._roles) if self._roles else fault
         with self._explained():
             self._world.apply(meant)

@@ -193,6 +193,10 @@ class Observed(Journal):
         history._diary = self._diary()._replace(history="" if self._is_writing else code)
         return history
 
+    def _fault_count(self) -> int:
+        """Return the number of faults that were injected or planned, without their repairs."""
+        return len(self._diary().plan.strikes)
+
     def _check_results(self) -> None:
         """Raise an error if, after a run under faults, a result is wrong that is not in the history."""
 

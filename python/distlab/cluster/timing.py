@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import insort
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Any, Self, cast
@@ -135,8 +136,7 @@ class Timed(Journal):
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
         self._planned += 1
-        self._agenda.append((time_ns, self._planned, action))
-        self._agenda.sort(key=lambda it: it[:2])
+        insort(self._agenda, (time_ns, self._planned, action), key=lambda it: it[:2])
 
     def at(self, time: Duration) -> Schedule:
         """Plan faults for a time: ``raft.at("5s").crash("n0").at("8s").recover("n0")``.

@@ -35,7 +35,7 @@ class Evidence(Savable):
         ops = cluster._world.outcomes()
         is_load = ops["load"] >= 0
         outcomes = ops["outcome"][is_load] if is_load.any() else ops["outcome"]  # some systems make calls to set up
-        return cls(len(cluster._diary().plan.strikes), len(outcomes), int(np.count_nonzero(outcomes == 0)))
+        return cls(cluster._fault_count(), len(outcomes), int(np.count_nonzero(outcomes == 0)))
 
     def __add__(self, other: Evidence) -> Evidence:
         return Evidence(self.faults + other.faults, self.requests + other.requests, self.successes + other.successes)

@@ -148,11 +148,10 @@ class Bank(Cluster):
         wait, keys = pause(think, rate, limit), 10 * len(names)
         return self.load(Workload(names, rate, arrivals, wait, keys, start=begin, until=until, limit=limit))
 
-    def _promised(self) -> str | None:
+    def _check_results(self) -> None:
         """Check that all money that was sent has arrived or is in flight. No model applies to the history."""
         facts = [self.status(name) for name in self.nodes]
         _count(self, sum(it["balance"] + it["sent"] - it["received"] for it in facts))
-        return super()._promised()
 
     @staticmethod
     def money(snapshot: Snapshot) -> int:

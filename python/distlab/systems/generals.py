@@ -62,6 +62,11 @@ class Verdict(NamedTuple):
         """Whether the loyal lieutenants agreed, and obeyed a loyal commander."""
         return self.agree and self.obeyed is not False
 
+    @property
+    def vacuous(self) -> str | None:
+        """Why ``ok`` could not have been False; None if it could."""
+        return None if len(self.decisions) + (self.obeyed is not None) > 1 else "fewer than two generals are loyal"
+
 
 class Generals(Cluster):
     """Generals who must agree to attack or to retreat, though some of them are traitors (Lamport et al. 1982).
@@ -190,6 +195,9 @@ class Generals(Cluster):
         return [name for name in names if name in chosen]
 
     # -- what came of it ------------------------------------------------------------------------------
+
+    def _fault_count(self) -> int:
+        return super()._fault_count() + len(self._traitors)
 
     @property
     def traitors(self) -> list[str]:
