@@ -111,6 +111,13 @@ def test_repair_before_also_repairs_owners_outside_the_quorum(r, w, stale):
     assert [it.value for it in shop.run_for("1s").versions("x")[behind]] == [1]
 
 
+def test_a_member_leaves_although_all_hint_stores_are_full():
+    shop = dl.Dynamo(4, w=1, hints="coordinator", hint_limit=2, gossip="20ms", network=DELAY, seed=4)
+    shop.watch().workload(4, rate=100, reads=0, keys=100, until="2s")
+    shop.partition(*([it] for it in shop.nodes)).run_for("3s").leave("n0").heal().run_for("20s")
+    assert (shop.view("n1")["members"], shop.hints()) == (["n1", "n2", "n3"], {})
+
+
 def test_final_reads_are_repeated_if_the_network_loses_them():
     assert dl.swarm(lambda seed: dl.Dynamo(3, n=1, seed=seed, network=dl.Network(loss=0.1)), runs=5, until="1s").ok
 

@@ -87,7 +87,7 @@ class Dynamo(ClientCluster):
         anti-entropy repairs it. A write that only hints have is lost then, and nobody takes more hints for that owner:
         writes need other owners until it is back.
     hint_limit : int
-        The most keys for which a node stores hints.
+        The most keys for which a node stores hints, not counting those that it passes on while members change.
     hint_rate : int
         The most hints that a node hands off per second.
     versions : {"dotted", "vector", "timestamp"}

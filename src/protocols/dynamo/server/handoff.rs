@@ -13,9 +13,20 @@ use crate::dynamo::ring::Ring;
 impl Server {
     /// Keeps versions for owners who cannot be reached. Whether there is room.
     pub(super) fn keep_hint(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet, owners: &[NodeId]) -> bool {
+        self.keep_hint_within(cx, packet, owners, self.config.most_hints as usize)
+    }
+
+    /// Stores a hint, unless that would exceed `limit` keys. Returns `true` if it is stored.
+    fn keep_hint_within(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        packet: &Packet,
+        owners: &[NodeId],
+        limit: usize,
+    ) -> bool {
         let disk = cx.disk();
         let known = disk.hints.get(&packet.place);
-        let is_full = known.is_none() && disk.hints.len() >= self.config.most_hints as usize;
+        let is_full = known.is_none() && disk.hints.len() >= limit;
         let is_awaited = |it: &&NodeId| self.away.get(it) != Some(&true);
         let owners: Vec<NodeId> = owners.iter().filter(is_awaited).copied().collect();
         if is_full || self.has_left(cx.id) || owners.is_empty() {
@@ -119,7 +130,9 @@ impl Server {
         // Who will own it may have fetched all that there was before this came.
         let new = |it: &NodeId| *it != cx.id && !now.contains(it);
         let late: Vec<NodeId> = next.into_iter().flatten().filter(new).collect();
-        self.take_copy(cx, packet) && (late.is_empty() || self.keep_hint(cx, packet, &late))
+        // The limit does not apply: nodes with full stores would refuse each other's hints, and the change would never end.
+        self.take_copy(cx, packet)
+            && (late.is_empty() || self.keep_hint_within(cx, packet, &late, usize::MAX))
     }
 
     /// Takes a copy of its own; of what others own, one for them. Whether there is room.
