@@ -33,6 +33,8 @@ pub struct PyNode {
     /// Its `__dict__`, looked up once.
     own: Option<Py<PyDict>>,
     has: Handlers,
+    /// Whether its class keeps attributes in `__slots__`.
+    has_slots: bool,
 }
 
 /// Which handlers a class defines.
@@ -85,7 +87,8 @@ impl PyNode {
     pub fn new(object: &Bound<'_, PyAny>) -> PyResult<Self> {
         let has = Handlers::of(object)?;
         if !has.any() || object.is_instance_of::<pyo3::types::PyType>() {
-            let allowed = "an object with on_message, on_timer, on_call or on_start (not its class)";
+            let allowed =
+                "an instance (not its class) that defines on_message, on_timer, on_call or on_start";
             return Err(ParameterTypeError::new_err(("node", object.clone().unbind(), allowed)));
         }
         let (py, class) = (object.py(), object.get_type());
@@ -98,7 +101,8 @@ impl PyNode {
     /// A node of an object that nobody else has.
     fn of(object: Bound<'_, PyAny>, has: Handlers) -> PyResult<Self> {
         let own = order::attributes(&object)?.map(Bound::unbind);
-        Ok(Self { object: object.unbind(), own, has })
+        let has_slots = object.get_type().hasattr(intern!(object.py(), "__slots__"))?;
+        Ok(Self { object: object.unbind(), own, has, has_slots })
     }
 
     /// The live object itself.
@@ -128,7 +132,7 @@ impl PyNode {
 
     /// Parts of what its attributes hold.
     pub fn attribute_parts<'py>(&self, py: Python<'py>, parts: &Parts) -> Result<Bound<'py, PyAny>, Error> {
-        let attributes = pick(parts, &self.object.bind(py).getattr(intern!(py, "__dict__"))?)?;
+        let attributes = pick(parts, order::all_attributes(self.object.bind(py))?.as_any())?;
         Ok(py.import(intern!(py, "copy"))?.call_method1(intern!(py, "deepcopy"), (attributes,))?)
     }
 
@@ -136,10 +140,10 @@ impl PyNode {
     pub fn with_attributes(&self, attributes: &Bound<'_, PyDict>) -> PyResult<Self> {
         let py = attributes.py();
         let object = deepcopy(self.object.bind(py))?;
-        let own = object.getattr(intern!(py, "__dict__"))?.cast_into::<PyDict>()?;
-        own.clear();
-        own.update(deepcopy(attributes)?.cast::<PyDict>()?.as_mapping())?;
-        order::settle(&own, true)?;
+        let attributes = deepcopy(attributes)?.cast_into::<PyDict>()?;
+        order::settle(&attributes, true)?;
+        order::attributes(&object)?.inspect(|own| own.clear());
+        order::set_attributes(&object, &attributes)?;
         Self::of(object, self.has)
     }
 
@@ -191,6 +195,9 @@ impl PyNode {
             if !returned.is_none() {
                 let arguments = (object, handler, returned);
                 py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "refuse_suspended"), arguments)?;
+            }
+            if self.has_slots {
+                order::settle_slots(object, false)?;
             }
             self.own.as_ref().map_or(Ok(()), |own| order::settle(own.bind(py), false))
         });
@@ -337,6 +344,7 @@ pub(super) fn deepcopy<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, P
     let copy = py.import(intern!(py, "copy"))?.getattr(intern!(py, "deepcopy"))?;
     let copied = copy.call1((object,)).and_then(|it| {
         order::attributes(&it)?.map_or(Ok(()), |own| order::settle(&own, true))?;
+        order::settle_slots(&it, true)?;
         Ok(it)
     });
     copied.map_err(|cause| {
@@ -356,7 +364,7 @@ impl Clone for PyNode {
             deepcopy(self.object.bind(py)).and_then(|it| Self::of(it, self.has)).unwrap_or_else(|error| {
                 fault::keep(None, error);
                 let own = self.own.as_ref().map(|it| it.clone_ref(py));
-                Self { object: self.object.clone_ref(py), own, has: self.has }
+                Self { object: self.object.clone_ref(py), own, has: self.has, has_slots: self.has_slots }
             })
         })
     }

@@ -94,6 +94,38 @@ pub fn attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py,
     Ok(found.and_then(|it| it.cast_into::<PyDict>().ok()))
 }
 
+/// Returns the values in the `__slots__` of an object, or `None` if there are none.
+pub fn slots<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py, PyDict>>> {
+    let py = object.py();
+    if !object.get_type().hasattr(intern!(py, "__slots__"))? {
+        return Ok(None);
+    }
+    // The default implementation returns `(__dict__, slots)` if a slot is set.
+    let state = py.get_type::<PyAny>().call_method1(intern!(py, "__getstate__"), (object,))?;
+    Ok(state.extract::<(Bound<'py, PyAny>, Bound<'py, PyDict>)>().ok().map(|(_, slots)| slots))
+}
+
+/// Returns all attributes of an object: those in its `__dict__` and in its slots. The caller must not change them.
+pub fn all_attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyDict>> {
+    match (attributes(object)?, slots(object)?) {
+        (Some(own), Some(slots)) => slots.update(own.as_mapping()).map(|()| slots),
+        (own, slots) => Ok(own.or(slots).unwrap_or_else(|| PyDict::new(object.py()))),
+    }
+}
+
+/// Sets attributes of an object, also in its slots, and also if it is frozen.
+pub fn set_attributes(object: &Bound<'_, PyAny>, values: &Bound<'_, PyDict>) -> PyResult<()> {
+    let set = object.py().get_type::<PyAny>().getattr(intern!(object.py(), "__setattr__"))?;
+    values.iter().try_for_each(|(name, value)| set.call1((object, name, value)).map(drop))
+}
+
+/// As [`settle`], for the values in the slots of an object.
+pub fn settle_slots(object: &Bound<'_, PyAny>, thorough: bool) -> PyResult<()> {
+    let Some(slots) = slots(object)? else { return Ok(()) };
+    settle(&slots, thorough)?;
+    set_attributes(object, &slots)
+}
+
 /// Gives attributes sorted sets for plain ones, wherever they have some; `thorough`: also where nobody would expect
 /// them, among thousands of other things.
 pub fn settle(attributes: &Bound<'_, PyDict>, thorough: bool) -> PyResult<()> {

@@ -280,8 +280,7 @@ impl Writer {
 
     /// Sorted by name: in which order attributes were first set is nothing a node can tell.
     fn attributes(&mut self, object: &Bound<'_, PyAny>, class: &Class) -> Done {
-        let py = object.py();
-        let dict = object.getattr(intern!(py, "__dict__"))?.cast_into::<PyDict>().map_err(PyErr::from)?;
+        let dict = super::order::all_attributes(object)?;
         let mut fields = Vec::with_capacity(dict.len());
         for (name, value) in dict.iter() {
             fields.push((name.cast_into::<PyString>().map_err(PyErr::from)?, value));
