@@ -103,7 +103,7 @@ class Holds(dl.Node):
         self.value = value
 
     def on_start(self, cx):
-        pass
+        cx.write("started")
 
 
 class Reports(Holds):
@@ -497,3 +497,47 @@ def test_a_request_in_the_instant_of_a_resume_does_not_overtake_those_that_waite
     cluster.at("0.15s").pause("n0").at("0.5s").resume("n0")
     cluster.workload(rate=10, arrivals="fixed", limit=8)
     assert cluster.run().node("n0").ops == list(range(8))
+
+
+@dataclass(slots=True)
+class Slotted(dl.Node):
+    heard: tuple = ()
+
+    def on_start(self, cx):
+        if cx.id != "n0":
+            cx.send("n0", None)
+
+    def on_message(self, cx, sender, msg):
+        self.heard += (sender,)
+
+
+class SlotsOnly:
+    __slots__ = ("heard",)
+    on_start, on_message = Slotted.on_start, Slotted.on_message
+
+    def __init__(self):
+        self.heard = ()
+
+
+@pytest.mark.parametrize("kind", [Slotted, SlotsOnly])
+def test_slots_are_part_of_the_state(kind):
+    cluster = dl.Cluster.of([kind(), kind(), kind()])
+    for order in (("n1", "n2"), ("n2", "n1")):
+        assert cluster.explore(always=lambda view, order=order: view.node("n0").heard != order).ok is False
+    state = cluster.run().state("n0")
+    assert len(state["state"]["heard"]) == 2 and dl.load(cluster.save(), nodes=[kind]).state("n0") == state
+
+
+def test_no_invariant_is_lost_to_a_decorator_a_namesake_or_a_forgotten_all():
+    class Static(Token):
+        exclusive = staticmethod(dl.invariant(lambda view: one_holder(view)))
+
+    with pytest.raises(dl.InvariantViolation, match="Static.exclusive"):
+        passing(Static, check_invariants={"exclusive": lambda view: True}).run()
+    for wrong in (
+        {"invariants": lambda view: [False]},
+        {"check": lambda _: [False]},
+        {"check": lambda it: awaits(it, 0)},
+    ):
+        with pytest.raises(dl.ParameterTypeError):
+            dl.swarm(lambda seed: passing(Token, seed=seed), runs=1, until="1s", **wrong)

@@ -303,3 +303,11 @@ def test_nonsense_is_refused(pytester, run):
     assert run().ret != 0
     for option in ("--dl-runs=0", "--dl-seed=-1", "--dl-seed=x"):
         assert run(option).ret == 4
+
+
+def test_a_failure_is_reported_from_another_folder_than_the_rootdir(pytester, monkeypatch):
+    pytester.makeini("[pytest]")
+    (pytester.mkdir("tests") / "test_it.py").write_text("def test_it(dl_seed):\n    assert not dl_seed")
+    monkeypatch.chdir(pytester.path / "tests")
+    result = pytester.runpytest("-p", "no:xdist")
+    result.stdout.fnmatch_lines(["reproduce: pytest test_it.py::test_it --dl-seed=0x*"])

@@ -65,6 +65,36 @@ def build(node, seed):
     node.variant = "correct"  # the cluster has a copy
     return cluster
 
+LIMIT = 10**9
+
+class Modes(enum.Flag):
+    A, B = 1, 2
+
+@dataclasses.dataclass(slots=True)
+class Slotted:
+    modes: Modes
+    variant: str = ""
+
+    def on_call(self, cx, op, call):
+        cx.reply(op, None if self.modes == Modes.A | Modes.B else 1 / 0)
+
+class Patched(Register):
+    lossy = False
+
+    def drops(self):
+        return self.lossy and LIMIT < 5 and self.agrees()
+
+    def agrees(self):
+        return False
+
+def local_class(how):
+    class Local(Register):
+        mode = how
+
+        def drops(self):
+            return self.mode == "drops"
+    return Local()
+
 def at_most(count):
     return lambda cluster: len(cluster.history) <= count
 
@@ -77,7 +107,12 @@ def stale(cluster):
 """
 
 SWARMS = """
+import sys
+Patched.lossy, Patched.agrees, sys.modules[Patched.__module__].LIMIT = True, lambda self: True, 1
 SWARMS = {
+    "slots and flags": (lambda seed: build(Slotted(Modes.A | Modes.B), seed), {}),
+    "patched": (lambda seed: build(Patched(), seed), {}),
+    "local class": (lambda seed: build(local_class("drops"), seed), {}),
     "argument": (lambda seed: build(Register("drops writes"), seed), {}),
     "nested objects": (lambda seed: build(Configured(Config(Bug.DROPS)), seed), {}),
     "changed attributes": (lambda seed: build(changed_later(), seed), {}),
@@ -129,7 +164,7 @@ def test_every_replay_fails_in_the_same_way_in_a_new_process(tmp_path, defined_i
     (tmp_path / "project" / "run.py").write_text((NODES if defined_in == "script" else "from nodes import *") + SWARMS)
     found = python("run.py", cwd=tmp_path / "project")
     assert "Register(variant='drops writes')" in found
-    assert len(python("-c", REPLAY, cwd=tmp_path, given=found).splitlines()) == 10
+    assert len(python("-c", REPLAY, cwd=tmp_path, given=found).splitlines()) == 13
 
 
 def failing(node):

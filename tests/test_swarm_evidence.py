@@ -116,7 +116,14 @@ def test_an_endless_closed_loop_always_has_a_request_in_flight_and_passes():
     assert dl.endure(cluster, until="1s") and load.counts()["ok"] > 20
 
 
+class WriteOnly(dl.Node):
+    def on_call(self, cx, op, call):
+        cx.reply(op, outcome="ok" if call[0] == "write" else "fail")
+
+
 class Idle(dl.Node):
+    leader = None
+
     def on_start(self, cx):
         pass
 
@@ -141,6 +148,9 @@ def make(kind, call=False, **tolerance):
         (make(Register, hazards=("crash",)), "no request was sent"),
         (make(Silent, call=True, hazards=("crash",), consistent="linearizable"), "requests succeeded"),
         (make(Idle, hazards=("crash",)), "no property was checked"),
+        (make(Idle, hazards=("crash",), alike=("leader",)), "sent no message"),
+        (make(WriteOnly, hazards=("crash",), consistent="linearizable", load={"rate": 50}), "kind 'read' succeeded"),
+        (make(WriteOnly, hazards=("crash",), consistent="sequential", load={"rate": 50, "reads": 0}), "only writes"),
     ],
 )
 def test_runs_that_test_nothing_say_so(make, reason):

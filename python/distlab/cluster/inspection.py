@@ -24,7 +24,7 @@ from .._watchdog import time_limit
 from ..errors import HandlerError, ParameterTypeError
 from .node import Node
 
-__all__ = ["facts_of", "has_status", "refuse_suspended", "status_of", "takes_calls", "validate"]
+__all__ = ["attributes_of", "facts_of", "has_status", "refuse_suspended", "status_of", "takes_calls", "validate"]
 
 HANDLERS = ("on_start", "on_message", "on_timer", "on_call", "on_down")
 
@@ -101,9 +101,10 @@ def status_of(node: object) -> dict[str, Any]:
     """Return the node's ``status()``. If that has no role, the role of its portrait or its attribute is added."""
     status = dict(_reported(node) or {})
     if "role" not in status:
-        portrait = _method(node, "portrait")
-        role = getattr(portrait and portrait(), "role", "") or getattr(node, "role", None)
-        status = {"role": role, **status} if isinstance(role, str | Enum) else status
+        with suppress(Exception):  # a node need not have a role in every state
+            portrait = _method(node, "portrait")
+            role = getattr(portrait and portrait(), "role", "") or getattr(node, "role", None)
+            status = {"role": role, **status} if isinstance(role, str | Enum) else status
     if isinstance(role := status.get("role"), Enum):
         status["role"] = role.value if isinstance(role.value, str) else role.name.lower()
     return status
@@ -111,12 +112,24 @@ def status_of(node: object) -> dict[str, Any]:
 
 def facts_of(node: object) -> list[tuple[str, object]]:
     """Return the status as values that the engine can compare. Without ``status()``, the attributes are the status."""
-    status = status_of(node) if has_status(node) else {**getattr(node, "__dict__", {}), **status_of(node)}
+    status = status_of(node) if has_status(node) else _class_defaults(node) | attributes_of(node) | status_of(node)
     facts: list[tuple[str, object]] = [("__class__", type(node).__name__)]
     for name, value in status.items():
         with suppress(RecursionError):  # a value that contains itself cannot be compared
             facts.append((str(name), _comparable(value)))
     return facts
+
+
+def attributes_of(node: object) -> dict[str, Any]:
+    """Return the attributes of an object, in its ``__dict__`` and in its slots."""
+    state: Any = object.__getstate__(node)
+    return {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else dict(state or {})
+
+
+def _class_defaults(node: object) -> dict[str, Any]:
+    """Return the public constants of a node's class, such as ``leader = None``."""
+    members = (it for base in reversed(type(node).__mro__) for it in vars(base).items())
+    return {name: it for name, it in members if name[0] != "_" and isinstance(it, int | float | str | tuple | None)}
 
 
 def _reported(node: object) -> Mapping[str, Any] | None:

@@ -6,7 +6,7 @@ import inspect
 import reprlib
 import warnings
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from types import MappingProxyType, MethodType
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeAlias
@@ -17,7 +17,7 @@ from .. import units
 from .._core import World
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
-from .inspection import has_status
+from .inspection import attributes_of, has_status
 from .journal import Journal, journaled
 from .state_view import StateView
 
@@ -162,14 +162,16 @@ class Monitored(Journal):
 
     def _predicates(self) -> dict[str, Predicate]:
         """Return all invariants written in Python: those declared by the classes of nodes, and those added."""
-        found: dict[str, Predicate] = {}
+        found = dict(self._added)
         for kind in dict.fromkeys(map(type, self._world.python_nodes().values())):
             for name in dir(kind):
-                member = inspect.getattr_static(kind, name, None)
-                is_invariant = isinstance(member, staticmethod) and hasattr(member.__func__, _MARK)
-                if is_invariant and found.setdefault(name, getattr(kind, name)) is not getattr(kind, name):
-                    found[f"{kind.__name__}.{name}"] = getattr(kind, name)  # another class has one of this name
-        return {**found, **self._added}
+                member: Any = inspect.getattr_static(kind, name, None)
+                while isinstance(member, staticmethod):
+                    member = member.__func__
+                is_invariant = inspect.isfunction(member) and hasattr(member, _MARK)
+                if is_invariant and found.setdefault(name, member) is not member:
+                    found[f"{kind.__name__}.{name}"] = member  # another invariant has this name
+        return found
 
     def _split_invariants(self, chosen: Selection) -> tuple[bool | list[str], dict[str, Predicate]]:
         """Return the built-in invariants of a selection, and its predicates."""
@@ -213,10 +215,14 @@ class Monitored(Journal):
         except AssertionError as error:
             return str(error).partition("\n")[0] or f"an assertion failed with {self._states()}"
         except Exception as error:
-            error.add_note(f"in the invariant {name!r}, at t = {units.seconds(self._world.now):.9g} s")
+            down = ", ".join(it for it in view.nodes if not view.up(it))
+            hint = f"; view.node() is None for nodes that are down: {down}" if down else ""
+            error.add_note(f"in the invariant {name!r}, at t = {units.seconds(self._world.now):.9g} s{hint}")
             raise
         if result is None:
             return "it returned None: an invariant must return True when it holds"
+        if isinstance(result, Iterator | list | tuple | str | Awaitable):  # true whatever it contains
+            raise ParameterTypeError(f"invariants[{name!r}]", result, "a result of True or False, such as all(...)")
         return None if result else f"it does not hold with {self._states()}"
 
     def _states(self) -> str:
@@ -227,7 +233,7 @@ class Monitored(Journal):
             if not world.is_up(name):
                 return "down"
             is_plain = name in own and not has_status(world.object(name))
-            return _SHORT.repr(getattr(world.object(name), "__dict__", {}) if is_plain else world.status(name))
+            return _SHORT.repr(attributes_of(world.object(name)) if is_plain else world.status(name))
 
         more = ", ..." if len(world.names) > 7 else ""
         return ", ".join(f"{name} {state(name)}" for name in world.names[:7]) + more

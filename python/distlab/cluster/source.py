@@ -18,6 +18,8 @@ from pathlib import Path
 from typing import Any
 
 from ..exploring._definitions import Definitions
+from .inspection import attributes_of
+from .patches import patches_of_class, patches_of_module
 from .plan import Plan
 
 __all__ = ["Source", "refusal"]
@@ -25,9 +27,12 @@ __all__ = ["Source", "refusal"]
 _REBUILD = """
 def with_attributes(cls, attributes):
     made = object.__new__(cls)
-    vars(made).update(attributes)
+    for name, value in attributes.items():
+        object.__setattr__(made, name, value)
     return made
 """
+
+_INSTALLED = ("stdlib", "purelib", "platlib")
 
 _PURE = set(vars(builtins)) - {"print", "open", "input", "next", "exec", "eval", "type", "globals", "setattr"}
 """Built-in names that a constructor may use and still be called an extra time."""
@@ -48,6 +53,7 @@ class Source(Definitions):
 
     def program(self, statements: Iterable[str]) -> str:
         """Return a program of these statements. If a value could not be written, it raises an error that names it."""
+        self._repeat_patches()
         head = ["import distlab as dl"]
         if folders := _import_folders(self.lines):
             head = ["import sys", *head, "", *(f"sys.path.insert(0, {it!r})" for it in folders)]
@@ -56,6 +62,17 @@ class Source(Definitions):
             head += ["", refusal(f"it needs {needs}. Fill in each ..., and delete this line")]
         parts = ("\n".join(it).strip() for it in (head, self.lines, statements))
         return "\n\n".join(filter(None, parts)) + "\n"
+
+    def _repeat_patches(self) -> None:
+        """Repeat changes that were made to the user's classes and modules at run time, as by ``monkeypatch``."""
+        things = [it for it in self._known.values() if isinstance(it, type) or inspect.isfunction(it)]
+        owners = [base for it in things for base in getattr(it, "__mro__", (it,)) if _is_users(base.__module__)]
+        for kind in dict.fromkeys(it for it in owners if isinstance(it, type)):
+            for name, value in patches_of_class(kind, constants=kind not in self.written.values()):
+                self.lines.append(f"{self.use(kind)}.{name} = {self.code(value)}")
+        for module in dict.fromkeys(sys.modules[it.__module__] for it in owners if it not in self.written.values()):
+            for name, value in patches_of_module(module):
+                self.lines += [f"import {module.__name__}", f"{module.__name__}.{name} = {self.code(value)}"]
 
     def require(self, name: str, reason: str) -> None:
         """Make the program refuse to run unless its caller has defined a name."""
@@ -98,7 +115,7 @@ class Source(Definitions):
         return call or f"with_attributes({kind}, {state})"
 
     def _attributes(self, value: Any) -> str:
-        return self.code(dict(vars(value)))
+        return self.code(attributes_of(value))
 
     def _lacking(self, value: Any) -> str:
         """Return a value of a library, such as an array or a random generator, as its pickle."""
@@ -118,20 +135,19 @@ def _guard(name: str, reason: str) -> str:
 
 
 def _is_plain_object(value: Any) -> bool:
-    """Return whether a value is an instance of a class written in Python whose whole state is in ``__dict__``."""
+    """Return whether a value is an instance of a class written in Python whose attributes are its whole state."""
     kind = type(value)
-    if isinstance(value, Enum | type) or not hasattr(value, "__dict__") or hasattr(value, "_world"):
+    if isinstance(value, Enum | type) or not (hasattr(value, "__dict__") or hasattr(kind, "__slots__")):
         return False
     is_ours = kind.__module__.startswith("distlab")
     has_native_base = any(it.__module__ in sys.stdlib_module_names - {"abc", "typing"} for it in kind.__mro__[:-1])
-    has_slots = any(vars(it).get("__slots__") for it in kind.__mro__)
     pickles_itself = any("__reduce_ex__" in vars(it) for it in kind.__mro__[:-1])
-    return not (is_ours or has_native_base or has_slots or pickles_itself)
+    return not (is_ours or has_native_base or hasattr(value, "_world") or pickles_itself)
 
 
 def _constructor_arguments(value: Any) -> dict[str, Any] | None:
     """Guess the arguments of an object's constructor from attributes of the same name. None if it has side effects."""
-    kind, state, options = type(value), vars(value), {}
+    kind, state, options = type(value), attributes_of(value), {}
     for base in kind.__mro__[:-1]:
         for name in ("__post_init__",) if "__dataclass_fields__" in vars(base) else ("__init__", "__new__"):
             if name in vars(base) and not _is_pure(getattr(base, name)):
@@ -163,16 +179,23 @@ def _same(value: Any, default: Any) -> bool:
     return False
 
 
+def _is_users(module: str) -> bool:
+    """Return whether a module is the user's own: not distlab, the standard library, or an installed package."""
+    file = getattr(sys.modules.get(module), "__file__", None)
+    if file is None or module.partition(".")[0] == "distlab":
+        return module == "__main__"
+    return not any(Path(file).resolve().is_relative_to(Path(sysconfig.get_path(it)).resolve()) for it in _INSTALLED)
+
+
 def _import_folders(lines: Iterable[str]) -> list[str]:
     """Return the folders that a new process needs on its path to import the user's modules in these lines."""
-    installed = [Path(sysconfig.get_path(it)).resolve() for it in ("stdlib", "purelib", "platlib")]
     folders: dict[str, None] = {}
     for name in re.findall(r"^(?:from|import) ([\w.]+)", "\n".join(lines), re.MULTILINE):
         file = getattr(sys.modules.get(name), "__file__", None)
-        if file is None or name.partition(".")[0] == "distlab":
+        if file is None or not _is_users(name):
             continue
         path = Path(file).resolve()
         depth = name.count(".") + (path.stem == "__init__")
-        if depth < len(path.parents) and not any(map(path.is_relative_to, installed)):
+        if depth < len(path.parents):
             folders[str(path.parents[depth])] = None
     return list(folders)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 
 import numpy as np
 
@@ -10,6 +11,9 @@ from .._saved import Savable
 from ..cluster import Cluster
 
 __all__ = ["Evidence"]
+
+ENOUGH = 10
+"""Fewer requests of one kind may all fail by chance."""
 
 
 @dataclass(frozen=True)
@@ -23,11 +27,18 @@ class Evidence(Savable):
     requests, successes : int
         The number of client requests, and of those that were answered with ``"ok"``. If there are workloads, only
         their requests count.
+    events : int
+        The number of messages, timers and disk writes.
+    requested, succeeded : Counter
+        For nodes written in Python: the same as ``requests`` and ``successes``, by kind of operation.
     """
 
     faults: int = 0
     requests: int = 0
     successes: int = 0
+    events: int = 0
+    requested: Counter[str] = field(default_factory=Counter, repr=False)
+    succeeded: Counter[str] = field(default_factory=Counter, repr=False)
 
     @classmethod
     def of(cls, cluster: Cluster) -> Evidence:
@@ -35,10 +46,17 @@ class Evidence(Savable):
         ops = cluster._world.outcomes()
         is_load = ops["load"] >= 0
         outcomes = ops["outcome"][is_load] if is_load.any() else ops["outcome"]  # some systems make calls to set up
-        return cls(cluster._fault_count(), len(outcomes), int(np.count_nonzero(outcomes == 0)))
+        events = sum(cluster.metrics[it] for it in ("sent", "timers", "writes"))
+        found = cls(cluster._fault_count(), len(outcomes), int(np.count_nonzero(outcomes == 0)), events)
+        if cluster._world.python_nodes() and cluster.tolerance.consistent:
+            history = cluster._world.history()
+            kinds = np.array(history["kinds"], dtype=object)[history["kind"]]
+            found.requested.update(kinds)
+            found.succeeded.update(kinds[history["outcome"] == 0])
+        return found
 
     def __add__(self, other: Evidence) -> Evidence:
-        return Evidence(self.faults + other.faults, self.requests + other.requests, self.successes + other.successes)
+        return Evidence(**{name: it + getattr(other, name) for name, it in vars(self).items()})
 
     def gaps(self, cluster: Cluster, *, expects_faults: bool, has_check: bool) -> str | None:
         """Return why the runs of a cluster like this one show nothing, or None if they are evidence.
@@ -62,8 +80,14 @@ class Evidence(Savable):
         has_property = has_check or cluster._checked or tolerance.alike or tolerance.idle or not cluster._is_all_python
         if self.requests and not self.successes:
             reasons.append(f"none of {self.requests:,} requests succeeded")
+        elif never := [kind for kind, count in self.requested.items() if count >= ENOUGH and not self.succeeded[kind]]:
+            reasons.append(f"none of {self.requested[never[0]]:,} requests of the kind {never[0]!r} succeeded")
+        elif self.succeeded.keys() == {"write"}:
+            reasons.append("only writes succeeded, so no history could be inconsistent")
         elif not self.requests and takes_requests:
             reasons.append("no request was sent (set Tolerance(load={...}), or start a workload)")
         elif not self.requests and not has_property:
             reasons.append("no property was checked (declare an invariant, set Tolerance(alike=...), or pass check=)")
+        elif not self.requests and not self.events and cluster._is_all_python:
+            reasons.append("the nodes sent no message, had no timer and wrote nothing")
         return "; ".join(reasons) or None

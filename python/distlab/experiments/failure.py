@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import pickle
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -22,6 +23,7 @@ from ..errors import (
     DistlabError,
     InvariantViolation,
     ParameterError,
+    ParameterTypeError,
     UnknownNode,
     VacuousWarning,
 )
@@ -178,7 +180,9 @@ class Run:
                 heed(said)
         except Exception as error:
             is_argument = isinstance(error, ParameterError | TypeError | UnknownNode)
-            is_set_up = not seen or str(getattr(error, "parameter", "")).startswith("tolerance.")
+            is_set_up = not seen or str(getattr(error, "parameter", "")).startswith(
+                ("tolerance.", "invariants[", "check()")
+            )
             if (is_argument and is_set_up) or isinstance(error, VacuousWarning):
                 raise
             return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, said, unchecked)
@@ -201,6 +205,11 @@ def _not_pickled(seed: int) -> Cluster:
 
 def heed(said: object) -> None:
     """Raise what is wrong with a run if its check has returned that."""
+    if isinstance(said, list | tuple) and any(isinstance(it, Verdict | bool) and not it for it in said):
+        raise ParameterTypeError("check()", said, "one result, such as all(...) of these")
+    if inspect.iscoroutine(said) or inspect.isgenerator(said):
+        said.close()
+        raise ParameterTypeError("check()", said, "a result: an async def or a generator would never run")
     if isinstance(said, Verdict) or (isinstance(said, Exploration) and said.ok is False):
         said.raise_if_bad()
     if isinstance(said, bool | np.bool_) and not said:
@@ -271,6 +280,7 @@ class Outcome(NamedTuple):
         assert error is not None
         detail = getattr(error, "detail", None)
         words = detail if isinstance(detail, str) and detail else str(error).split("\n")[0]
+        words = "; ".join([words, *getattr(error, "__notes__", ())])
         if self.unchecked is None:
             replay = self.cluster._diary().replay
         else:

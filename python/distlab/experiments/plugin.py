@@ -7,6 +7,7 @@ pytest loads it automatically if distlab is installed. It does nothing for tests
 from __future__ import annotations
 
 import hashlib
+import os
 import shlex
 import time
 import warnings
@@ -210,7 +211,9 @@ def seed_of(name: str, run: int, base: int = 0) -> int:
 
 def _explain(item: pytest.Item, seed: int, reports: list[pytest.TestReport], watcher: Watcher) -> None:
     """Adds to the report of a failure how to have it again, the least of its plan, and where the rest is."""
-    name = getattr(item.config, "cwd_relative_nodeid", str)(item.nodeid)
+    name, here = item.nodeid, item.config.invocation_params.dir
+    if here != item.config.rootpath and item.path.anchor == here.anchor:
+        name = "::".join([os.path.relpath(item.path, here), *name.split("::", 1)[1:]])
     lines = [f"reproduce: pytest {shlex.quote(name)} --dl-seed={seed:#x}"]
     watcher.error = item.stash[ERROR]
     can_shrink = not _is_hypothesis(item) and not item.config.option.usepdb and not was_stopped(watcher.error)

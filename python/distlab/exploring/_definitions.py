@@ -55,7 +55,8 @@ class Definitions:
     def code(self, value: Any) -> str:
         """Return a value, such as a state of a specification, as code; define the classes that it names."""
         if isinstance(value, Enum):
-            return f"{self.use(type(value))}[{value.name!r}]"
+            is_member = value.name in type(value).__members__  # a combination of flags is none
+            return self.use(type(value)) + (f"[{value.name!r}]" if is_member else f"({value.value!r})")
         if is_dataclass(value) and not isinstance(value, type):
             given = (f"{it.name}={self.code(getattr(value, it.name))}" for it in fields(value) if it.init)
             return f"{self.use(type(value))}({', '.join(given)})"
@@ -133,6 +134,10 @@ class Definitions:
             self.lines.append(self._short_form(name, value))
             return
         around = _around(value)
+        if isinstance(value, type):
+            around |= {
+                it: getattr(value, key) for key, it in _copied_names(text) if it not in around and hasattr(value, key)
+            }
         for it in sorted(named & set(around)):
             if around[it] is not value:
                 self._define(it, around[it])
@@ -188,6 +193,14 @@ def _lambda_of(code: CodeType, tree: ast.Module) -> ast.Lambda:
     if len(found) != 1:
         raise OSError("several lambdas on one line")
     return found[0]
+
+
+def _copied_names(text: str) -> Iterator[tuple[str, str]]:
+    """Yield ``(attribute, variable)`` for each statement ``attribute = variable`` in the body of a class."""
+    for it in getattr(ast.parse(text).body[0], "body", ()):
+        match it:
+            case ast.Assign([ast.Name(key)], ast.Name(variable)) | ast.AnnAssign(ast.Name(key), _, ast.Name(variable)):
+                yield key, variable
 
 
 def _set_later(kind: type, tree: ast.ClassDef) -> Iterator[tuple[str, Any]]:
