@@ -52,7 +52,9 @@ class Operation(_Fields):
 
     ``invoked`` and ``completed`` are times in seconds; ``completed`` is nan if there was no answer. Times that were
     given as integers too large for a float stay integers. For a transaction, ``argument`` is the list of its accesses:
-    ``("r", key, value)``, ``("w", key, value)``, ``("append", key, value)``.
+    ``("r", key, value)``, ``("w", key, value)``, ``("append", key, value)``. In a transaction of status
+    ``"info"``, ``("r", key, None)`` directly followed by ``("w", key, None)`` is a read-modify-write of unknown values:
+    it may explain any read of that key.
     """
 
     _events: tuple[object, int, int] | None = None

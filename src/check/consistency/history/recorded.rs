@@ -7,7 +7,7 @@ impl History {
     ///
     /// An operation of the kind `txn` is a transaction: its result, or else its argument, is the list of its
     /// accesses, each a list `["r", key, value]`, `["w", key, value]` or `["append", key, element]`. What it
-    /// read is null where nobody knows.
+    /// read is null if that is unknown; a write of null directly after such a read of its key has an unknown value.
     ///
     /// # Errors
     /// [`Malformed`], if there are too many operations.

@@ -90,7 +90,7 @@ impl ReadsFrom {
     fn read_keys(&mut self, history: &History, external: &[u32]) -> Result<(), Stop> {
         let values = history.names.values.len();
         let (order, starts) = by_key(history, external);
-        let mut writers = Writers { key: 0, first: vec![(0, 0); values], others: vec![] };
+        let mut writers = Writers { key: 0, first: vec![(0, 0); values], others: vec![], unknown: vec![] };
         let mut worst: Option<u32> = None;
         for key in 0..values {
             let group = &order[starts[key] as usize..starts[key + 1] as usize];
@@ -98,6 +98,9 @@ impl ReadsFrom {
             for access in group {
                 if let Access::Write(value) = history.accesses.access[*access as usize] {
                     writers.add(self, history, plain(history, value), *access);
+                    if self.is_unknown(history, *access) {
+                        writers.unknown.push(*access);
+                    }
                 }
             }
             for access in group {
@@ -117,7 +120,7 @@ impl ReadsFrom {
     fn find(&mut self, history: &History, writers: &Writers, value: u32, read: u32) -> bool {
         let row = self.row[read as usize];
         let first = writers.get(value).filter(|it| self.is_proper(history, *it));
-        let single = value != NULL && writers.others.is_empty();
+        let single = value != NULL && writers.others.is_empty() && writers.unknown.is_empty();
         if let Some(write) = first.filter(|it| single && self.row[*it as usize] != row) {
             self.source[read as usize] = write;
             return true;
@@ -132,6 +135,10 @@ impl ReadsFrom {
         });
         if value == NULL {
             candidates.push(INITIAL);
+        } else {
+            let answered = history.completed[row as usize];
+            let has_begun = |it: &&u32| history.invoked[self.row[**it as usize] as usize] <= answered;
+            candidates.extend(writers.unknown.iter().filter(has_begun));
         }
         match candidates[..] {
             [] => return false,
@@ -139,6 +146,19 @@ impl ReadsFrom {
             _ => self.choices.push(Choice { access: read, candidates }),
         }
         true
+    }
+
+    /// Returns `true` for a final write whose value is unknown, so that it may explain any read of its key.
+    ///
+    /// An unanswered read-modify-write is recorded as a read of an unknown value, followed by a write of null.
+    fn is_unknown(&self, history: &History, write: u32) -> bool {
+        let (accesses, at) = (&history.accesses, write as usize);
+        let row = self.row[at] as usize;
+        history.status[row] == Outcome::Info
+            && self.source[at] == FINAL
+            && at > accesses.range(row).start
+            && accesses.access[at - 1..=at] == [Access::ReadUnknown, Access::Write(NULL)]
+            && accesses.key[at - 1] == accesses.key[at]
     }
 
     /// Whether this write may be read by others.
@@ -201,12 +221,15 @@ struct Writers {
     first: Vec<(u32, u32)>,
     /// Further proper writers of values.
     others: Vec<(u32, u32)>,
+    /// Writes of unknown values. They are also listed as writers of null.
+    unknown: Vec<u32>,
 }
 
 impl Writers {
     fn begin(&mut self, key: u32) {
         self.key = key + 1;
         self.others.clear();
+        self.unknown.clear();
     }
 
     fn add(&mut self, from: &ReadsFrom, history: &History, value: u32, write: u32) {
