@@ -5,7 +5,7 @@
 
 Each row gives the CPU time per event at both sizes, construction included, and by what factor the time per event and
 the time per message have grown. A factor near 1 is linear growth; near 10, quadratic. The exit status is 1 if a row is
-flagged.
+flagged. Growth that is inherent in a protocol is shown as expected, with its reason, and is not flagged.
 """
 
 from __future__ import annotations
@@ -67,11 +67,15 @@ Run = Callable[[Size, dict[str, Any]], dl.Cluster]
 
 @dataclass(frozen=True)
 class Entry:
-    """How to run a system, its dimensions, and the fields of the small sizes that differ from `DIMENSIONS`."""
+    """How to run a system, its dimensions, and the fields of the small sizes that differ from `DIMENSIONS`.
+
+    ``expected`` gives the reason for each dimension in which the cost of an event must grow.
+    """
 
     run: Run
     dimensions: tuple[str, ...] = tuple(DIMENSIONS)
     sizes: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    expected: Mapping[str, str] = field(default_factory=dict)
 
 
 # -- running a system ---------------------------------------------------------------------------------
@@ -165,7 +169,11 @@ SYSTEMS: Mapping[str, Entry] = {
     "Chain": Entry(store(dl.Chain)),
     "Cristian": Entry(periodic(dl.Cristian, 1.0, poll="1s"), TIMERS, MANY_NODES),
     "Dsm": Entry(dsm, ("operations", "keys", "nodes", "faults")),
-    "Dynamo": Entry(store(dl.Dynamo), sizes={"nodes": {"nodes": 50, "operations": 2_000}}),
+    "Dynamo": Entry(
+        store(dl.Dynamo),
+        sizes={"nodes": {"nodes": 50, "operations": 2_000}},
+        expected={"contention": "a read costs the siblings times the clients of its key"},
+    ),
     "Generals": Entry(lambda size, options: dl.Generals(size.nodes, **options).run(), ("nodes",), MANY_NODES),
     "Gfs": Entry(gfs, sizes={"keys": {"keys": 200, "operations": 400}, "nodes": {"nodes": 30}}),
     "Heartbeats": Entry(
@@ -249,9 +257,11 @@ def compare(entry: Entry, dimension: str, invariants: bool, repeats: int, limit:
     before, after = (1e6 * it.seconds / it.events for it in (small, large))
     per_message = (large.seconds / large.messages) / (small.seconds / small.messages)
     talkative = 10 * large.messages >= large.events  # the operations of TrueTime send no messages
-    flagged = after / before >= SUSPECT or (talkative and per_message >= SUSPECT)
+    has_grown = after / before >= SUSPECT or (talkative and per_message >= SUSPECT)
     figures = f"{sizes} {before:>9.2f} {after:>9.2f} {after / before:>9.1f} {per_message:>11.1f}"
-    return figures + ("  GROWS" if flagged else ""), flagged
+    if has_grown and dimension in entry.expected:
+        return f"{figures}  expected: {entry.expected[dimension]}", False
+    return figures + ("  GROWS" if has_grown else ""), has_grown
 
 
 def arguments() -> argparse.Namespace:
