@@ -248,6 +248,13 @@ class World:
     def names(self) -> list[str]:
         """The names of all nodes."""
 
+    def has_node(self, name: Any) -> bool:
+        """Return whether a node has this name, in constant time."""
+
+    @property
+    def node_count(self) -> int:
+        """The number of nodes."""
+
     @property
     def manual(self) -> bool:
         """Whether the world is in manual mode, in which it does not run by itself."""

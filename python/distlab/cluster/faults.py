@@ -505,7 +505,9 @@ class Schedule(FaultVerbs):
         >>> dl.Raft(3, seed=1).at("1s").fates("n0", "n1", ["lost", "lost"]).run(until="2s").metrics["lost"]
         2
         """
-        return self._later("fates", src, dst, list(fates) if isinstance(fates, Iterator) else fates)
+        listed = list(fates) if isinstance(fates, Iterator) else fates
+        self._cluster._checked_fates(src, dst, listed)
+        return self._later("fates", src, dst, listed)
 
     def service(self, takes: Any, node: str | None = None, kind: str | None = None) -> Schedule:
         """Plan how long nodes take from then on, as :meth:`Cluster.service` sets it.
@@ -516,13 +518,12 @@ class Schedule(FaultVerbs):
         >>> dl.Raft(3, seed=1).at("1s").service("5ms", node="n0").run(until="2s")
         <Raft of 3 nodes at 2 s, seed 1>
         """
+        self._cluster._check_service(takes, node, kind)
         return self._later("service", takes, node, kind)
 
     def _later(self, verb: str, *arguments: Any) -> Schedule:
-        """Plans a call of the cluster, which is refused now if it makes no sense."""
-        planned = Call(verb, arguments)
-        planned(self._cluster.fork())
-        self._cluster._plan(self._time_ns, planned)
+        """Plan a call of the cluster, whose arguments have been validated."""
+        self._cluster._plan(self._time_ns, Call(verb, arguments))
         return self
 
     def do(self, action: Callable[[Cluster], object]) -> Schedule:

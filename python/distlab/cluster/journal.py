@@ -144,7 +144,7 @@ class Journal:
             yield
             return
         world, count = cast("Cluster", self)._world, len(self._deeds)
-        before = world.fingerprint, world.events, world.now, len(world.names)
+        before = world.fingerprint, world.events, world.now, world.node_count
         if count < MOST:
             events = BY_HAND if world.manual else world.events if self._is_between else None
             self._deeds.append(Deed(world.now, events, name, arguments, options, again, 0, self._is_inside))
@@ -154,7 +154,7 @@ class Journal:
         try:
             yield
         except BaseException as error:
-            after = world.fingerprint, world.events, world.now, len(world.names)
+            after = world.fingerprint, world.events, world.now, world.node_count
             # In a call that runs the cluster, a handler may be the one whose argument was refused.
             is_refused = isinstance(error, (ParameterError, ParameterTypeError, UnknownNode))
             has_no_effect = after == before and not isinstance(error, InvariantViolation)

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from .. import units
-from .._core import nanoseconds
+from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .journal import Journal, journaled
-
-if TYPE_CHECKING:
-    from .._core import World
 
 __all__ = ["Wiring"]
 
@@ -28,6 +25,7 @@ class Wiring(Journal):
     """Sets what happens to single messages, and how long nodes take to process them."""
 
     _world: World
+    _valid_kinds: frozenset[str] = frozenset()  # kinds of messages and calls that `_check_service` has accepted
 
     @journaled
     def fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> Self:
@@ -62,12 +60,20 @@ class Wiring(Journal):
         >>> cluster.run_for("1s").node("n1").heard
         [('b', 0.001), ('c', 0.001), ('c', 0.002), ('d', 0.006)]
         """
+        self._world.foretell(*self._checked_fates(src, dst, fates))
+        return self
+
+    def _checked_fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:
+        """Validate the arguments of `fates`, and return them as data for the simulator."""
         if isinstance(fates, str) or not isinstance(fates, Iterable):
             raise ParameterTypeError("fates", fates, "a list of fates, one for each message")
         told = [_fate(it, f"fates[{place}]") for place, it in enumerate(fates)]
         source, target = units.name(src, "src", "the name of a node"), units.name(dst, "dst", "the name of a node")
-        self._world.foretell(source, target, told)
-        return self
+        for node in source, target:
+            self._world.is_up(node)  # raises UnknownNode
+        if source == target:
+            raise ParameterError("dst", dst, "another node than `src`")
+        return source, target, told
 
     @journaled
     def service(self, takes: Any, node: str | None = None, kind: str | None = None) -> Self:
@@ -93,6 +99,20 @@ class Wiring(Journal):
         """
         self._world.set_service({"node": node, "kind": kind, "takes": distribution(takes, "takes")})
         return self
+
+    def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None:
+        """Validate the arguments of `service` without changing the cluster.
+
+        Only the simulator can validate a kind, by setting it. That needs a fork, so it is done once for each kind.
+        """
+        data = {"node": node, "kind": kind, "takes": distribution(takes, "takes")}
+        is_valid_kind = kind is None or (isinstance(kind, str) and kind in self._valid_kinds)
+        if is_valid_kind and (node is None or self._world.has_node(node)):
+            World().set_service({**data, "node": None, "kind": None})
+        else:
+            self._world.fork().set_service(data)
+            if isinstance(kind, str):
+                self._valid_kinds |= {kind}
 
     def _serve(self, services: Mapping[str, Any]) -> None:
         """Service times by node, or by node and kind."""

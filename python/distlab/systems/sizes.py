@@ -6,6 +6,7 @@ from collections.abc import Sequence, Sized
 from numbers import Integral
 
 from .. import units
+from .._core import World
 from ..errors import ParameterError
 
 __all__ = [
@@ -51,12 +52,11 @@ def client_names(value: int | Sequence[str], entries: int) -> list[str]:
     return limited_names(value, "clients", "c", min(MOST_CLIENTS, MOST_ENTRIES // entries))
 
 
-def new_clients(names: Sequence[str], servers: Sequence[str], existing: Sequence[str]) -> list[str]:
-    """Return the names that are not among ``existing``; refuse the name of a server."""
+def new_clients(names: Sequence[str], servers: Sequence[str], world: World) -> list[str]:
+    """Return the names that no node of the world has; refuse the name of a server."""
     if taken := sorted(set(names).intersection(servers)):
         raise ParameterError("name", taken[0], "the name of a client, which no server has")
-    known = set(names).intersection(existing)
-    return [name for name in names if name not in known]
+    return [name for name in names if not world.has_node(name)]
 
 
 def check_placement(placement: Sized, nodes: int) -> None:

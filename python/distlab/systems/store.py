@@ -140,8 +140,12 @@ class ClientCluster(Cluster):
     @property
     def clients(self) -> list[str]:
         """The names of the clients."""
-        servers = set(self._servers)
+        servers = set(self._non_clients())
         return [name for name in self._world.names if name not in servers]
+
+    def _non_clients(self) -> Sequence[str]:
+        """Return the names of all nodes that are not clients."""
+        return self._servers
 
     def _client_node(self, name: str) -> str:
         """The node of a client, made when it is first named."""
@@ -149,8 +153,8 @@ class ClientCluster(Cluster):
 
     def _client_nodes(self, names: list[str]) -> list[str]:
         """Add those of the clients that do not exist yet. They share one configuration, which is read once."""
-        existing = set(self._world.names).intersection(names)
-        if existing and (servers := existing.difference(self.clients)):
+        existing = set(filter(self._world.has_node, names))
+        if existing and (servers := existing.intersection(self._non_clients())):
             raise ParameterError("name", min(servers), "a name that is not a server's")
         if new := [name for name in names if name not in existing]:
             self._join(identical(new, {self._protocol: {"client": self._new_client()}}))

@@ -367,7 +367,7 @@ class Transactions(Cluster):
     def _add_clients(self, names: Sequence[str]) -> None:
         """Add those of these clients that do not exist yet."""
         client = {"concurrency_control": {"client": {"config": self._config}}}
-        if new := new_clients(names, self.nodes, self._world.names):
+        if new := new_clients(names, self.nodes, self._world):
             self._join(dict.fromkeys(new, client))
 
     @journaled

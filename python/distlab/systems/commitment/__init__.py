@@ -283,7 +283,7 @@ class AtomicCommit(Cluster):
     def _add_clients(self, names: Sequence[str], width: int) -> None:
         """Add those of these clients that do not exist yet."""
         client = {self._protocol: {"client": {"config": {**self._client_config, "width": width}}}}
-        if new := new_clients(names, self.nodes, self._world.names):
+        if new := new_clients(names, self.nodes, self._world):
             self._join(dict.fromkeys(new, client))
 
     @journaled

@@ -339,8 +339,8 @@ class Gfs(Cluster):
 
     def _add_clients(self, names: Sequence[str]) -> None:
         """Add those of these clients that do not exist yet."""
-        known = self._world.names
-        if taken := {*names}.intersection(known[: self._first_client]):
+        known = set(filter(self._world.has_node, names))
+        if known and (taken := known.intersection([*self._servers, *self._config["masters"], *self._others])):
             raise ParameterError("name", min(taken), "a name that no server has")
         if new := {*names}.difference(known):
             racks = {name: self._rack(name) for name in names if name in new}

@@ -422,7 +422,7 @@ class Raft(StoreCluster):
     def _open_session(self, client: str) -> str:
         """A new node for a session of a client; its name."""
         number = 1
-        while (name := f"{client}{MARK}{number}") in self._world.names:
+        while self._world.has_node(name := f"{client}{MARK}{number}"):
             number += 1
         self._join({name: {"raft": {"client": {"config": {**self._client_config, "max_lanes": 1}}}}})
         return name

@@ -143,11 +143,8 @@ class ReplicatedCluster(StoreCluster):
 
     # -- who there is ---------------------------------------------------------------------------------
 
-    @property
-    def clients(self) -> list[str]:
-        """The names of the clients."""
-        others = {*self._servers, *self._client_config["service"]}
-        return [name for name in self._world.names if name not in others]
+    def _non_clients(self) -> Sequence[str]:
+        return [*self._servers, *self._client_config["service"]]
 
     @journaled
     def client(self, name: str) -> ReplicaClient:

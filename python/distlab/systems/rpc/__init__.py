@@ -335,7 +335,7 @@ class Rpc(Cluster):
         units.text(name, "name", "the name of a client")
         if not name or name in self.servers:
             raise ParameterError("name", name, "the name of a client, which no server has")
-        if name not in self._world.names:
+        if not self._world.has_node(name):
             self._join({name: {"rpc": {"config": self._config}}})
         return RpcClient(self, name)
 
@@ -413,7 +413,7 @@ class Rpc(Cluster):
         """
         command = (units.text(method, "method", "'Service.method'"), *(json.dumps(plain(it, "args")) for it in args))
         names = self.clients if clients is None else client_names(clients, KEY_ENTRIES * len(self.servers))
-        for name in new_clients(names, self.servers, self._world.names):
+        for name in new_clients(names, self.servers, self._world):
             self.client(name)
         self._usual = [method, *args]
         return self.load(

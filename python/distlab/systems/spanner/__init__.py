@@ -376,7 +376,7 @@ class Spanner(Cluster):
 
     def client(self, name: str) -> SpannerClient:
         """Return the client with this name. The first call with a name adds it to the cluster."""
-        if units.name(name, "name", "the name of a client") not in self._world.names:
+        if not self._world.has_node(units.name(name, "name", "the name of a client")):
             self._add_client(name)
         elif name in self._servers or "kind" in self.status(name):
             raise ParameterError("name", name, "a name that is not a server's")
@@ -392,7 +392,7 @@ class Spanner(Cluster):
         leaders = [known.get(group, (0, None)) for group in range(len(self._groups))]
         shared = {"config": self._config, "leaders": [{"node": node, "term": term} for term, node in leaders]}
         nodes = {}
-        for index, name in enumerate(names, len(self._world.names)):
+        for index, name in enumerate(names, self._world.node_count):
             zone = self._places[index % len(self._places)]  # as the network counts
             nodes[name] = {"spanner": {"client": {**shared, "clock": self._clocks[zone], "zone": zone}}}
         self._join(nodes)
@@ -687,8 +687,8 @@ class Spanner(Cluster):
         check_width(width)
         entries = _entries(len(self._groups), len(self._config["groups"][0]), len(self._servers))
         names = client_names(clients, entries + KEY_ENTRIES * len(self._config["ranges"]))
-        existing = self._world.names
-        if new := new_clients(names, existing[: len(self._places)], existing):  # servers and time masters come first
+        servers = self._world.names[: len(self._places)]  # servers and time masters come first
+        if new := new_clients(names, servers, self._world):
             self._add_clients(new)
         begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])

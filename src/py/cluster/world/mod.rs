@@ -86,6 +86,17 @@ impl PyWorld {
         PyList::new(py, self.0.open()?.scene.names.all())
     }
 
+    fn has_node(&self, name: &Object<'_>) -> PyResult<bool> {
+        let inner = self.0.open()?;
+        let text = name.cast::<PyString>().ok().and_then(|it| it.to_str().ok());
+        Ok(text.is_some_and(|it| inner.scene.names.contains(it)))
+    }
+
+    #[getter]
+    fn node_count(&self) -> PyResult<usize> {
+        Ok(self.0.open()?.scene.names.all().len())
+    }
+
     #[getter]
     fn manual(&self) -> PyResult<bool> {
         Ok(self.0.open()?.world.is_manual())
