@@ -101,7 +101,9 @@ def test_ctrl_c_never_leaves_a_python_node_half_way(run: Callable[[World], Any])
     assert world.run_until(world.now + 10**9) > 0
 
 
-def test_ctrl_c_ends_the_making_of_a_large_cluster() -> None:
+def test_ctrl_c_ends_the_making_of_a_large_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
+    # A small machine would refuse this cluster at once. The interrupt comes before its memory is allocated.
+    monkeypatch.setattr("distlab._room._memory_limit", lambda: 1 << 40)
     assert interrupted(lambda: dl.Raft(1_000_000, trace="off")) < 3
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
 from .. import units
 from .._above import above
 from .._core import World, nanoseconds
+from .._room import fits
 from .._saved import refuse_later, write_whole
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
 from ..judging.records import table
@@ -29,7 +30,7 @@ from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
 from .provocation import Limit, Provocation
 from .running import LATER, PROGRAMS, Repeatable, opened
-from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels
+from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed
 from .tolerance import Tolerance
 from .watching import planned
@@ -42,6 +43,9 @@ if TYPE_CHECKING:
 __all__ = ["Cluster", "Op"]
 
 _ZONES = "lists of names of nodes"
+
+NODE_BYTES = 12_000
+"""The address space that a node needs, at most: about 7 kB, and spare capacity of the list of nodes."""
 
 
 class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable):
@@ -128,6 +132,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
     def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         """Makes the world, as settings for the simulator say, and starts its nodes."""
+        fits(NODE_BYTES * len(nodes), "nodes", len(nodes))
         self._world = World(settings)
         self._agenda: list[tuple[int, int, Callable[[Any], object]]] = []
         self._planned = 0
@@ -162,6 +167,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         if isinstance(nodes, Mapping):
             return Cluster(nodes, **options)
         listed = units.listed(nodes, "nodes", "a mapping of names to nodes, or a list of nodes")
+        fits(NODE_BYTES * len(listed), "nodes", len(listed))  # before the names are made
         return Cluster({f"n{i}": node for i, node in enumerate(listed)}, **options)
 
     def nemesis(
@@ -356,6 +362,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         ------
         ParameterError
             If the initiator is down, or the network lacks what the algorithm needs and ``unsafe`` is False.
+        OutOfMemory
+            If the records of all n (n - 1) channels cannot fit into memory.
 
         Notes
         -----
@@ -381,6 +389,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             raise ParameterError("initiator", initiator, "a node that is up")
         if not units.flag(unsafe, "unsafe"):
             check_channels(self._world.channels(), algorithm)
+        check_size(self._world.node_count, algorithm)
         number = self._world.begin_snapshot(initiator, algorithm)
         return Snapshot(self, initiator, number, algorithm)
 
@@ -575,7 +584,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             self._world.start_nodes()
 
     def _known(self, node: Any) -> str:
-        if node not in self._world.names:
+        if not self._world.has_node(node):
             raise UnknownNode(node, tuple(self._world.names))
         return cast(str, node)
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 import numpy as np
 
 from .._core import World
+from .._room import fits
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
 from ..judging.causality import Causality
@@ -21,6 +22,9 @@ __all__ = ["Snapshot", "SnapshotAlgorithm"]
 SnapshotAlgorithm = Literal["chandy_lamport", "lai_yang", "naive"]
 
 ALGORITHMS = ("chandy_lamport", "lai_yang", "naive")
+
+_CHANNEL_BYTES = {"chandy_lamport": 1_200, "lai_yang": 400, "naive": 400}
+"""The memory for one channel, with a margin: its entry in the result and, for Chandy-Lamport, its marker."""
 
 _WRONG = {
     "disorder": ("network.fifo", False, "fifo=True, or algorithm='lai_yang': what overtakes a marker is in no channel"),
@@ -43,6 +47,11 @@ def check_channels(channels: dict[str, bool], algorithm: str) -> None:
     for what, (parameter, value, why) in _WRONG.items():
         if channels[what] and what not in bears:
             raise ParameterError(parameter, value, f"{why} (unsafe=True: try)")
+
+
+def check_size(nodes: int, algorithm: str) -> None:
+    """Raise ``OutOfMemory`` if a snapshot of this many nodes cannot fit into memory."""
+    fits(_CHANNEL_BYTES[algorithm] * nodes * (nodes - 1), "the number of nodes in a snapshot", nodes)
 
 
 class Snapshot:

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import nanoseconds, quorum_trials
+from ..._room import fits
 from ..._saved import Savable
 from ...distributions import Exponential, Mixture, Pareto, Shifted, distribution
 from ...errors import ParameterError
@@ -24,6 +25,9 @@ __all__ = ["Quorum", "Staleness"]
 
 MOST_REPLICAS = 1_000
 MOST_TRIALS = 100_000_000
+
+_TRIAL_BYTES = 40
+"""The three results of a trial, and two copies that are made to evaluate them."""
 
 _SSD = Mixture((0.9122, Pareto("235us", 10)), (0.0878, Exponential(1e-3 / 1.66)))
 _DISK = Mixture((0.38, Pareto("1.05ms", 1.51)), (0.62, Exponential(1e-3 / 0.183)))
@@ -175,7 +179,7 @@ class Quorum(Savable):
             then replicas, each drawn at random; ``(0, 0)`` is a node that stores and reads its own copy at once. None:
             the coordinators are not replicas.
         trials : int
-            How many writes, up to 100,000,000.
+            How many writes, up to 100,000,000. Each needs about 40 bytes of memory.
         seed : int
             The seed of the simulation.
 
@@ -187,6 +191,7 @@ class Quorum(Savable):
         '21 ms for a write, fresh after 48 ms'
         """
         count = units.count(trials, "trials", most=MOST_TRIALS)
+        fits(_TRIAL_BYTES * count, "trials", count)
         both = [distribution(write, "write")]
         both.append(both[0] if other is None else distribution(other, "other"))
         own = None
