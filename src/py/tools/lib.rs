@@ -28,6 +28,9 @@ use pyo3::prelude::*;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
+    // The numpy crate sets itself up on first use by running Python code, and panics if Ctrl+C interrupts that. A first
+    // use at the end of a long call is likely to meet a pending Ctrl+C, so do it now.
+    drop(numpy::PyArrayMethods::readonly(&numpy::PyArray1::<u8>::from_vec(m.py(), Vec::new())));
     m.add_class::<history::PyHistory>()?;
     arrow::register(m)?;
     causality::register(m)?;
