@@ -14,14 +14,13 @@ nbconvert = pytest.importorskip("nbconvert")
 nbformat = pytest.importorskip("nbformat")
 
 FOLDER = Path(notebooks.__file__).parent
-WIDGET = "application/vnd.jupyter.widget-view+json"
 
 
 def stored(path):
-    """How many pictures a notebook holds, and how many of its outputs are widgets."""
+    """How many pictures a notebook holds, and how many of its outputs are players."""
     found = nbformat.read(path, as_version=4)
     data = [it.get("data", {}) for cell in found.cells for it in cell.get("outputs", [])]
-    return sum("image/png" in it for it in data), sum(WIDGET in it for it in data)
+    return sum("image/png" in it for it in data), sum(it.get("text/plain", "").startswith("<Player") for it in data)
 
 
 MOVING = [path for path in sorted(FOLDER.glob("*.ipynb")) if stored(path)[1]]
