@@ -19,6 +19,7 @@ EXAMPLES = [
     errors.UnknownNode("n9", ("n0", "n1")),
     errors.SaveFileError("cut short"),
     errors.HandlerError("too late"),
+    errors.VacuousWarning("the history is empty"),
     errors.InvariantViolation("one-leader", "two of them", 7, 120, 0.25, "n1", None, "pytest ..."),
     errors.LivelockError("n0", "timer"),
     errors.BudgetExceeded("pending events"),

@@ -110,8 +110,8 @@ def test_a_run_is_had_again_with_another_record():
     assert raft.again(trace="off").trace.rows() == []
     with pytest.raises(dl.ParameterError, match="it was read from a file"):
         dl.load(dl.Raft(3).save()).again()
-    with pytest.raises(dl.ParameterError, match="a fork with another seed"):
-        raft.fork(seed=9).run_for("1s").again()
+    fork = raft.fork(seed=9).run_for("1s")
+    assert fork.again().fingerprint == fork.fingerprint != raft.run_for("1s").fingerprint
 
 
 @pytest.fixture

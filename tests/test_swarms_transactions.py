@@ -124,7 +124,7 @@ def test_leader_that_restarts_goes_on_once_its_clock_is_synchronized(seed):
     cluster = dl.Spanner(
         2, replicas=1, zones=2, truetime={"poll": "2s"}, lease="300ms", seed=seed, check_invariants=True
     )
-    load = cluster.workload(4, keys=3, reads=0, until="6s")
+    load = cluster.workload(4, keys=3, reads=0.2, until="6s")
     server = cluster.run_for("1s").leader("g0")
     masters = [f"{zone}.{it}" for zone in cluster.zones for it in ("gps0", "gps1", "atomic0")]
     cluster.crash(server)

@@ -116,6 +116,7 @@ ALSO: dict[str, dict[str, Any]] = {
 
 #: What people write themselves, and what only the package makes or calls.
 LEFT_OUT = {
+    *(f"Plan.{it}" for it in ("append", "extend", "insert", "sort")),  # those of list
     *("Compaction.of", "Relation", "WalkCache.to_data"),
     *("Content.generated", "Content.load", "Content.zeros", "Latency", "LogPortrait", "LogSnapshot.of"),
     *("LogSnapshot.to_data", "EqualPartitions.reweight", "Service.apply", "Service.call", "Geometry.of"),

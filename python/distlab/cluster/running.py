@@ -57,7 +57,9 @@ class Repeatable(Journal):
         if not world.manual:
             found._world.run_until(world.now)
         if found._world.fingerprint != world.fingerprint:
-            problem = "the same calls make another run: it is a fork with another seed, or chance comes from elsewhere"
+            problem = (
+                "the same calls make another run: some code takes random numbers or the time from outside the simulator"
+            )
             raise ParameterError("cluster", self, allowed, problem)
         return cast("Self", found)
 

@@ -83,8 +83,9 @@ class Source(Definitions):
         return ", ".join([*map(self.code, arguments), *(f"{name}={self.code(it)}" for name, it in options.items())])
 
     def use(self, thing: Any, name: str = "") -> str:
-        if str(thing.__module__).startswith("distlab") and getattr(self._known["dl"], thing.__name__, None) is thing:
-            return f"dl.{thing.__name__}"
+        own_name = thing.__name__
+        if str(thing.__module__).startswith("distlab") and getattr(self._known["dl"], own_name, None) is thing:
+            return f"dl.{own_name}"
         return super().use(thing, name)
 
     def code(self, value: Any) -> str:
