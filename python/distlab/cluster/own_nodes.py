@@ -82,7 +82,7 @@ class OwnNodes(Journal):
         if clients is not None and (not isinstance(clients, Integral) or isinstance(clients, bool)):
             names = units.names(clients, "clients")
         elif not names:
-            raise ParameterError("clients", clients, "names of nodes: no node of this cluster defines on_call")
+            raise ParameterError("clients", clients, "nodes with on_call: this cluster has none, and takes no workload")
         elif clients is not None:
             if units.count(clients, "clients") > len(names) and rate is None:
                 allowed = f"at most {len(names)}, one for each node with on_call; set rate= for more requests in flight"

@@ -18,7 +18,7 @@ ENOUGH = 10
 
 @dataclass(frozen=True)
 class Evidence(Savable):
-    """What one or more runs have exercised.
+    """Counts of the faults and requests of one or more runs.
 
     Attributes
     ----------

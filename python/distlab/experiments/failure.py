@@ -158,7 +158,7 @@ class Failure(Savable):
 
 @dataclass(frozen=True)
 class Run:
-    """How to make each run of a swarm."""
+    """The settings that all runs of a swarm share."""
 
     make: Make
     healed: int

@@ -60,7 +60,7 @@ class Promise(NamedTuple):
 
 @dataclass
 class Promises(Savable):
-    """What :func:`promises` found.
+    """The result of :func:`promises`.
 
     Attributes
     ----------

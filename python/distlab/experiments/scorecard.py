@@ -49,7 +49,7 @@ class Score(NamedTuple):
 
 @dataclass
 class Scorecard(Savable):
-    """What :func:`scorecard` found.
+    """The result of :func:`scorecard`.
 
     Attributes
     ----------

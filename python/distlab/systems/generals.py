@@ -64,7 +64,7 @@ class Verdict(NamedTuple):
 
     @property
     def vacuous(self) -> str | None:
-        """Why ``ok`` could not have been False; None if it could."""
+        """The reason why ``ok`` could not have been False; None if it could."""
         return None if len(self.decisions) + (self.obeyed is not None) > 1 else "fewer than two generals are loyal"
 
 
