@@ -87,6 +87,7 @@ pub fn judge(
 /// As [`judge`]; a bad verdict comes with a minimal counterexample, which the verdict also names by row.
 /// The reason, the anomaly, the culprits and the cycle are those of the counterexample. Where leaving out updates could
 /// create another violation, as with counters, it is the smallest part found that fails for the same reason as the whole.
+/// A counterexample of transactions shows the same anomaly as the whole.
 ///
 /// # Errors
 /// As [`judge`].
@@ -116,9 +117,20 @@ pub fn judge_and_shrink(
         let mut same =
             |rows: &[u32], part: &History| flaw_of(rows, part).filter(|it| it.reason == flaw.reason);
         (found, shown) = shrunk(history, flaw, effort, &mut same);
+    } else if model.is_transactional() && names(&shown) != names(flaw) {
+        // Leaving out accesses can turn one anomaly into another, such as a lost update into a write skew.
+        let mut same =
+            |rows: &[u32], part: &History| flaw_of(rows, part).filter(|it| names(it) == names(flaw));
+        (found, shown) = shrunk(history, flaw, EFFORT, &mut same);
     }
     *flaw = Flaw { counterexample: found.rows.clone(), ..shown };
     Ok(Judgement { verdict, counterexample: Some(found) })
+}
+
+/// Returns the anomaly of a flaw, and the common name with which its reason may begin, as in `lost update: ...`.
+fn names(flaw: &Flaw) -> (&str, Option<&str>) {
+    let is_name = |text: &&str| text.chars().all(|it| it.is_ascii_lowercase() || " -".contains(it));
+    (&flaw.anomaly, flaw.reason.split_once(':').map(|(name, _)| name).filter(is_name))
 }
 
 /// Rows that may be checked in all while the reason must stay the same. Few operations can be left out then, and proving
@@ -267,16 +279,17 @@ mod tests {
             let plain = registers(&mut chance, shape);
             for history in [&plain, &plain.as_transactions()] {
                 for model in ladder(history) {
-                    let fails = |part: &History| {
-                        judge(part, model, &mut SPEC(), &Budget::default()).expect("defined").ok
-                            == Some(false)
+                    let flaw_of = |part: &History| {
+                        judge(part, model, &mut SPEC(), &Budget::default()).expect("defined").flaw
                     };
                     let judged = judge_and_shrink(history, model, &mut SPEC(), &Budget::default());
                     let Judgement { verdict, counterexample } = judged.expect("defined");
                     let (Some(flaw), Some(found)) = (verdict.flaw, counterexample) else { continue };
-                    let alone =
-                        judge(&found.history, model, &mut SPEC(), &Budget::default()).expect("defined");
-                    assert_eq!(alone.flaw.map(|it| it.reason), Some(flaw.reason), "seed {seed}, {model}");
+                    let is_alike = |it: Flaw| !model.is_transactional() || names(&it) == names(&flaw);
+                    let fails = |part: &History| flaw_of(part).is_some_and(is_alike);
+                    assert!(fails(history), "seed {seed}, {model}");
+                    let alone = flaw_of(&found.history).map(|it| it.reason);
+                    assert_eq!(alone.as_ref(), Some(&flaw.reason), "seed {seed}, {model}");
                     assert!(flaw.culprits.iter().all(|row| found.rows.contains(row)), "seed {seed}, {model}");
                     assert_eq!(found.rows.len(), found.history.len());
                     for smaller in without_each(&found.history) {
