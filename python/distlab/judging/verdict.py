@@ -98,7 +98,8 @@ class Verdict(Savable):
     counterexample : History or None
         If not ok, a minimal part of the history that still fails: without any one of its operations (and the reads of
         what that wrote) it would pass. Where leaving out updates could create another violation, as with the increments
-        of a counter, it is the smallest part found that fails for the same reason as the whole history.
+        of a counter, it is the smallest part found that fails for the same reason as the whole history. For
+        transactions, it is minimal among the parts that show the same anomaly.
     rows : tuple of int
         The operations of the counterexample, as rows of the history.
     culprits : tuple of int
