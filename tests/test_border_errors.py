@@ -19,7 +19,6 @@ EXAMPLES = [
     errors.UnknownNode("n9", ("n0", "n1")),
     errors.SaveFileError("cut short"),
     errors.HandlerError("too late"),
-    errors.VacuousWarning("the history is empty"),
     errors.InvariantViolation("one-leader", "two of them", 7, 120, 0.25, "n1", None, "pytest ..."),
     errors.LivelockError("n0", "timer"),
     errors.BudgetExceeded("pending events"),
@@ -48,6 +47,7 @@ EXAMPLES = [
     errors.ConsistencyViolation(distlab.History.parse("W(x,1) R(x,0)").check("read-your-writes")),
     errors.TransactionAborted("wounded"),
     errors.TransactionPending("ann.1"),
+    errors.VacuousWarning("the history is empty"),
 ]
 
 

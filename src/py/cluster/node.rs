@@ -87,8 +87,7 @@ impl PyNode {
     pub fn new(object: &Bound<'_, PyAny>) -> PyResult<Self> {
         let has = Handlers::of(object)?;
         if !has.any() || object.is_instance_of::<pyo3::types::PyType>() {
-            let allowed =
-                "an instance (not its class) that defines on_message, on_timer, on_call or on_start";
+            let allowed = "an object with on_message, on_timer, on_call or on_start of its own (not a class)";
             return Err(ParameterTypeError::new_err(("node", object.clone().unbind(), allowed)));
         }
         let (py, class) = (object.py(), object.get_type());
