@@ -307,7 +307,7 @@ class Goroutines:
 
     @property
     def vacuous(self) -> str | None:
-        """Why :meth:`raise_if_bad` has nothing to check; None once the program has begun to run."""
+        """The reason why :meth:`raise_if_bad` has nothing to check; None once the program has begun to run."""
         return "the program has not been run" if self.ended is None and not len(self.timeline) else None
 
     # -- time travel ----------------------------------------------------------------------------------

@@ -24,7 +24,7 @@ _SHOWN = 40
 """How many steps of an interleaving are written out."""
 
 _WITHOUT_STEPS = {0: "the program has already ended", 1: "the only step is the return of the main function"}
-"""Why a program with so few steps has nothing to check, by their number."""
+"""The reason why a program has nothing to check, by its number of steps."""
 
 
 @savable

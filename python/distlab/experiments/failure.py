@@ -111,7 +111,7 @@ class Failure(Savable):
             return None
         least = self._again(self.plan.shrink(fails, weaken=True))
         while least is not None:
-            # What was moved and weakened may fail earlier: faults that come later do nothing.
+            # The shrunk plan may fail earlier than the original. Faults after that time have no effect.
             earlier = self._again(least.plan["0s" : f"{least.time + 1e-9:.9f}s"])
             if earlier is None or len(earlier.plan) >= len(least.plan):
                 break

@@ -76,7 +76,7 @@ class Promises(Savable):
 
     @property
     def vacuous(self) -> str | None:
-        """Why the table shows nothing about some systems; None if all were tested."""
+        """The untested systems, each with the reason; None if all were tested."""
         return "; ".join(f"{system}: {reason}" for system, reason in self.undecided.items()) or None
 
     @property
