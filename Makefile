@@ -151,7 +151,7 @@ fix: $(VENV)/built
 	$(BIN)/ruff format $(PYTHON_CODE)
 
 notebooks: $(VENV)/built
-	UPDATE=1 $(BIN)/python -m pytest tests/test_notebooks.py
+	UPDATE=1 $(BIN)/python -m pytest tests/python/docs/test_notebooks.py
 
 # What users install is measured.
 bench: $(VENV)/built wheel

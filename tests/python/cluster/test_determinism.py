@@ -1,0 +1,190 @@
+"""The same seed and the same calls give the same run: twice, forked, saved, in another process, in any build."""
+
+import json
+import os
+import subprocess
+import sys
+
+import numpy as np
+import pytest
+
+import distlab as dl
+
+
+def stormy(seed):
+    """Five servers, a load, and everything that may go wrong with them."""
+    raft = dl.Raft(
+        5,
+        seed=seed,
+        network=dl.Network(latency=dl.LogNormal("1ms", sigma=0.8), loss=0.01, duplicate=0.01),
+        disk=dl.Disk(sync=dl.Exponential("2ms")),
+        service=dl.Weibull("10us", 1.5),
+        check_invariants=True,
+        trace="full",
+    )
+    raft.workload(clients=4, rate=300, keys=dl.Hotspot(50), mix="F", until="8s")
+    raft.workload(["slow"], think=dl.Pareto("20ms", 1.5), mix="A", until="8s")
+    raft.nemesis("torn_crash", "pause", "partition", "lossy", "clock_drift", "disk_slow", until="9s")
+    return raft
+
+
+def test_a_run_is_the_same_twice_forked_and_saved():
+    for seed in range(5):
+        first, second = stormy(seed).run(until="4s"), stormy(seed).run(until="4s")
+        loaded = dl.load(first.save())
+        runs = [run.run(until="10s") for run in (first, second, first.fork(), loaded)]
+        assert len({run.fingerprint for run in runs}) == 1, f"seed {seed}"
+        assert len({run.history.to_jsonl() for run in runs}) == 1, f"seed {seed}"
+        assert len({str(run.metrics) for run in runs}) == 1, f"seed {seed}"
+        for run in runs[1:]:
+            for name, column in first.trace.columns.items():
+                assert np.array_equal(column, run.trace.columns[name]), f"seed {seed}: {name}"
+
+
+def test_looking_does_not_change_a_run():
+    plain = stormy(3)
+    plain.watch(False).set_trace("off")
+    looked_at = stormy(3)
+    for _ in range(40):
+        looked_at.run_for("0.25s")
+        looked_at.fork(), looked_at.save(), looked_at.pending(), looked_at.status("n0"), looked_at.history
+    assert plain.run(until="10s").fingerprint == looked_at.fingerprint
+
+
+# What a seed means must not change by accident: a change here belongs into the release notes. The numbers
+# were noted with an unoptimized build; the tests run with an optimized one.
+COMMITTED = {0: 0x0E1DA09745D68825, 1: 0x1D17EEB241C8F60B, 2: 0x00BFB07F47531F5F}
+
+
+@pytest.mark.parametrize("seed", COMMITTED)
+def test_committed_fingerprints(seed):
+    assert hex(stormy(seed).run(until="10s").fingerprint) == hex(COMMITTED[seed])
+
+
+def files_in_a_storm(seed):
+    """Clients of a file system that append, write, read and take snapshots while servers are lost."""
+    hurried = {"chunk_size": 64, "record_limit": 32, "block_size": 16, "lease": "3s", "heartbeat": "0.2s"}
+    gfs = dl.Gfs(5, seed=seed, shadows=1, racks=2, retry="0.1s", check_invariants=True, **hurried)
+    gfs.install({"/load": b"", "/file": bytes(150)})
+    texts = [f"record {number};" for number in range(20)]
+    commands = [
+        it
+        for number, text in enumerate(texts)
+        for it in (
+            ("append", "/load", text),
+            ("write", "/file", 7 * number, text),
+            ("read", "/load", 0, 500),
+            ("snapshot", "/file", f"/copy{number}"),
+        )
+    ]
+    gfs.workload(clients=3, rate=40, until="8s", commands=commands)
+    gfs.nemesis("crash", "pause", "lossy", "duplicates", until="8s")
+    return gfs
+
+
+FILES = {0: 0x5EFADA40B014C9E4, 1: 0xCA454AE7001F4194}
+
+
+@pytest.mark.parametrize("seed", FILES)
+def test_committed_fingerprints_of_files(seed):
+    assert hex(files_in_a_storm(seed).run(until="12s").fingerprint) == hex(FILES[seed])
+
+
+def siblings_in_a_storm(seed):
+    """Clients of a Dynamo, most of whom write without reading, while servers crash and are cut off."""
+    shop = dl.Dynamo(4, seed=seed, anti_entropy="1s", check_invariants=True, disk=dl.Disk(sync="1ms"))
+    shop.workload(clients=4, rate=300, keys=3, reads=0.0, until="4s")
+    shop.workload(["reader"], rate=10, keys=3, mix="F", until="4s")
+    shop.nemesis("crash", "partition", "duplicates", until="4s")
+    return shop
+
+
+SIBLINGS = {0: 0x18B0C3671E95C782, 1: 0x65092CFC7AA03813}
+
+
+@pytest.mark.parametrize("seed", SIBLINGS)
+def test_committed_fingerprints_of_siblings_straight_forked_and_saved(seed):
+    shop = siblings_in_a_storm(seed)
+    for _ in range(6):
+        shop = dl.load(shop.run_for("0.5s").save()).fork()
+    for run in (siblings_in_a_storm(seed), shop):
+        assert hex(run.run(until="6s").fingerprint) == hex(SIBLINGS[seed])
+
+
+def told(code, hash_seed):
+    """What a process prints in which text has other hashes."""
+    environment = {
+        **os.environ,
+        "PYTHONHASHSEED": hash_seed,
+        "PYTHONPATH": os.pathsep.join([os.path.dirname(__file__), *sys.path]),
+    }
+    ended = subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True, text=True, check=True)
+    return ended.stdout.strip()
+
+
+def test_other_processes_agree_whatever_their_hashes():
+    code = "import test_determinism as t; print([t.stormy(s).run(until='5s').fingerprint for s in range(3)])"
+    here = [stormy(seed).run(until="5s").fingerprint for seed in range(3)]
+    for hash_seed in ("0", "1"):
+        assert told(code, hash_seed) == str(here)
+
+
+def test_sets_of_text_have_one_order_in_every_process():
+    runs = [json.loads(told("from support import set_runs; set_runs.main()", str(hash_seed))) for hash_seed in range(4)]
+    for name, first in runs[0].items():
+        assert all(run[name] == first for run in runs), name
+    forked, saved, straight = runs[0]["gossip"]
+    assert len(straight[1]) > 100 and forked == saved == straight
+    assert runs[0]["machine"] == ["ann", ["ann", "bob", "zoe"]]
+    assert runs[0]["spec"] == ["take ann", "take bob", "take cid"]
+
+
+def test_trials_are_forks():
+    raft = dl.Raft(3, seed=1)
+    assert raft.run_until(raft.has_leader)
+    crash = (0, {"crash": {"node": raft.leader}})
+    rows = raft._world.trials([5, 6], "leader", 10**10, faults=[crash])
+    for i, seed in enumerate((5, 6)):
+        fork = raft.fork(seed=seed).crash(raft.leader)
+        begin = fork.now
+        assert fork.run_until(fork.has_leader)
+        assert fork.now - begin == pytest.approx(rows["took_ns"][i] / 1e9)
+
+
+def test_chaos_under_many_seeds_breaks_nothing():
+    for seed in range(int(os.environ.get("DISTLAB_SEEDS", "60"))):
+        raft = stormy(seed).set_trace("summary", clear=True)
+        raft.run(until="10s")
+        assert raft.run_until(raft.has_leader), f"seed {seed}: no leader after the storm"
+        settled = raft.client("judge").put("done", seed)
+        assert raft.run_until(settled), f"seed {seed}: no service after the storm"
+        raft.run_for("2s")
+        assert raft.history.counts()["info"] == 0, f"seed {seed}: somebody was never answered"
+        logs = {tuple((it.term, str(it.command)) for it in raft.state(node)["log"]) for node in raft.nodes}
+        assert len(logs) == 1, f"seed {seed}: logs differ after the storm"
+
+
+@pytest.mark.parametrize(
+    "mutant", ["vote_twice", "minority_quorum", "no_log_check", "no_truncate", "commit_beyond_match"]
+)
+def test_broken_rules_are_caught_and_say_how_to_see_it_again(mutant):
+    raft, violation = next(filter(None, (broken(seed, mutant) for seed in range(50))), (None, None))
+    assert raft is not None, f"{mutant} was not caught within 50 seeds"
+    assert (violation.seed, violation.time) == (raft.seed, raft.now)
+    assert violation.step > 0 and len(violation.trace) > 0 and str(violation.seed) in violation.replay
+    with pytest.raises(dl.InvariantViolation):
+        raft.run_for("1s")
+    assert raft.fork().status("n0"), "it can be looked at"
+    assert raft.watch(False).run_for("1s"), "and go on without invariants"
+
+
+def broken(seed, mutant):
+    """The cluster and the violation, if this seed shows one."""
+    raft = dl.Raft(5, seed=seed, mutant=mutant, check_invariants=True, trace="full")
+    raft.workload(clients=3, rate=200, until="20s")
+    raft.nemesis("crash", "partition", dl.Hazard("isolate", every="1s"), until="20s")
+    try:
+        raft.run(until="20s")
+    except dl.InvariantViolation as violation:
+        return raft, violation
+    return None

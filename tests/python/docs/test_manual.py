@@ -1,0 +1,85 @@
+"""The manual: its links lead somewhere, its menu has every page, and its reference every public name."""
+
+import importlib
+import re
+import subprocess
+import sys
+
+import pytest
+
+import distlab as dl
+from support.namespaces import NAMESPACES
+from support.paths import ROOT
+
+PAGES = [ROOT / "README.md", ROOT / "ARCHITECTURE.md", ROOT / "benches" / "README.md", *ROOT.glob("docs/*.md")]
+
+
+def listed():
+    """The names that the reference documents."""
+    pages = "\n".join(path.read_text(encoding="utf-8") for path in ROOT.glob("docs/reference/*.rst"))
+    return re.findall(r"^ +distlab\.(\S+)$", pages, re.MULTILINE)
+
+
+def anchors(page):
+    """The anchors of a page's headings, as its host and the website make them."""
+    titles = re.findall(r"^#+ (.+)$", page.read_text(encoding="utf-8"), re.MULTILINE)
+    return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
+
+
+def test_reference_has_every_public_name():
+    public = set()
+    for namespace in NAMESPACES:
+        module = importlib.import_module(f"distlab.{namespace}".rstrip("."))
+        names = [name for name in module.__all__ if not name.startswith("__")]
+        public |= {
+            f"{namespace}.{name}".lstrip(".")
+            for name in names
+            if not namespace or getattr(dl, name, None) is not getattr(module, name)
+        }
+    missing = public - set(listed())
+    assert not missing, f"add to a list in docs/reference: {', '.join(sorted(missing))}"
+    assert len(set(listed())) == len(listed()), "something is listed twice"
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
+def test_links_lead_somewhere(page):
+    text = re.sub(r"^```.*?^```", "", page.read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
+    for link in re.findall(r"\]\(([^)\s]+)\)", text):
+        if link.startswith("https://"):
+            continue
+        path, _, anchor = link.partition("#")
+        target = (page.parent / path).resolve() if path else page
+        assert target.exists(), f"{page.name}: {link}"
+        assert not anchor or anchor in anchors(target), f"{page.name}: {link}"
+
+
+def test_readme_lists_every_page():
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    assert [page.name for page in ROOT.glob("docs/*.md") if f"](docs/{page.name}) |" not in readme] == []
+
+
+def test_website_has_no_warnings(tmp_path):
+    pytest.importorskip("myst_nb", reason="the extra docs is not installed")
+    command = [
+        sys.executable,
+        "-m",
+        "sphinx",
+        "-q",
+        "-b",
+        "dummy",
+        "-c",
+        "docs",
+        "-d",
+        tmp_path,
+        ".",
+        tmp_path / "site",
+    ]
+    ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=600, check=False)
+    assert ran.returncode == 0 and not ran.stderr, ran.stderr
+
+
+def test_names_of_the_reference_are_there():
+    for path in listed():
+        it = dl
+        for part in path.split("."):
+            it = getattr(it, part)

@@ -1,0 +1,314 @@
+"""The plugin, as its users have it: pytest within pytest."""
+
+import re
+import shlex
+import tomllib
+from importlib.metadata import entry_points
+
+import pytest
+
+from support.paths import ROOT
+
+PLUGIN = "distlab.experiments.plugin"
+
+pytest_plugins = ["pytester"]
+
+
+@pytest.fixture
+def run(pytester, monkeypatch):
+    """Runs pytest in a process of its own, where the plugin is as if it was installed."""
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+    installed = any(it.name == "distlab" for it in entry_points(group="pytest11"))
+
+    def run(*arguments):
+        return pytester.runpytest_subprocess(*([] if installed else ["-p", PLUGIN]), *arguments, timeout=120)
+
+    return run
+
+
+def test_it_is_found_without_configuration():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    assert project["entry-points"]["pytest11"] == {"distlab": PLUGIN}
+
+
+def test_seeds_come_from_the_name_of_the_test(pytester, run):
+    pytester.makepyfile(
+        """
+        import pytest
+        seeds = {}
+
+        def test_one(dl_seed):
+            seeds["one"] = dl_seed
+
+        @pytest.mark.parametrize("x", [1, 2])
+        def test_two(dl_seed, x):
+            seeds[x] = dl_seed
+
+        @pytest.fixture
+        def doubled(dl_seed):
+            return 2 * dl_seed
+
+        several = set()
+
+        @pytest.mark.distlab(runs=20)
+        def test_many(doubled, dl_seed):
+            assert doubled == 2 * dl_seed
+            several.add(dl_seed)
+
+        @pytest.mark.distlab(runs=3)
+        def test_without_a_seed():
+            several.add(len(several))
+
+        def test_all():
+            assert len(set(seeds.values())) == 3 and len(several) == 23
+            print("seeds", sorted(seeds.values()))
+        """
+    )
+    first, second = (run("-q", "-s", "--strict-markers") for _ in range(2))
+    first.assert_outcomes(passed=6)
+    seeds = [re.search(r"seeds .*", str(it.stdout)).group() for it in (first, second, run("-q", "-s", "--dl-base=1"))]
+    assert seeds[0] == seeds[1] != seeds[2]
+
+
+BROKEN = """
+    import distlab as dl, pytest
+
+    @pytest.mark.distlab(runs=200)
+    def test_raft(dl_seed):
+        raft = dl.Raft(5, seed=dl_seed, mutant="minority_quorum", check_invariants=True)
+        raft.workload(clients=2, rate=50, until="3s")
+        raft.nemesis("crash", "partition", "pause", "lossy", until="3s")
+        raft.run(until="4s")
+"""
+
+
+def replay_of(result):
+    (line,) = {it for it in result.outlines if it.startswith("reproduce: ")}
+    return shlex.split(line.removeprefix("reproduce: pytest "))
+
+
+def test_a_failure_says_how_to_have_it_again_and_keeps_everything(pytester, run):
+    pytester.makepyfile(BROKEN)
+    result = run("--dl-artifacts=kept")
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*InvariantViolation*", "reproduce: pytest test_a_failure*::test_raft --dl-seed=0x*"])
+    result.stdout.fnmatch_lines(["the least of its plan that fails, found in * runs:", "dl.Plan(*"])
+    (folder,) = (pytester.path / "kept").iterdir()
+    names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "trace.jsonl"}
+    assert {it.name for it in folder.iterdir()} == names
+    assert len((folder / "plan.json").read_text()) < 1_000 and len((folder / "player.html").read_text()) > 50_000
+    again = run(*replay_of(result))
+    again.assert_outcomes(failed=1)
+    again.stdout.fnmatch_lines(["*InvariantViolation*"])
+    script = pytester.runpython(folder / "replay.py")
+    assert script.ret == 1 and "InvariantViolation" in str(script.stderr)
+
+
+def test_it_works_under_xdist(pytester, run):
+    pytester.makepyfile(BROKEN + "\n    def test_fine(dl_seed):\n        assert dl_seed\n")
+    alone, beside = run("-p", "no:xdist", "--dl-artifacts=kept"), run("-n2", "--dl-artifacts=kept")
+    for result in (alone, beside):
+        result.assert_outcomes(failed=1, passed=1)
+    assert replay_of(alone) == replay_of(beside)
+
+
+def test_it_works_beside_hypothesis(pytester, run):
+    pytester.makepyfile(
+        """
+        from hypothesis import given, strategies as st
+        import pytest
+
+        seen = set()
+
+        @given(x=st.integers(0, 9))
+        def test_fine(dl_seed, x):
+            seen.add(dl_seed)
+
+        @given(x=st.integers(0, 1000))
+        def test_found(dl_seed, x):
+            assert x < 500
+
+        @pytest.fixture
+        def other():
+            return 1
+
+        @given(x=st.integers())
+        def test_still_warned(other, x):
+            pass
+
+        def test_one_seed():
+            assert len(seen) == 1
+        """
+    )
+    result = run("-p", "no:cacheprovider")
+    result.assert_outcomes(passed=2, failed=2)
+    result.stdout.fnmatch_lines(["*x=500*", "reproduce: pytest *::test_found --dl-seed=0x*"])
+    result.stdout.fnmatch_lines(["*function-scoped fixture 'other'*"])
+
+
+def test_fixtures_of_a_module_are_made_once_and_those_of_a_test_for_each_run(pytester, run):
+    pytester.makepyfile(
+        """
+        import pytest
+        made, ended = [], []
+
+        @pytest.fixture(scope="module")
+        def shared():
+            made.append("module")
+            yield 1
+            ended.append("module")
+
+        @pytest.fixture
+        def own():
+            made.append("test")
+            yield 1
+            ended.append("test")
+
+        @pytest.mark.distlab(runs=5)
+        def test_many(shared, own, dl_seed):
+            assert not "module" in ended
+
+        def test_after(shared):
+            assert made.count("module") == 1 and made.count("test") == ended.count("test") == 5
+        """
+    )
+    run().assert_outcomes(passed=2)
+
+
+def test_a_fixture_of_a_module_that_ends_badly_is_an_error(pytester, run):
+    pytester.makepyfile(
+        """
+        import pytest
+
+        @pytest.fixture(scope="module")
+        def shared():
+            yield 1
+            raise ValueError("the end")
+
+        @pytest.mark.distlab(runs=5)
+        def test_many(shared, dl_seed):
+            pass
+        """
+    )
+    result = run()
+    result.assert_outcomes(passed=1, errors=1)
+    result.stdout.fnmatch_lines(["*ValueError: the end*"])
+
+
+def test_a_run_under_faults_is_all_it_takes(pytester, run):
+    """Of faults that distlab draws itself, too, the least is shown, and nothing of distlab's inside."""
+    pytester.makepyfile(
+        """
+        import distlab as dl, pytest
+
+        @pytest.mark.distlab(runs=200)
+        def test_survives(dl_seed):
+            dl.endure(dl.Raft(5, seed=dl_seed, mutant="no_log_check"), until="4s")
+        """
+    )
+    result = run("--dl-artifacts=kept")
+    result.assert_outcomes(failed=1)
+    text = str(result.stdout)
+    least = text[text.index("dl.Plan(") : text.index("kept in")]
+    assert 3 < least.count("\n") <= 12 and "ordeal.py" not in text
+    (folder,) = (pytester.path / "kept").iterdir()
+    script = pytester.runpython(folder / "replay.py")
+    assert script.ret == 1 and "InvariantViolation" in str(script.stderr)
+
+
+def test_skips_errors_and_expected_failures_are_what_they_were(pytester, run):
+    pytester.makepyfile(
+        """
+        import pytest
+
+        def test_skips(dl_seed):
+            pytest.skip("no")
+
+        @pytest.mark.xfail(strict=True)
+        @pytest.mark.distlab(runs=5)
+        def test_fails(dl_seed):
+            assert False
+
+        @pytest.fixture
+        def broken():
+            raise ValueError
+
+        def test_errs(broken, dl_seed):
+            pass
+        """
+    )
+    run().assert_outcomes(skipped=1, xfailed=1, errors=1)
+
+
+def test_a_seed_that_skips_or_passes_does_not_end_the_others(pytester, run):
+    pytester.makepyfile(
+        """
+        import pytest
+        seeds = {}
+
+        def count(name):
+            seeds[name] = seeds.get(name, 0) + 1
+            return seeds[name]
+
+        @pytest.mark.distlab(runs=9)
+        def test_skips_and_fails(dl_seed):
+            if count("fails") != 5:
+                pytest.skip("no leader")
+            assert False
+
+        @pytest.mark.distlab(runs=9)
+        def test_skips_and_passes(dl_seed):
+            if count("passes") != 5:
+                pytest.skip("no leader")
+
+        @pytest.mark.distlab(runs=9)
+        def test_skips(dl_seed):
+            count("skips")
+            pytest.skip("no leader")
+
+        @pytest.mark.xfail(strict=True)
+        @pytest.mark.distlab(runs=9)
+        def test_known_bug(dl_seed):
+            assert count("known") < 5
+
+        @pytest.mark.xfail(strict=True)
+        @pytest.mark.distlab(runs=9)
+        def test_bug_that_is_gone(dl_seed):
+            count("gone")
+
+        @pytest.mark.xfail
+        @pytest.mark.distlab(runs=9)
+        def test_bug_that_may_be_gone(dl_seed):
+            count("maybe")
+
+        @pytest.fixture
+        def broken():
+            count("broken")
+            raise ValueError
+
+        @pytest.mark.distlab(runs=9)
+        def test_errs(broken, dl_seed):
+            pass
+
+        def test_all():
+            assert list(seeds.values()) == [5, 9, 9, 5, 9, 9, 1]
+        """
+    )
+    result = run("-rA")
+    result.assert_outcomes(failed=2, passed=2, skipped=1, xfailed=1, xpassed=1, errors=1)
+    result.stdout.fnmatch_lines(["FAILED *::test_skips_and_fails*", "FAILED *::test_bug_that_is_gone*"])
+
+
+def test_nonsense_is_refused(pytester, run):
+    pytester.makepyfile("import pytest\n\n@pytest.mark.distlab(runs=0)\ndef test_none(dl_seed): pass\n")
+    assert run().ret != 0
+    for option in ("--dl-runs=0", "--dl-seed=-1", "--dl-seed=x"):
+        assert run(option).ret == 4
+
+
+def test_a_failure_is_reported_from_another_folder_than_the_rootdir(pytester, monkeypatch):
+    pytester.makeini("[pytest]")
+    (pytester.mkdir("tests") / "test_it.py").write_text("def test_it(dl_seed):\n    assert not dl_seed")
+    monkeypatch.chdir(pytester.path / "tests")
+    result = pytester.runpytest("-p", "no:xdist")
+    result.stdout.fnmatch_lines(["reproduce: pytest test_it.py::test_it --dl-seed=0x*"])

@@ -1,0 +1,27 @@
+"""What was written against a released version keeps running, and what it saved opens, whole."""
+
+import subprocess
+import sys
+
+import pytest
+
+from support.paths import RELEASES
+
+RELEASED = sorted(path for path in RELEASES.iterdir() if path.is_dir())
+
+
+def run(script):
+    ran = subprocess.run(
+        [sys.executable, script.name], cwd=script.parent, capture_output=True, text=True, timeout=600, check=False
+    )
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
+@pytest.mark.parametrize("version", RELEASED, ids=lambda path: path.name)
+def test_everything_saved_opens_whole(version):
+    run(version / "open.py")
+
+
+@pytest.mark.parametrize("version", RELEASED, ids=lambda path: path.name)
+def test_programs_keep_running(version):
+    run(version / "api.py")

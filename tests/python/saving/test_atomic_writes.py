@@ -1,0 +1,183 @@
+"""A file is replaced only when its new content is complete."""
+
+import ast
+import os
+import re
+import signal
+import stat
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+import distlab as dl
+from distlab import _saved, notebooks
+from support.paths import ROOT
+
+resource = pytest.importorskip("resource")
+
+PACKAGE = Path(dl.__file__).parent
+SOURCES = ROOT / "src"
+
+
+@contextmanager
+def disk_full_at(size):
+    handler = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    before = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (size, before[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+        signal.signal(signal.SIGXFSZ, handler)
+
+
+@cache
+def raft():
+    cluster = dl.Raft(3, seed=1, trace="full")
+    cluster.workload(2, rate=50, until="0.4s")
+    return cluster.run(until="0.5s")
+
+
+def pages():
+    return dl.memory.generators.uniform(500, pages=2**30)
+
+
+WRITERS = {
+    "history.jsonl": lambda path: raft().history.to_jsonl(path),
+    "history.edn": lambda path: raft().history.to_edn(path),
+    "trace.jsonl": lambda path: raft().trace.to_jsonl(path),
+    "shiviz.log": lambda path: raft().trace.to_shiviz(path),
+    "perfetto.json": lambda path: raft().trace.to_perfetto(path),
+    "spacetime.html": lambda path: dl.spacetime(raft()).to_html(path),
+    "cluster.save": lambda path: raft().save(path),
+    "plan.json": lambda path: dl.Raft(3).nemesis("crash", until="9s").save(path),
+    "goroutines.save": lambda path: dl.Goroutines("func main() {}").save(path),
+    "lackey.txt": lambda path: dl.memory.MemoryTrace(pages()).save(path),
+    "lackey.gz": lambda path: dl.memory.MemoryTrace(pages()).save(path),
+    "requests.zst": lambda path: dl.memory.RequestTrace(pages()).save(path),
+}
+
+
+@pytest.mark.parametrize("name", WRITERS)
+def test_a_full_disk_leaves_the_earlier_file(name, tmp_path):
+    path = tmp_path / name
+    WRITERS[name](path)
+    earlier = path.read_bytes()
+    with pytest.raises(OSError, match=re.escape(name)), disk_full_at(len(earlier) // 2):
+        WRITERS[name](path)
+    assert path.read_bytes() == earlier
+    assert list(tmp_path.iterdir()) == [path]
+
+
+def test_a_full_disk_leaves_a_changed_notebook(tmp_path):
+    mine = tmp_path / min(it.name for it in (PACKAGE / "notebooks").glob("*.ipynb"))
+    mine.write_text("mine")
+    with pytest.raises(OSError, match=mine.name), disk_full_at(100):
+        notebooks.copy(tmp_path, force=True)
+    assert [it.read_text() for it in tmp_path.iterdir()] == ["mine"]
+
+
+def test_ctrl_c_leaves_the_earlier_file(tmp_path):
+    def interrupted(path):
+        with _saved.replacing(path) as draft:
+            draft.write_text("half")
+            raise KeyboardInterrupt
+
+    (tmp_path / "a").write_text("earlier")
+    with pytest.raises(KeyboardInterrupt):
+        interrupted(tmp_path / "a")
+    assert [it.read_text() for it in tmp_path.iterdir()] == ["earlier"]
+
+
+@pytest.mark.parametrize("name", ["history.jsonl", "lackey.txt"])
+def test_links_permissions_and_pipes_are_kept(name, tmp_path):
+    target, link = tmp_path / "target", tmp_path / "link"
+    target.touch(0o600)
+    link.symlink_to(target)
+    WRITERS[name](link)
+    assert link.is_symlink()
+    assert stat.S_IMODE(target.stat().st_mode) == 0o600
+    read, write = os.pipe()
+    WRITERS[name](f"/dev/fd/{write}")
+    os.close(write)
+    with open(read, "rb") as pipe:
+        assert pipe.read() == target.read_bytes()
+
+
+def square(seed):
+    return seed * seed
+
+
+def kept_sweep(path):
+    with ThreadPoolExecutor(1) as pool:
+        return dl.sweep(square, seeds=20, keep=path, executor=pool)["value"].tolist()
+
+
+@pytest.mark.parametrize("size", [0, 30, 400])
+def test_a_sweep_goes_on_after_a_full_disk(size, tmp_path):
+    with pytest.raises(OSError, match="too large"), disk_full_at(size):
+        kept_sweep(tmp_path / "runs")
+    assert kept_sweep(tmp_path / "runs") == [it * it for it in range(20)]
+
+
+@pytest.mark.parametrize("text", ['{"for', '{"format": "distlab sweep 1", "dis'])
+def test_a_sweep_whose_first_line_was_cut_short_starts_again(text, tmp_path):
+    (tmp_path / "runs").write_text(text)
+    assert len(kept_sweep(tmp_path / "runs")) == 20
+
+
+def test_a_sweep_does_not_overwrite_another_file_of_one_line(tmp_path):
+    (tmp_path / "notes").write_text("my notes")
+    with pytest.raises(dl.SaveFileError):
+        kept_sweep(tmp_path / "notes")
+    assert (tmp_path / "notes").read_text() == "my notes"
+
+
+# --- no writer bypasses `replacing` -------------------------------------------------------------------------
+
+WRITING = re.compile(
+    r"\.(write_text|write_bytes|savefig|tofile|to_csv|to_parquet|write_csv|write_parquet|write_table|truncate)$"
+    r"|^shutil\.(copy\w*|move)$|^(copyfile|copy2)$|^np\.save\w*$|^os\.open$|^_core\.\w+_save$"
+)
+
+DIRECT = {
+    ("_saved.py", "draft.open"): "syncs the draft",
+    ("experiments/_done.py", "self._path.open"): "appends the rows of a sweep",
+    ("experiments/_workers.py", "os.fdopen"): "a pipe",
+    ("judging/verdict.py", "figure.savefig"): "to memory",
+    ("widgets/_picture.py", "figure.savefig"): "to memory",
+}
+
+
+def direct_writes(node):
+    """Yields the calls that write a file outside of a `with replacing(...)` block."""
+    if isinstance(node, ast.With) and any(ast.unparse(it).startswith("replacing(") for it in node.items):
+        return
+    if isinstance(node, ast.Call):
+        name = ast.unparse(node.func)
+        given = [*node.args, *(it.value for it in node.keywords if it.arg == "mode")]
+        modes = [it.value for it in given if isinstance(it, ast.Constant) and isinstance(it.value, str)]
+        opens = name.endswith("open") and any(re.fullmatch(r"[rbt]*[wax+][bt+]*", it) for it in modes)
+        if opens or WRITING.search(name):
+            yield name
+    for child in ast.iter_child_nodes(node):
+        yield from direct_writes(child)
+
+
+def test_every_python_writer_replaces_its_file_atomically():
+    found = {
+        (path.relative_to(PACKAGE).as_posix(), name)
+        for path in PACKAGE.rglob("*.py")
+        for name in direct_writes(ast.parse(path.read_text(encoding="utf-8")))
+    }
+    assert found == set(DIRECT), "write files with write_whole, written or replacing of distlab._saved"
+
+
+def test_rust_writes_only_to_drafts_of_memory_traces():
+    writing = re.compile(r"File::(create|options)|OpenOptions|\bfs::(write|copy)\b|Sink::(create|in_place)")
+    code = {path: path.read_text(encoding="utf-8").split("#[cfg(test)]")[0] for path in SOURCES.rglob("*.rs")}
+    found = {path.relative_to(SOURCES).as_posix() for path, text in code.items() if writing.search(text)}
+    assert found == {"machines/memory/reference/stream.rs", "py/tools/memory/reference.rs"}

@@ -1,0 +1,1 @@
+"""Code that several test modules share. pytest puts the parent folder on ``sys.path``."""

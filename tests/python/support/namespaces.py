@@ -1,0 +1,15 @@
+"""The public namespaces of the package."""
+
+NAMESPACES = (
+    "",
+    "clocks",
+    "concurrency",
+    "hashing",
+    "mapreduce",
+    "memory",
+    "memory.generators",
+    "memory.paging",
+    "plot",
+    "specs",
+    "widgets",
+)

@@ -1,0 +1,227 @@
+"""Pictures in a real JupyterLab: a kernel, anywidget and Chromium, all on loopback."""
+
+import contextlib
+import json
+import secrets
+import sys
+import urllib.request
+
+import pytest
+
+from support.pictures import PATIENCE, free_port, launched, served, wait_until
+
+for needed in ("jupyterlab", "ipykernel", "anywidget"):
+    pytest.importorskip(needed)
+
+CELLS = [
+    "import distlab as dl\n"
+    'raft = dl.Raft(3, seed=7, trace="full", network=dl.Network(latency="5ms"))\n'
+    'show = dl.player(raft, until="0.5s", title="played")\nshow',
+    "show",
+    'dl.spacetime(raft.fork().run(until="0.4s"), title="drawn")',
+]
+
+DIAGRAM = ".dlst:not(.dlpl)"
+
+PLAYER = "() => [...document.querySelectorAll('*')].filter((it) => it.player)"
+
+
+def notebook(path):
+    cells = [
+        {"cell_type": "code", "id": f"c{i}", "execution_count": None, "metadata": {}, "outputs": [], "source": it}
+        for i, it in enumerate(CELLS)
+    ]
+    kernel = {"kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"}}
+    path.write_text(json.dumps({"cells": cells, "metadata": kernel, "nbformat": 4, "nbformat_minor": 5}))
+
+
+@contextlib.contextmanager
+def lab(folder):
+    """A JupyterLab in a folder, with settings of its own; its address. It and its kernels end with the test."""
+    port, token = free_port(), secrets.token_hex(16)
+    options = ["--no-browser", "--ip=127.0.0.1", f"--port={port}", "--ServerApp.port_retries=0", "--allow-root"]
+    options += [f"--IdentityProvider.token={token}", f"--ServerApp.root_dir={folder}", "--LabApp.news_url=None"]
+    options += ["--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]
+    homes = {
+        "JUPYTER_CONFIG_DIR": "config",
+        "JUPYTERLAB_SETTINGS_DIR": "settings",
+        "JUPYTERLAB_WORKSPACES_DIR": "spaces",
+    }
+    homes |= {"JUPYTER_RUNTIME_DIR": "runtime", "JUPYTER_DATA_DIR": "data", "IPYTHONDIR": "ipython"}
+    own = {name: str(folder.parent / it) for name, it in homes.items()}
+    address = f"http://127.0.0.1:{port}"
+    with served([sys.executable, "-m", "jupyterlab", *options], f"{address}/api?token={token}", folder.parent, **own):
+        yield f"{address}/lab/tree/notebook.ipynb?token={token}"
+
+
+class Lab:
+    """A page of JupyterLab with the notebook, all of whose cells have run."""
+
+    def __init__(self, page, url):
+        from playwright.sync_api import TimeoutError as TooLate
+
+        self.page, self.errors, self.too_late = page, [], TooLate
+        self.token = url.rpartition("token=")[2]
+        page.set_default_timeout(PATIENCE * 1000)
+        page.on("pageerror", lambda it: self.errors.append(str(it)))
+        page.goto(url)
+        self.run()
+
+    def run(self):
+        self.page.wait_for_selector(".jp-Notebook .jp-CodeCell")
+        self.page.wait_for_selector("text=/\\| Idle/")
+        for _ in range(6):  # what is asked of a kernel that is about to connect may be lost
+            self.page.get_by_role("menuitem", name="Run", exact=True).click()
+            # By its text: not every version gives the items of a menu a role.
+            self.page.locator(".lm-Menu-itemLabel").get_by_text("Run All Cells", exact=True).click()
+            with contextlib.suppress(self.too_late):
+                self.page.wait_for_selector(".dlpl", timeout=20_000)
+                break
+        for view in range(2):
+            self.page.locator(".dlpl").nth(view).wait_for(state="attached")
+        self.page.locator(DIAGRAM).wait_for(state="attached")
+        self.page.locator(".dlpl").first.scroll_into_view_if_needed()
+
+    def ask(self, script, view=0):
+        """What an expression gives for one of the views of the player, as ``p``."""
+        return self.page.evaluate(f"(view) => {{ const p = ({PLAYER})()[view].player; return {script}; }}", view)
+
+    def until(self, script, view=0):
+        self.page.wait_for_function(f"(view) => {{ const p = ({PLAYER})()[view].player; return {script}; }}", arg=view)
+
+    def click_node(self, node):
+        x, y = self.ask(f"(({{ x, y }}) => [x, y])(p.ring.nodes[{node}])")
+        self.page.locator(".dlpl .dlst-stage canvas").first.click(position={"x": x, "y": y})
+
+
+@pytest.fixture(scope="module")
+def opened(tmp_path_factory):
+    """The notebook in JupyterLab, in a window; both close at the end."""
+    folder = tmp_path_factory.mktemp("lab") / "root"
+    folder.mkdir()
+    notebook(folder / "notebook.ipynb")
+    with launched() as browser, lab(folder) as url:
+        context = browser.new_context(viewport={"width": 1400, "height": 1000})
+        found = Lab(context.new_page(), url)
+        found.folder = folder
+        yield found
+        context.close()
+
+
+def test_it_plays_steps_back_and_a_click_asks_the_kernel(opened):
+    opened.ask("(p.head.seek(0.3), p.invalidate(), 0)")
+    opened.page.locator(".dlpl .dlst-stage canvas").first.focus()
+    opened.page.keyboard.press("Space")
+    opened.until("p.head.time > 0.31")
+    opened.page.keyboard.press("Space")
+    before = opened.ask("p.head.position")
+    opened.page.keyboard.press("ArrowLeft")
+    assert opened.ask("p.head.position") == before - 1
+    opened.click_node(0)
+    opened.page.locator(".dlpl-verbs button", has_text="crash").first.click()
+    opened.until("p.data.branches.length === 2 && p.head.branch === 1")
+    assert opened.ask("p.data.branches[1].name") == "crash n0"
+    assert opened.ask("p.ring.recording.stateOf(0, 1).up") is False
+    opened.until("p.data.branches.length === 2", view=1)
+    assert opened.ask("p.head.branch", view=1) == 0  # two views of one player are in two places
+    assert opened.errors == []
+
+
+@pytest.mark.parametrize("light", ["true", "false"])
+def test_details_stand_beside_their_names(opened, light):
+    opened.page.evaluate("(light) => { document.body.dataset.jpThemeLight = light; }", light)
+    opened.click_node(0)
+    tip, panel = opened.page.locator(".dlpl .dlst-tip dl").first, opened.page.locator(".dlpl-facts").first
+    assert len(side_by_side(tip)) > 4
+    assert len(side_by_side(panel)) > 4
+    diagram = opened.page.locator(f"{DIAGRAM} canvas")
+    diagram.scroll_into_view_if_needed()
+    x, y = opened.page.evaluate(
+        """() => {
+          const { diagram: d } = [...document.querySelectorAll('*')].find((it) => it.diagram).diagram;
+          return [d.px(d.x[d.marked[0][0]]), d.y(0)];
+        }"""
+    )
+    diagram.hover(position={"x": x, "y": y})
+    assert "Lamport" in side_by_side(opened.page.locator(f"{DIAGRAM} .dlst-tip dl"))
+    opened.page.locator(".dlpl").first.scroll_into_view_if_needed()
+
+
+def side_by_side(pairs):
+    """The names of details, each of which has its value on its right and the next name below it."""
+    found = pairs.evaluate(
+        "(it) => [...it.children].map((each) => [each.innerText, ...Object.values(each.getBoundingClientRect().toJSON())])"
+    )
+    names, values = found[::2], found[1::2]
+    for (name, x, y, width, height, *_), (_, value_x, value_y, *_) in zip(names, values, strict=True):
+        assert value_x >= x + width, name
+        assert y - 1 <= value_y < y + height, name
+    assert [it[2] for it in names] == sorted(it[2] for it in names)
+    assert len({it[1] for it in names}) == 1
+    return [it[0] for it in names]
+
+
+def test_the_wheel_scrolls_past_a_diagram(opened):
+    diagram = opened.page.locator(f"{DIAGRAM} canvas")
+    diagram.scroll_into_view_if_needed()
+    before = diagram.bounding_box()["y"]
+    diagram.hover(position={"x": 300, "y": 90})
+    opened.page.mouse.wheel(0, -200)
+    opened.page.wait_for_function(
+        "([before]) => [...document.querySelectorAll('*')].find((it) => it.diagram).getBoundingClientRect().y > before + 100",
+        arg=[before],
+    )
+    opened.page.locator(".dlpl").first.scroll_into_view_if_needed()
+
+
+def test_it_is_dark_where_jupyterlab_is(opened):
+    opened.page.evaluate("document.body.dataset.jpThemeLight = 'false'")
+    opened.until("p.ring.dark")
+    opened.page.evaluate("document.body.dataset.jpThemeLight = 'true'")
+    opened.until("!p.ring.dark")
+
+
+def test_a_reload_shows_the_same_players_again(opened):
+    opened.page.reload()
+    opened.run()
+    assert opened.ask("p.data.branches.length") >= 1
+    assert opened.errors == []
+
+
+PICTURE, COMPLAINT = ".jp-OutputArea-child img", "text=/Error displaying widget|Loading widget/"
+
+
+def seen(page, selector):
+    """How many of what is in a notebook can be seen, whatever part of it is in view."""
+    return page.locator(selector).evaluate_all("(all) => all.filter((it) => it.getClientRects().length).length")
+
+
+def test_a_saved_notebook_shows_still_pictures_without_its_kernel(opened):
+    page = opened.page
+    assert seen(page, ".dlst") == 3
+    assert seen(page, PICTURE) == 0
+    page.keyboard.press("Control+s")
+    path = opened.folder / "notebook.ipynb"
+    wait_until(lambda: pictures(path) == 3)
+    address, token = page.url.split("/lab/")[0], opened.token
+    with urllib.request.urlopen(f"{address}/api/kernels?token={token}") as reply:
+        (kernel,) = json.load(reply)
+    order = urllib.request.Request(f"{address}/api/kernels/{kernel['id']}?token={token}", method="DELETE")
+    urllib.request.urlopen(order).close()
+    # What somebody else has written is not trusted: it shows no widgets and runs no scripts.
+    other = json.loads(path.read_text())
+    other["cells"][0]["source"] = "# written by a colleague"
+    (opened.folder / "other.ipynb").write_text(json.dumps(other))
+    for name in ("notebook", "other"):
+        page.goto(f"{address}/lab/tree/{name}.ipynb?reset&token={token}")  # in a workspace without others
+        page.wait_for_selector("text=/\\| Idle/")
+        wait_until(lambda: seen(page, PICTURE) == 3 and seen(page, COMPLAINT) == 0)
+        assert seen(page, ".dlst") == 0
+        assert page.locator(PICTURE).first.evaluate("(it) => it.naturalWidth") > 300
+    assert opened.errors == []
+
+
+def pictures(path):
+    """How many pictures a saved notebook holds."""
+    cells = json.loads(path.read_text())["cells"]
+    return sum("image/png" in it.get("data", {}) for cell in cells for it in cell["outputs"])

@@ -1,0 +1,94 @@
+"""Pictures in a real Marimo: its server, its page and Chromium, all on loopback."""
+
+import contextlib
+import sys
+
+import pytest
+
+from support.pictures import PATIENCE, free_port, launched, served
+
+for needed in ("marimo", "anywidget"):
+    pytest.importorskip(needed)
+
+NOTEBOOK = """
+import marimo
+
+app = marimo.App()
+
+
+@app.cell
+def _():
+    import distlab as dl
+    raft = dl.Raft(3, seed=7, trace="full", network=dl.Network(latency="5ms"))
+    dl.player(raft, until="0.5s", title="played")
+    return (dl, raft)
+
+
+@app.cell
+def _(dl, raft):
+    dl.spacetime(raft.fork().run(until="0.4s"), title="drawn")
+    return
+
+
+if __name__ == "__main__":
+    app.run()
+"""
+
+
+@contextlib.contextmanager
+def marimo(folder):
+    """The notebook as Marimo serves it; its address. The server ends with the test."""
+    (folder / "notebook.py").write_text(NOTEBOOK, encoding="utf-8")
+    port = free_port()
+    options = ["--headless", "--host", "127.0.0.1", "--port", str(port), "--no-token"]
+    command = [sys.executable, "-m", "marimo", "run", "notebook.py", *options]
+    address = f"http://127.0.0.1:{port}/"
+    with served(command, address, folder, HOME=str(folder), MARIMO_SKIP_UPDATE_CHECK="1"):
+        yield address
+
+
+@pytest.fixture(scope="module")
+def page(tmp_path_factory):
+    """The notebook in a window that asks nobody but its server."""
+    with launched() as browser, marimo(tmp_path_factory.mktemp("marimo")) as address:
+        context = browser.new_context(viewport={"width": 1200, "height": 1600})
+        context.route("**/*", lambda it: it.continue_() if it.request.url.startswith(address) else it.abort())
+        found = context.new_page()
+        found.set_default_timeout(PATIENCE * 1000)
+        found.goto(address)
+        for title in ("played", "drawn"):
+            found.locator(".dlst-title", has_text=title).wait_for()
+        yield found
+        context.close()
+
+
+NODE = """() => {
+  const all = (root) => [...root.querySelectorAll("*")].flatMap((it) => [it, ...(it.shadowRoot ? all(it.shadowRoot) : [])]);
+  const { x, y } = all(document).find((it) => it.player).player.ring.nodes[0];
+  return { x, y };
+}"""
+
+
+def test_details_stand_beside_their_names(page):
+    page.locator(".dlpl .dlst-stage canvas").first.click(position=page.evaluate(NODE))
+    places = page.locator(".dlpl-facts").first.evaluate(
+        "(it) => [...it.children].map((each) => each.getBoundingClientRect().toJSON())"
+    )
+    assert len(places) > 8
+    for name, value in zip(places[::2], places[1::2], strict=True):
+        assert value["x"] >= name["right"]
+        assert name["y"] - 1 <= value["y"] < name["bottom"]
+
+
+def ground(page):
+    """How bright each picture's ground is, from 0 to 1."""
+    found = page.locator(".dlst").evaluate_all("(all) => all.map((it) => getComputedStyle(it).backgroundColor)")
+    return [sum(int(it) for it in colour[4:-1].split(",")[:3]) / 765 for colour in found]
+
+
+def test_they_are_dark_where_marimo_is(page):
+    assert min(ground(page)) > 0.9
+    page.evaluate("document.body.classList.replace('light', 'dark') || document.body.classList.add('dark')")
+    page.wait_for_function("getComputedStyle(document.body).backgroundColor !== 'rgb(255, 255, 255)'")
+    page.wait_for_timeout(300)
+    assert max(ground(page)) < 0.3

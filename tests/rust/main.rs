@@ -1,0 +1,21 @@
+//! The tests that use the crates from outside, with a module for each area: `cargo test --test rust raft::`.
+//!
+//! They are one binary, so that the engine is instantiated and linked once.
+#![allow(missing_docs)]
+mod commitment;
+mod concurrency_control;
+mod dynamo;
+mod gfs;
+mod map_reduce;
+mod mutual_exclusion;
+mod pbft;
+mod raft;
+mod replication;
+mod shared;
+mod shared_memory;
+mod snapshot;
+mod spanner;
+mod tidy;
+mod timekeeping;
+mod truetime;
+mod world;

@@ -1,0 +1,647 @@
+//! The style of this repository, as a test. A rule looks at one file and says what is wrong with it; every
+//! rule is also tried on a made-up bad file, which it must reject, and on a good one, which it must not.
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+const LONGEST_FILE: usize = 1_000;
+const LONGEST_FUNCTION: usize = 70;
+
+/// The crates of the house, a floor a line, lowest first. A crate knows only those of lower floors; tests may know all.
+const FLOORS: [&[&str]; 9] = [
+    &["derive"],
+    &["data"],
+    &["sim"],
+    &["machines", "scheduler"],
+    &["protocols", "golang", "causality", "consistency", "explore", "plans"],
+    &["interleavings"],
+    &["py-border"],
+    &["py-tools", "py-cluster"],
+    &["distlab", "union-tests"],
+];
+
+/// The modules and folders of the Python package by the same rule; in one folder all may know each other.
+const PACKAGE: [&[&str]; 15] = [
+    &["_above", "_core", "_lazy", "_moved", "_shared_lists"],
+    &["errors"],
+    &["_room"],
+    &["_extras", "_saved", "_set_warnings", "_sorted_sets", "units"],
+    &["_checked", "_setting", "_watchdog", "notebooks"],
+    &["_arguments", "distributions", "frames"],
+    &["arrow", "clocks"],
+    &["concurrency", "hashing", "judging", "mapreduce", "memory"],
+    &["exploring"],
+    &["cluster"],
+    &["systems"],
+    &["experiments"],
+    &["plot"],
+    &["widgets"],
+    &["__init__", "__main__"],
+];
+
+const RULES: [Rule; 9] = [
+    floors,
+    package_floors,
+    python_only_in_py,
+    ordered_collections,
+    long_functions,
+    long_files,
+    says_what_it_is_for,
+    unfinished,
+    places_of_one_machine,
+];
+
+type Rule = fn(&File) -> Vec<String>;
+
+/// A file of the repository; its path is relative to the root, with forward slashes.
+struct File {
+    path: String,
+    text: String,
+}
+
+impl File {
+    fn new(path: &str, text: &str) -> Self {
+        Self { path: path.to_owned(), text: text.to_owned() }
+    }
+    fn is_rust(&self) -> bool {
+        self.path.ends_with(".rs")
+    }
+    fn is_python(&self) -> bool {
+        self.path.ends_with(".py")
+    }
+    /// Whether it belongs to the bindings.
+    fn is_binding(&self) -> bool {
+        self.path.starts_with("src/py/")
+    }
+    fn complaint(&self, line: usize, what: &str) -> String {
+        format!("{}:{}: {what}", self.path, line + 1)
+    }
+}
+
+// --- the rules -------------------------------------------------------------------------------------------
+
+/// A crate depends on crates of lower floors only.
+fn floors(file: &File) -> Vec<String> {
+    let Some((_, name)) = file.text.split_once("\nname = \"").filter(|_| file.path.ends_with("Cargo.toml"))
+    else {
+        return vec![];
+    };
+    let own = name.split('"').next().unwrap_or_default();
+    let floor = |name: &str| {
+        let short = name.strip_prefix("distlab-").unwrap_or(name);
+        FLOORS.iter().position(|floor| floor.contains(&short))
+    };
+    let Some(own_floor) = floor(own) else { return vec![file.complaint(0, "a crate on no floor")] };
+    let mut section = "";
+    let mut complaints = vec![];
+    for (number, line) in file.text.lines().enumerate() {
+        if line.starts_with('[') {
+            section = line;
+        }
+        let other = line.split(['.', ' ', '=']).next().unwrap_or_default();
+        let lower = floor(other).is_none_or(|it| it < own_floor);
+        if section == "[dependencies]" && other.starts_with("distlab-") && !lower {
+            complaints.push(file.complaint(number, &format!("`{own}` must not know `{other}`")));
+        }
+    }
+    complaints
+}
+
+/// A module of the Python package imports lower floors only, in its functions and for types too. What it offers of a
+/// higher one, `_above.py` finds by name.
+fn package_floors(file: &File) -> Vec<String> {
+    let Some(own) = module(file) else { return vec![] };
+    let top = |name: &str| name.split('/').next().unwrap_or_default().to_owned();
+    let floor = |name: &str| PACKAGE.iter().position(|floor| floor.contains(&name));
+    let Some(own_floor) = floor(&top(own)) else { return vec![file.complaint(0, "a module on no floor")] };
+    let mut complaints = vec![];
+    for import in package_imports(file) {
+        for other in if import.module.is_empty() { import.names } else { vec![import.module] } {
+            let other = top(&other);
+            if other != top(own) && floor(&other).is_none_or(|it| it >= own_floor) {
+                let what = format!("`{own}` must not know `{other}`: see _above.py");
+                complaints.push(file.complaint(import.line, &what));
+            }
+        }
+    }
+    complaints
+}
+
+/// Only `py` knows that there is a Python.
+fn python_only_in_py(file: &File) -> Vec<String> {
+    if !file.is_rust() || file.is_binding() {
+        return vec![];
+    }
+    forbid_words(file, &code(&file.text), &["pyo3", "numpy"], "belongs to `py`")
+}
+
+/// The core iterates in one order on every machine, and its only clock is the simulated one; `py` looks at the
+/// wall clock to notice Ctrl-C.
+fn ordered_collections(file: &File) -> Vec<String> {
+    let words = ["HashMap", "HashSet", "RandomState", "Instant", "SystemTime"];
+    if !file.path.starts_with("src/") || !file.is_rust() || file.is_binding() {
+        vec![]
+    } else {
+        forbid_words(file, &code(&file.text), &words, "is not deterministic")
+    }
+}
+
+fn long_functions(file: &File) -> Vec<String> {
+    let functions = match () {
+        () if file.is_rust() => rust_functions(&code(&file.text)),
+        () if file.is_python() => python_functions(&file.text),
+        () => vec![],
+    };
+    functions
+        .into_iter()
+        .filter(|(_, length)| *length > LONGEST_FUNCTION)
+        .map(|(line, length)| {
+            file.complaint(line, &format!("a function of {length} lines (at most {LONGEST_FUNCTION})"))
+        })
+        .collect()
+}
+
+fn long_files(file: &File) -> Vec<String> {
+    let length = file.text.lines().count();
+    if (file.is_rust() || file.is_python()) && length > LONGEST_FILE {
+        return vec![
+            file.complaint(length - 1, &format!("a file of {length} lines (at most {LONGEST_FILE})")),
+        ];
+    }
+    vec![]
+}
+
+/// A file of the crate or of the package opens with what it is for.
+fn says_what_it_is_for(file: &File) -> Vec<String> {
+    let opening: &[&str] = match () {
+        () if file.is_rust() && file.path.starts_with("src/") => &["//!"],
+        () if file.is_python() && file.path.starts_with("python/") => &["\"\"\"", "r\"\"\""],
+        () => return vec![],
+    };
+    if opening.iter().any(|it| file.text.starts_with(it)) {
+        return vec![];
+    }
+    vec![file.complaint(0, "does not open with what it is for")]
+}
+
+fn unfinished(file: &File) -> Vec<String> {
+    // Written in halves, so that this file passes its own rule.
+    let words = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("X", "XX")];
+    let calls = [
+        concat!("todo", "!"),
+        concat!("unimplemented", "!"),
+        concat!("db", "g!"),
+        concat!("breakpoint", "()"),
+    ];
+    let mut complaints = forbid_words(file, &file.text, &words, "marks something unfinished");
+    complaints.extend(forbid_words(file, &file.text, &calls, "marks something unfinished"));
+    complaints
+}
+
+/// Nothing hangs on one machine's folders or on one mirror of a package registry.
+fn places_of_one_machine(file: &File) -> Vec<String> {
+    let folders =
+        [concat!("/ho", "me/"), concat!("/ro", "ot/"), concat!("/Us", "ers/"), concat!("/wo", "rk/")];
+    let hosts = [
+        concat!("py", "pi.org"),
+        concat!("crates", ".io"),
+        concat!("npm", "js."),
+        concat!("python", "hosted"),
+    ];
+    let here = env!("CARGO_MANIFEST_DIR");
+    let places: Vec<&str> = folders.into_iter().chain(hosts).chain([here]).collect();
+    forbid(file, &file.text, &places, "is a place of one machine", |_| true)
+}
+
+/// Every folder or file beside the registry is named in it.
+fn unregistered(registry: &str, protocols: &[String]) -> Vec<String> {
+    let registry = code(registry);
+    let named = |name: &str| registry.match_indices(name).any(|(at, _)| is_word(&registry, at, name));
+    protocols
+        .iter()
+        .filter(|name| !named(name))
+        .map(|name| format!("protocol `{name}` is not registered"))
+        .collect()
+}
+
+/// Modules of the Python package that import each other in a circle, other than for types; and those that import them.
+fn circles(files: &[File]) -> Vec<String> {
+    let modules: BTreeSet<&str> = files.iter().filter_map(module).collect();
+    let needs = |file: &File| -> Vec<String> {
+        let imports = package_imports(file).into_iter().filter(|it| !it.for_types);
+        let found = imports.flat_map(|import| {
+            let inside =
+                |name: &String| format!("{}/{name}", import.module).trim_start_matches('/').to_owned();
+            let name = |it| Some(inside(it)).filter(|it| modules.contains(it.as_str()));
+            import.names.iter().map(|it| name(it).unwrap_or(import.module.clone())).collect::<Vec<_>>()
+        });
+        found.collect()
+    };
+    let mut waiting: BTreeMap<&str, Vec<String>> =
+        files.iter().filter_map(|file| Some((module(file)?, needs(file)))).collect();
+    let mut left = usize::MAX;
+    while waiting.len() < left {
+        left = waiting.len();
+        let before: BTreeSet<String> = waiting.keys().map(|&it| it.to_owned()).collect();
+        waiting.retain(|_, needs| needs.iter().any(|it| before.contains(it)));
+    }
+    waiting.keys().map(|it| format!("`{it}` is in a circle of imports, or leads to one")).collect()
+}
+
+// --- reading source --------------------------------------------------------------------------------------
+
+/// Which module of the Python package a file is: `judging/history`; a folder is what its `__init__` holds.
+fn module(file: &File) -> Option<&str> {
+    let path = file.path.strip_prefix("python/distlab/")?.strip_suffix(".py")?;
+    Some(path.strip_suffix("/__init__").unwrap_or(path))
+}
+
+/// `from ..judging import history`: a module as [`module`] names it, or nothing for the package itself, and names in it.
+struct Import {
+    line: usize,
+    module: String,
+    names: Vec<String>,
+    for_types: bool,
+}
+
+/// What a file of the Python package imports from there.
+fn package_imports(file: &File) -> Vec<Import> {
+    let folders: Vec<&str> = file.path.split('/').skip(2).collect();
+    let (mut found, mut types) = (vec![], None);
+    for (line, text) in file.text.lines().enumerate().filter(|(_, it)| !it.trim().is_empty()) {
+        let code = text.trim_start();
+        let indent = text.len() - code.len();
+        types = types.filter(|it| indent > *it).or((code == "if TYPE_CHECKING:").then_some(indent));
+        let Some((from, names)) = code.strip_prefix("from .").and_then(|it| it.split_once(" import ")) else {
+            continue;
+        };
+        let inner = from.trim_start_matches('.');
+        let outer = &folders[..folders.len().saturating_sub(1 + from.len() - inner.len())];
+        let parts = outer.iter().copied().chain(inner.split('.').filter(|it| !it.is_empty()));
+        let names = names.split(',').filter_map(|it| it.split_whitespace().next());
+        found.push(Import {
+            line,
+            module: parts.collect::<Vec<_>>().join("/"),
+            names: names.map(str::to_owned).collect(),
+            for_types: types.is_some(),
+        });
+    }
+    found
+}
+
+fn forbid(
+    file: &File,
+    text: &str,
+    places: &[&str],
+    why: &str,
+    really: impl Fn((&str, usize, &str)) -> bool,
+) -> Vec<String> {
+    let mut complaints = Vec::new();
+    for (number, line) in text.lines().enumerate() {
+        for place in places {
+            if line.match_indices(place).any(|(at, _)| really((line, at, place))) {
+                complaints.push(file.complaint(number, &format!("`{place}` {why}")));
+            }
+        }
+    }
+    complaints
+}
+
+fn forbid_words(file: &File, text: &str, words: &[&str], why: &str) -> Vec<String> {
+    forbid(file, text, words, why, |(line, at, word)| is_word(line, at, word))
+}
+
+/// Whether what stands at `at` is `word` and not a piece of a longer one.
+fn is_word(text: &str, at: usize, word: &str) -> bool {
+    let inside = |c: char| c.is_alphanumeric() || c == '_';
+    let before = text[..at].chars().next_back().is_some_and(inside);
+    let after = word.ends_with(inside) && text[at + word.len()..].starts_with(inside);
+    !before && !after
+}
+
+fn line_of(text: &str, at: usize) -> usize {
+    text[..at].matches('\n').count()
+}
+
+/// Rust source with comments and the insides of strings blanked; every line stays where it is.
+fn code(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(first) = rest.chars().next() {
+        let length = blank_length(rest, out.chars().next_back());
+        if length == 0 {
+            out.push(first);
+            rest = &rest[first.len_utf8()..];
+        } else {
+            out.extend(rest[..length].chars().map(|c| if c == '\n' { '\n' } else { ' ' }));
+            rest = &rest[length..];
+        }
+    }
+    out
+}
+
+/// How many bytes of `rest` are a comment or a literal that starts right here; 0 if none does.
+fn blank_length(rest: &str, before: Option<char>) -> usize {
+    let in_word = before.is_some_and(|c| c.is_alphanumeric() || c == '_');
+    let to_the_end = |end: Option<usize>| end.unwrap_or(rest.len());
+    if rest.starts_with("//") {
+        return to_the_end(rest.find('\n'));
+    }
+    if rest.starts_with("/*") {
+        return to_the_end(rest.find("*/").map(|at| at + 2));
+    }
+    if rest.starts_with('"') {
+        return quoted_length(rest, '"');
+    }
+    if let Some(inside) = rest.strip_prefix('\'') {
+        // A lifetime has no closing quote right behind its first character.
+        let mut chars = inside.chars();
+        let is_literal = chars.next() == Some('\\') || chars.next() == Some('\'');
+        return if is_literal { quoted_length(rest, '\'') } else { 0 };
+    }
+    if let (false, Some(raw)) = (in_word, rest.strip_prefix("br").or(rest.strip_prefix('r'))) {
+        let fence = raw.len() - raw.trim_start_matches('#').len();
+        if raw[fence..].starts_with('"') {
+            let close = format!("\"{}", "#".repeat(fence));
+            let body = rest.len() - raw.len() + fence + 1;
+            return to_the_end(rest[body..].find(&close).map(|at| body + at + close.len()));
+        }
+    }
+    0
+}
+
+fn quoted_length(rest: &str, quote: char) -> usize {
+    let mut escaped = false;
+    for (at, c) in rest.char_indices().skip(1) {
+        match c {
+            _ if escaped => escaped = false,
+            '\\' => escaped = true,
+            _ if c == quote => return at + c.len_utf8(),
+            _ => {}
+        }
+    }
+    rest.len()
+}
+
+/// First line and length of every function with a body, from `fn` to its closing brace.
+fn rust_functions(code: &str) -> Vec<(usize, usize)> {
+    let mut found = Vec::new();
+    for (start, _) in code.match_indices("fn ").filter(|(at, _)| is_word(code, *at, "fn ")) {
+        let (mut nesting, mut braces, mut end) = (0_i32, 0_i32, None);
+        for (at, c) in code[start..].char_indices() {
+            match c {
+                '(' | '[' => nesting += 1,
+                ')' | ']' => nesting -= 1,
+                ';' if nesting == 0 && braces == 0 => break, // a signature without a body
+                '{' => braces += 1,
+                '}' => braces -= 1,
+                _ => {}
+            }
+            if c == '}' && braces <= 0 {
+                end = Some(start + at);
+                break;
+            }
+        }
+        if let Some(end) = end {
+            let first = line_of(code, start);
+            found.push((first, line_of(code, end) - first + 1));
+        }
+    }
+    found
+}
+
+/// First line and length of every function, without its docstring and the blank lines behind it.
+fn python_functions(text: &str) -> Vec<(usize, usize)> {
+    let lines: Vec<&str> = text.lines().collect();
+    let indent = |line: &str| line.len() - line.trim_start().len();
+    let mut found = Vec::new();
+    for (first, line) in lines.iter().enumerate() {
+        let head = line.trim_start();
+        if !head.starts_with("def ") && !head.starts_with("async def ") {
+            continue;
+        }
+        let body = first + signature_length(&lines[first..]);
+        let doc = docstring_length(&lines[body..]);
+        let inside = |line: &&&str| line.trim().is_empty() || indent(line) > indent(lines[first]);
+        let mut end = body + doc + lines[body + doc..].iter().take_while(inside).count();
+        while lines[end - 1].trim().is_empty() {
+            end -= 1;
+        }
+        found.push((first, end - first - doc));
+    }
+    found
+}
+
+fn signature_length(lines: &[&str]) -> usize {
+    let mut open = 0;
+    for (at, line) in lines.iter().enumerate() {
+        open += line.matches(['(', '[']).count();
+        open -= line.matches([')', ']']).count().min(open);
+        if open == 0 {
+            return at + 1;
+        }
+    }
+    lines.len()
+}
+
+fn docstring_length(lines: &[&str]) -> usize {
+    let quotes = "\"\"\"";
+    let Some(first) = lines.first().map(|line| line.trim().trim_start_matches('r')) else { return 0 };
+    let Some(opening) = first.strip_prefix(quotes) else { return 0 };
+    if opening.contains(quotes) {
+        return 1;
+    }
+    1 + lines[1..].iter().position(|line| line.contains(quotes)).map_or(lines.len() - 1, |at| at + 1)
+}
+
+/// Every text file of the repository that people write.
+fn repository() -> Vec<File> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut files = Vec::new();
+    let mut folders = vec![root.to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(&folder).expect("a readable folder") {
+            let path = entry.expect("a readable entry").path();
+            let name = path.strip_prefix(root).expect("below the root").to_string_lossy().replace('\\', "/");
+            if is_generated(&name) {
+                continue;
+            }
+            if path.is_dir() {
+                folders.push(path);
+            } else if let Ok(text) = fs::read_to_string(&path) {
+                files.push(File { text: written(&name, text), path: name });
+            }
+        }
+    }
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    files
+}
+
+/// What somebody wrote in a file: of a notebook not the pictures, whose encoding may spell anything.
+fn written(name: &str, text: String) -> String {
+    if !name.ends_with(".ipynb") {
+        return text;
+    }
+    let lines = text.lines().map(|line| if line.contains("\"image/png\":") { "" } else { line });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// What tools make (its contents are theirs), and data that came from elsewhere.
+fn is_generated(name: &str) -> bool {
+    let last = name.rsplit('/').next().unwrap_or(name);
+    let hidden = last.starts_with('.') && last != ".ci";
+    hidden
+        || [
+            "target",
+            "out",
+            "dist",
+            "__pycache__",
+            "node_modules",
+            "samples",
+            "cases",
+            "Cargo.lock",
+            "LICENSE-THIRD-PARTY",
+        ]
+        .contains(&last)
+}
+
+fn protocols(files: &[File]) -> Vec<String> {
+    let inside = files.iter().filter_map(|file| file.path.strip_prefix("src/protocols/"));
+    let mut names: Vec<String> =
+        inside.filter_map(|path| path.split(['/', '.']).next()).map(str::to_owned).collect();
+    names.retain(|name| name != "mod" && name != "Cargo");
+    names.dedup();
+    names
+}
+
+// --- the tests -------------------------------------------------------------------------------------------
+
+#[test]
+fn the_repository_is_tidy() {
+    let files = repository();
+    assert!(files.iter().any(|file| file.path == "tests/rust/tidy.rs"), "the rules look in the wrong place");
+    let mut complaints: Vec<String> =
+        files.iter().flat_map(|file| RULES.iter().flat_map(|rule| rule(file))).collect();
+    let registry = files.iter().find(|file| file.path == "src/protocols/mod.rs").expect("a registry");
+    complaints.extend(unregistered(&registry.text, &protocols(&files)));
+    complaints.extend(circles(&files));
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+}
+
+/// `rule` rejects `bad` and accepts `good`, both seen at `path`.
+fn check(rule: Rule, path: &str, bad: &str, good: &str) {
+    assert!(!rule(&File::new(path, bad)).is_empty(), "accepted at {path}:\n{bad}");
+    assert_eq!(rule(&File::new(path, good)), Vec::<String>::new(), "rejected at {path}:\n{good}");
+}
+
+#[test]
+fn floors_bite() {
+    let manifest = |name: &str, section: &str, other: &str| {
+        format!("[package]\nname = \"{name}\"\n\n[{section}]\n{other}.workspace = true\n")
+    };
+    let check = |name: &str, bad: &str, good: &str| {
+        let (bad, good) = (manifest(name, "dependencies", bad), manifest(name, "dependencies", good));
+        check(floors, "src/a/Cargo.toml", &bad, &good);
+    };
+    check("distlab-sim", "distlab-machines", "distlab-data");
+    check("distlab-explore", "distlab-protocols", "distlab-sim");
+    check("distlab-protocols", "distlab-py-border", "serde");
+    let tests = manifest("distlab-explore", "dev-dependencies", "distlab-protocols");
+    assert_eq!(floors(&File::new("src/a/Cargo.toml", &tests)), Vec::<String>::new());
+}
+
+#[test]
+fn floors_of_the_package_bite() {
+    let check = |path: &str, bad, good| check(package_floors, &format!("python/distlab/{path}"), bad, good);
+    check("units.py", "from .frames import alike", "from .errors import ParameterError");
+    check(
+        "cluster/node.py",
+        "from ..systems.raft import Raft",
+        "from . import Cluster\nfrom .. import units",
+    );
+    check("cluster/node.py", "from .. import units, plot", "from ..judging.history import History");
+    check(
+        "judging/history.py",
+        "def plot():\n    from ..plot import ladder",
+        ">>> from ..plot import ladder",
+    );
+    check("systems/raft/client.py", "from ... import Raft", "from ...cluster import Op\nfrom . import Raft");
+    assert_eq!(package_floors(&File::new("python/distlab/news.py", "")).len(), 1);
+}
+
+#[test]
+fn circles_are_found() {
+    let files = |of_b: &str| {
+        let files =
+            [("a/__init__", "from .b import B"), ("a/b", of_b), ("a/c", "def f():\n    from . import b")];
+        files.map(|(path, text)| File::new(&format!("python/distlab/{path}.py"), text))
+    };
+    assert_eq!(circles(&files("if TYPE_CHECKING:\n    from . import A, c\n")), Vec::<String>::new());
+    assert_eq!(circles(&files("if TYPE_CHECKING:\n    x = 1\nfrom .c import C")).len(), 3);
+    assert_eq!(circles(&files("from . import A")).len(), 3);
+}
+
+#[test]
+fn registration_bites() {
+    let folders = ["echo".to_owned(), "raft".to_owned()];
+    assert_eq!(unregistered("protocols! { echo => Echo, raft => Raft }", &folders), Vec::<String>::new());
+    assert_eq!(unregistered("protocols! { echo => Echo, raft_like => R } // raft", &folders).len(), 1);
+    let files =
+        ["src/protocols/mod.rs", "src/protocols/echo.rs", "src/protocols/raft/log.rs", "src/sim/mod.rs"];
+    assert_eq!(protocols(&files.map(|path| File::new(path, ""))), folders);
+}
+
+#[test]
+fn bans_bite() {
+    check(
+        python_only_in_py,
+        "src/sim/mod.rs",
+        "use pyo3::Python;",
+        "//! pyo3 lives elsewhere\nfn pyo3_less() {}",
+    );
+    check(python_only_in_py, "benches/engine.rs", "use numpy::PyArray;", "let s = r#\"numpy \" numpy\"#;");
+    check(
+        ordered_collections,
+        "src/check/mod.rs",
+        "type A = HashMap<u8, u8>;",
+        "type A<'a> = FxHashMap<&'a u8, u8>;",
+    );
+    check(ordered_collections, "src/sim/clock.rs", "std::time::Instant::now()", "'\"'; \"Instant::now()\"");
+    check(unfinished, "python/distlab/a.py", concat!("x = 1  # TO", "DO: more"), "TODOS = 1");
+    check(unfinished, "src/sim/a.rs", concat!("fn f() { todo", "!() }"), "fn todo() {}");
+    check(unfinished, "README.md", concat!("FIX", "ME"), "fixed");
+    check(places_of_one_machine, "README.md", concat!("see /ho", "me/me/x"), "see ~/x and the home page");
+    check(
+        places_of_one_machine,
+        "a.toml",
+        concat!("url = 'https://py", "pi.org/simple'"),
+        "pip install distlab",
+    );
+}
+
+#[test]
+fn lengths_bite() {
+    let rust = |lines: usize| {
+        format!("//! Doc.\nfn f(a: [u8; 2]) {{\n{}}}\nfn g() {{}}\n", "    a(); // }\n".repeat(lines - 2))
+    };
+    let python = |lines: usize| {
+        let doc = "    \"\"\"Say much.\n".to_owned() + &"    more\n".repeat(90) + "    \"\"\"\n";
+        format!(
+            "\"\"\"A.\"\"\"\ndef f(\n    a,\n):\n{doc}{}\n\ndef g(): pass\n",
+            "    a()\n".repeat(lines - 3)
+        )
+    };
+    for path in ["src/sim/a.rs", "tests/raft/a.rs"] {
+        check(long_functions, path, &rust(LONGEST_FUNCTION + 1), &rust(LONGEST_FUNCTION));
+    }
+    check(long_functions, "python/distlab/a.py", &python(LONGEST_FUNCTION + 1), &python(LONGEST_FUNCTION));
+    for path in ["src/sim/a.rs", "tests/test_a.py"] {
+        check(long_files, path, &"\n".repeat(LONGEST_FILE + 1), &"\n".repeat(LONGEST_FILE));
+    }
+}
+
+#[test]
+fn openings_bite() {
+    check(says_what_it_is_for, "src/sim/a.rs", "use std::fs;", "//! What it is for.\nuse std::fs;");
+    check(says_what_it_is_for, "python/distlab/a.py", "import os\n", "\"\"\"What it is for.\"\"\"\n");
+}
