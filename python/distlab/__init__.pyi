@@ -55,11 +55,11 @@ from .exploring.exploration import (
     explore as explore,
 )
 from .exploring.specification import Spec as Spec
-from .judging.causality import Causality as Causality, Cut as Cut, causality as causality
-from .judging.history import History as History, Operation as Operation
-from .judging.records import Latency as Latency, Trace as Trace
-from .judging.staleness import StaleRead as StaleRead
-from .judging.verdict import (
+from .checkers.causality import Causality as Causality, Cut as Cut, causality as causality
+from .checkers.history import History as History, Operation as Operation
+from .checkers.records import Latency as Latency, Trace as Trace
+from .checkers.staleness import StaleRead as StaleRead
+from .checkers.verdict import (
     MODELS as MODELS, Classification as Classification, Edge as Edge, Verdict as Verdict, check as check,
     classify as classify,
 )

@@ -17,8 +17,8 @@ import numpy as np
 
 import distlab as dl
 
-from . import notebooks
 from ._saved import replacing
+from .notebooks import copying
 from .plot._style import duration
 
 CRASH, PARTITION, POWER_FAILURE, END = 4.0, 9.0, 15.0, 20.0
@@ -142,7 +142,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the experiment, print the report and write the plots; or copy the notebooks. Return the exit code."""
     arguments = sys.argv[1:] if arguments is None else arguments
     if arguments[:1] == ["notebooks"]:
-        return notebooks.main(arguments[1:])
+        return copying.main(arguments[1:])
     parser = argparse.ArgumentParser(prog="python -m distlab", description=__doc__)
     parser.add_argument("--seed", type=int, default=7, help="where all chance comes from (default: 7)")
     parser.add_argument("--out", type=Path, default=Path("out"), help="folder of the plots (default: out)")

@@ -1,4 +1,4 @@
-"""Old names of modules that have moved: ``distlab.history`` is now ``distlab.judging.history``.
+"""Old names of modules that have moved: ``distlab.history`` is now ``distlab.checkers.history``.
 
 Older programs import them, and older pickles contain them.
 """
@@ -16,23 +16,24 @@ if TYPE_CHECKING:
 else:
     Loader = object  # to import that one costs ten times as much as this package
 
-__all__ = ["MOVED", "install"]
+__all__ = ["MOVED", "SPLIT", "install", "keep_names", "stored_module"]
 
 MOVED = {
     "_set_order": "_set_warnings",
     "_sets": "_sorted_sets",
     "bank": "systems.bank",
     "by_hand": "cluster.by_hand",
-    "causal": "judging.causality",
+    "causal": "checkers.causality",
     "commitment": "systems.commitment",
     "compaction": "systems.raft.compaction",
     "counterexample": "exploring.counterexample",
     "data": "samples",
-    "edn": "judging.edn",
+    "edn": "checkers.edn",
     "explore": "exploring.exploration",
-    "exports": "judging.exports",
+    "exports": "checkers.exports",
     "faults": "cluster.faults",
-    "history": "judging.history",
+    "history": "checkers.history",
+    "judging": "checkers",
     "membership": "systems.raft.membership",
     "mutual_exclusion": "systems.mutual_exclusion",
     "network": "cluster.network",
@@ -46,7 +47,7 @@ MOVED = {
     "raft_options": "systems.raft.options",
     "raft_portrait": "systems.raft.portrait",
     "raft_session": "systems.raft.session",
-    "records": "judging.records",
+    "records": "checkers.records",
     "snapshot": "cluster.snapshot",
     "spec": "exploring.specification",
     "specs": "exploring.specs",
@@ -55,18 +56,84 @@ MOVED = {
     "transactions": "systems.transactions",
     "truetime": "systems.timekeeping.truetime",
     "two_phase_commit": "systems.commitment.two_phase_commit",
-    "verdict": "judging.verdict",
+    "verdict": "checkers.verdict",
     "workload": "cluster.workload",
 }
+"""The current name of each module that has moved. The modules inside a package move with it."""
 
-_NEW = {f"{__package__}.{old}": f"{__package__}.{new}" for old, new in MOVED.items()}
+SPLIT = {
+    "clocks": ("lamport", "vector", "hybrid", "interval", "round_trips"),
+    "cluster": ("base",),
+    "notebooks": ("copying",),
+    "systems.commitment": ("cluster",),
+    "systems.dsm": ("cluster",),
+    "systems.dynamo": ("cluster",),
+    "systems.gfs": ("cluster",),
+    "systems.mapreduce": ("cluster",),
+    "systems.raft": ("cluster",),
+    "systems.replication": ("cluster",),
+    "systems.rpc": ("cluster",),
+    "systems.spanner": ("cluster",),
+    "systems.timekeeping": ("accuracy", "cluster"),
+}
+"""For each package that once had code in its ``__init__.py``, the modules that contain that code now."""
+
+_PREFIX = f"{__package__}."
+
+
+def keep_names(package: str) -> None:
+    """Let a package of ``SPLIT`` resolve the names that it once defined and does not export, such as constants."""
+    this = sys.modules[package]
+    modules = [f"{package}.{it}" for it in SPLIT[package.removeprefix(_PREFIX)]]
+
+    def find(name: str) -> Any:
+        for members in () if name.startswith("__") else (vars(import_module(it)) for it in modules):
+            if name in members:
+                return members[name]
+        raise AttributeError(f"module {package!r} has no attribute {name!r}", name=name, obj=this)
+
+    vars(this)["__getattr__"] = find
+
+
+def stored_module(module: str) -> str:
+    """Return the name of a module as stored names and digests spell it, which stays the same when code moves.
+
+    Examples
+    --------
+    >>> stored_module("distlab.systems.raft.cluster"), stored_module("distlab.checkers.history"), stored_module("json")
+    ('distlab.systems.raft', 'distlab.judging.history', 'json')
+    """
+    if not module.startswith(_PREFIX):
+        return module
+    package, _, last = module.removeprefix(_PREFIX).rpartition(".")
+    if last in SPLIT.get(package, ()):
+        return _PREFIX + package
+    return f"{_PREFIX}judging.{last}" if package == "checkers" else module
+
+
+def _current_name(module: str) -> str | None:
+    """Return the current name of a module that has moved, alone or with its package; otherwise None."""
+    if not module.startswith(_PREFIX):
+        return None
+    parts = module.removeprefix(_PREFIX).split(".")
+    for length in range(len(parts), 0, -1):
+        if new := MOVED.get(".".join(parts[:length])):
+            return _PREFIX + ".".join([new, *parts[length:]])
+    return None
 
 
 class _Finder:
     """Finds modules by their old names."""
 
     def find_spec(self, name: str, path: Any = None, target: ModuleType | None = None) -> ModuleSpec | None:
-        return ModuleSpec(name, _Same(import_module(_NEW[name]))) if name in _NEW else None
+        if (current := _current_name(name)) is None:
+            return None
+        try:
+            return ModuleSpec(name, _Same(import_module(current)))
+        except ModuleNotFoundError as error:
+            if error.name != current:
+                raise
+            return None
 
 
 class _Same(Loader):

@@ -19,7 +19,7 @@ from ._durations import in_nanoseconds
 from .lying import said
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Call", "FaultVerbs", "Hazard", "Schedule"]
 

@@ -16,7 +16,7 @@ from .plan import Plan, brief, from_core
 from .source import Source, refusal
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Diary", "Journal", "journaled"]
 

@@ -6,11 +6,10 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
-from .._above import above
 from .._core import World
+from ..checkers.history import History
+from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
-from ..judging.history import History
-from ..judging.records import Trace
 from ..units import Duration
 from .journal import Journal
 from .options import TraceLevel
@@ -18,7 +17,7 @@ from .portrait import LogPortrait, Portrait, plain_portrait
 from .tolerance import Tolerance
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Observed"]
 
@@ -127,8 +126,10 @@ class Observed(Journal):
         >>> raft.now
         0.0
         """
+        from .. import plot
+
         cluster = cast("Cluster", self)
-        return above("plot.cluster_ring")(cluster if at is None else cluster.fork().run(at), ax, **options)
+        return plot.cluster_ring(cluster if at is None else cluster.fork().run(at), ax, **options)
 
     def node(self, name: str) -> Any:
         """Return the object of a node written in Python, or None while it is down. Do not change it."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from .. import units
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Op"]
 

@@ -12,7 +12,7 @@ from ..mapreduce.job import functions_by_name
 from . import programs
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Picklable"]
 

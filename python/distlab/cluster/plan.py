@@ -12,19 +12,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, TypeVar, overload
 
 from .. import units
-from .._above import above
 from .._checked import checked
 from .._core import nanoseconds, paired_faults, smallest_plan
 from .._saved import Savable, write_whole
+from ..checkers.records import table
 from ..errors import DistlabError, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
-from ..judging.records import table
 from ..units import Duration
 from ._durations import in_nanoseconds
 from .faults import FaultVerbs
 from .watching import planned
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Plan"]
 
@@ -346,7 +345,9 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the faults by node and time: :func:`distlab.plot.plan`."""
-        return above("plot.plan")(self, ax, **options)
+        from .. import plot
+
+        return plot.plan(self, ax, **options)
 
     def to_code(self) -> str:
         """Return Python code that creates the plan."""

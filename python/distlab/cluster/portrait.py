@@ -11,7 +11,7 @@ from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["LogPortrait", "Portrait", "Verb", "plain_portrait"]
 

@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from .._above import above
 from ..errors import ParameterError
 
 __all__ = ["begin", "give", "known", "preferring", "remember"]
@@ -63,8 +62,9 @@ def begin(kind: str, given: str, machine: int, machines: int) -> Generator[Any, 
     function = _preferred.get({}).get(name) or _known.get(kind) or _given.get(name)
     if function is None:
         raise ParameterError("nodes", kind, "the function of this name too: load(..., nodes=[function])")
-    data = json.loads(given)
-    return _ending(above(data["host"])(function, data, machine, machines))
+    from ..systems.dsm import programs  # the only system whose nodes run programs
+
+    return _ending(programs.begin(function, json.loads(given), machine, machines))
 
 
 def _ending(program: Generator[Any, Any, Any]) -> Generator[Any, Any, str | None]:

@@ -19,7 +19,7 @@ from .options import TraceLevel
 from .programs import give
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Repeatable", "opened", "progress_bar", "without_arguments"]
 

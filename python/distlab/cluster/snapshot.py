@@ -9,13 +9,13 @@ import numpy as np
 
 from .._core import World
 from .._room import fits
+from ..checkers.causality import Causality
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
-from ..judging.causality import Causality
 
 if TYPE_CHECKING:
     from ..units import Duration
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Snapshot", "SnapshotAlgorithm"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from .._core import World
-from ..judging.history import History
+from ..checkers.history import History
 
 __all__ = ["StateView"]
 

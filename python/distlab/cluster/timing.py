@@ -18,7 +18,7 @@ from .running import progress_bar, without_arguments
 
 if TYPE_CHECKING:
     from .._core import World
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Timed"]
 

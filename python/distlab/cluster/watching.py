@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
     from .plan import Plan
 
 __all__ = ["Watcher", "watching"]

@@ -12,18 +12,17 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .. import units
-from .._above import above
 from .._core import nanoseconds
 from .._room import collected
 from .._setting import Setting
+from ..checkers.history import History
+from ..checkers.records import Latency
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
-from ..judging.history import History
-from ..judging.records import Latency
 from ..units import Duration
 
 if TYPE_CHECKING:
-    from . import Cluster
+    from .base import Cluster
 
 __all__ = ["Hotspot", "Keys", "Latest", "Load", "Sequential", "UniformKeys", "Workload", "Zipf"]
 
@@ -421,9 +420,11 @@ class Load:
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the latencies over time, with the faults of the run: :func:`distlab.plot.latency_series`."""
+        from .. import plot
+
         run = self._cluster
-        usual = {"faults": above("plot.fault_intervals")(run.trace.columns, run.now), "seed": run.seed}
-        return above("plot.latency_series")(self.columns, ax, **{**usual, **options})
+        usual = {"faults": plot.fault_intervals(run.trace.columns, run.now), "seed": run.seed}
+        return plot.latency_series(self.columns, ax, **{**usual, **options})
 
     def __len__(self) -> int:
         return len(self.status)

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
-from .._above import above
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConcurrencyError, ParameterError
 from ..errors.vacuous import warn_vacuous
@@ -85,7 +84,9 @@ class Interleaving(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which goroutine makes which step: :func:`distlab.plot.interleaving`."""
-        return above("plot.interleaving")(self, ax, **options)
+        from .. import plot
+
+        return plot.interleaving(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.steps)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
-from .._above import above
 from .._checked import checked
 from .._core import nanoseconds, schedule_tasks
 from .._saved import Savable, savable
@@ -146,7 +145,9 @@ class Threads(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which task runs where and when: :func:`distlab.plot.tasks`."""
-        return above("plot.tasks")(self, ax, **options)
+        from .. import plot
+
+        return plot.tasks(self, ax, **options)
 
     def __repr__(self) -> str:
         cores = f"{self.cores} core{'s' if self.cores > 1 else ''}"

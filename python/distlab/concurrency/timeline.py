@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .._above import above
 from .._core import GoRun
 from .._saved import Savable
 from ..units import SECOND
@@ -70,7 +69,9 @@ class Timeline(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which goroutine ran where and when: :func:`distlab.plot.goroutines`."""
-        return above("plot.goroutines")(self, ax, **options)
+        from .. import plot
+
+        return plot.goroutines(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<Timeline of {len(self):,} turns of {len(np.unique(self.goroutine)):,} goroutines>"

@@ -9,6 +9,7 @@ from contextlib import suppress
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
+from .._moved import stored_module
 from .._saved import Savable
 from .._shared_lists import functions_of
 from .._sorted_sets import SortedFrozenSet
@@ -19,7 +20,7 @@ PLAIN = (type(None), bool, int, float, complex, str)
 def name_of(experiment: Callable[..., Any]) -> str:
     """Return where an experiment is defined; of an object, its class."""
     qualified = getattr(experiment, "__qualname__", type(experiment).__qualname__)
-    return f"{getattr(experiment, '__module__', '')}.{qualified}"
+    return f"{stored_module(str(getattr(experiment, '__module__', '')))}.{qualified}"
 
 
 def text_of(experiment: Callable[..., Any]) -> str:
@@ -60,7 +61,7 @@ def _parts(value: Any) -> list[Any]:
     if isinstance(value, ModuleType):
         return [value.__name__]
     if isinstance(value, type) or (isinstance(value, FunctionType) and str(value.__module__).startswith("distlab.")):
-        return [value.__module__, value.__qualname__]
+        return [stored_module(str(value.__module__)), value.__qualname__]
     if isinstance(value, FunctionType):
         return [value.__code__, value.__defaults__, value.__kwdefaults__, *_around(value)]
     if isinstance(value, CodeType):

@@ -8,7 +8,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from .._above import above
 from .._saved import write_whole
 from ..cluster.source import refusal
 
@@ -76,7 +75,9 @@ def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: 
 
 def _page(cluster: Cluster, path: Path) -> None:
     """Makes the cluster again, leads it near to where it ended, and records the rest."""
+    from ..widgets import player
+
     again = cluster._diary().again(cluster._world.events - MOST_EVENTS)
     again.watch(False)
     until, title = max(cluster.now, again.now), path.parent.name
-    above("widgets.player")(again, until, events=MOST_EVENTS + 100, title=title).to_html(path)
+    player(again, until, events=MOST_EVENTS + 100, title=title).to_html(path)

@@ -14,6 +14,7 @@ import numpy as np
 from .. import units
 from .._saved import Savable
 from .._watchdog import was_stopped
+from ..checkers.verdict import Verdict
 from ..cluster import Cluster
 from ..cluster.invariants import Invariants
 from ..cluster.journal import Diary
@@ -28,7 +29,6 @@ from ..errors import (
     VacuousWarning,
 )
 from ..exploring.exploration import Exploration
-from ..judging.verdict import Verdict
 from .ordeal import go_through, lead, prepare, violated
 
 __all__ = ["Failure", "Make", "Outcome", "Run"]

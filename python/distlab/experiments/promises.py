@@ -14,12 +14,12 @@ from .._checked import checked
 from .._core import nanoseconds
 from .._lazy import homes
 from .._saved import Savable, savable
+from ..checkers.records import table
 from ..cluster import Cluster
 from ..cluster.provocation import Limit
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterTypeError
 from ..errors.vacuous import warn_vacuous
-from ..judging.records import table
 from ..units import Duration
 from ._progress import progress_bar
 from .failure import Failure, Run

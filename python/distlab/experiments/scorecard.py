@@ -11,11 +11,11 @@ from .. import units
 from .._checked import checked
 from .._core import nanoseconds
 from .._saved import Savable, savable
+from ..checkers.records import table
 from ..cluster import Cluster
 from ..cluster.provocation import Provocation
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
-from ..judging.records import table
 from ..units import Duration
 from ._progress import progress_bar
 from .failure import Failure, Run

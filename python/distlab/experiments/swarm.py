@@ -18,6 +18,7 @@ from .._checked import checked
 from .._core import nanoseconds
 from .._saved import Savable
 from .._watchdog import was_stopped
+from ..checkers.records import table
 from ..cluster import Cluster
 from ..cluster.invariants import Invariants, selection
 from ..cluster.plan import Plan
@@ -27,7 +28,6 @@ from ..errors import (
     PropertyViolation,
 )
 from ..errors.vacuous import warn_vacuous
-from ..judging.records import table
 from ..units import Duration
 from ._progress import progress_bar
 from .evidence import Evidence

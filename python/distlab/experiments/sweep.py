@@ -15,12 +15,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._above import above
 from .._checked import checked
 from .._room import collected, fits
+from ..checkers.records import table
 from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns, alike
-from ..judging.records import table
 from ._done import Done
 from ._pool import Row, rows_of
 from ._progress import progress_bar
@@ -114,7 +113,9 @@ class Sweep(Columns):
 
         See :func:`distlab.plot.sweep`.
         """
-        return above("plot.sweep")(self, x, y, by, ax, **options)
+        from .. import plot
+
+        return plot.sweep(self, x, y, by, ax, **options)
 
     def __repr__(self) -> str:
         varied = ", ".join(f"{len(values)} {name}" for name, values in self.grid.items())

@@ -16,12 +16,11 @@ from typing import Any
 import numpy as np
 
 from .. import units
-from .._above import above
 from .._checked import checked
 from .._core import decode, load_data, save_data
 from .._saved import sealed, unsealed, write_whole
+from ..checkers.records import table
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, StepImpossible
-from ..judging.records import table
 from ._regression_test import source
 from ._step_text import StepText
 from .explorable import is_cluster
@@ -246,13 +245,15 @@ class Counterexample:
         An exploration has no time, so the axis counts steps. See :func:`distlab.plot.spacetime` and
         :func:`distlab.plot.behavior`.
         """
+        from .. import plot
+
         if not self._is_cluster:
-            return above("plot.behavior")(self, ax, **options)
+            return plot.behavior(self, ax, **options)
         cluster = self.replay()
         begun = len(self.before)
         rows = _by_steps(cluster.trace.columns, cluster._steps[begun:])
         usual = {"seed": cluster.seed, "window": (0.0, len(self.actions) + 0.9)}
-        drawn = above("plot.spacetime")(rows, ax=ax, **{**usual, **options})
+        drawn = plot.spacetime(rows, ax=ax, **{**usual, **options})
         drawn.set_xlabel("step")
         return drawn
 
@@ -331,13 +332,13 @@ class Counterexample:
 
 
 def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[type] = ()) -> Counterexample:
+    from ..cluster import load
+
     saved = _of_format_1(content) if content.lstrip().startswith(b"{") else load_data(_KIND, content, nodes)
     cluster = saved.pop("cluster")
     if cluster is None and spec is None:
         raise ParameterError("spec", spec, "the specification that was explored")
-    return Counterexample(
-        spec if cluster is None else above("cluster.load")(cluster, nodes), saved.pop("property"), **saved
-    )
+    return Counterexample(spec if cluster is None else load(cluster, nodes), saved.pop("property"), **saved)
 
 
 def _of_format_1(content: bytes) -> dict[str, Any]:
@@ -364,7 +365,9 @@ def _made(system: Any, known: Mapping[str, Any]) -> Counterexample:
 
 def _restored(saved: bytes, known: Mapping[str, Any]) -> Counterexample:
     """From a pickle of version 0.1.0."""
-    return _made(above("cluster.load")(saved), known)
+    from ..cluster import load
+
+    return _made(load(saved), known)
 
 
 def unpacked(text: str) -> bytes:

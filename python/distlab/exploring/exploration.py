@@ -13,14 +13,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core, units
-from .._above import above
 from .._checked import checked
 from .._extras import optional
 from .._saved import Savable, savable
+from ..checkers.records import table
 from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation
 from ..errors.vacuous import quietly, warn_vacuous
-from ..judging.records import table
 from .clusters import setup
 from .counterexample import Counterexample
 from .explorable import Explorable, is_cluster
@@ -154,7 +153,9 @@ class StateGraph(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the graph, by distance from the initial states: :func:`distlab.plot.state_graph`."""
-        return above("plot.state_graph")(self, ax, **options)
+        from .. import plot
+
+        return plot.state_graph(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.states)
@@ -269,7 +270,9 @@ class Exploration(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the number of new states by depth: :func:`distlab.plot.exploration`."""
-        return above("plot.exploration")(self, ax, **options)
+        from .. import plot
+
+        return plot.exploration(self, ax, **options)
 
     def __repr__(self) -> str:
         said = {True: "all holds", False: "fails", None: "unknown, nothing found yet"}[self.ok]

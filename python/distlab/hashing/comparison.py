@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
-from .._above import above
 from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
@@ -75,8 +74,9 @@ class Comparison(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot balance, keys moved, lookup time and memory: see :func:`distlab.plot.comparison`."""
-        drawn: Axes = above("plot.comparison")(self, ax, **options)
-        return drawn
+        from .. import plot
+
+        return plot.comparison(self, ax, **options)
 
     def row(self, scheme: str) -> dict[str, float]:
         """Return the row of one placement scheme."""

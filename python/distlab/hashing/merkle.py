@@ -12,7 +12,6 @@ import numpy as np
 import numpy.typing as npt
 
 from .. import _core
-from .._above import above
 from .._saved import Savable, savable
 from ..errors import ParameterError, ParameterTypeError
 from ..units import called, choice, text
@@ -126,8 +125,9 @@ class TreeDiff(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the nodes that were compared: see :func:`distlab.plot.merkle_descent`."""
-        drawn: Axes = above("plot.merkle_descent")(self, ax, **options)
-        return drawn
+        from .. import plot
+
+        return plot.merkle_descent(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.missing_here) + len(self.missing_there) + len(self.different)

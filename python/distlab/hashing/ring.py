@@ -10,7 +10,6 @@ import numpy as np
 import numpy.typing as npt
 
 from .. import _core
-from .._above import above
 from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
@@ -417,8 +416,9 @@ class HashRing(Placement):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot which server owns which part of the ring: see :func:`distlab.plot.ring`."""
-        drawn: Axes = above("plot.ring")(self, ax, **options)
-        return drawn
+        from .. import plot
+
+        return plot.ring(self, ax, **options)
 
     @staticmethod
     def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:

@@ -11,7 +11,6 @@ import numpy as np
 import numpy.typing as npt
 
 from .. import _core
-from .._above import above
 from .._room import collected
 from .._saved import Savable, savable
 from ..errors import ParameterError, ParameterTypeError
@@ -245,8 +244,9 @@ class DynamoFigure(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the figure: see :func:`distlab.plot.dynamo_efficiency`."""
-        drawn: Axes = above("plot.dynamo_efficiency")(self, ax, **options)
-        return drawn
+        from .. import plot
+
+        return plot.dynamo_efficiency(self, ax, **options)
 
     def __repr__(self) -> str:
         known = np.isfinite(self.published)

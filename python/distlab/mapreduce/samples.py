@@ -7,7 +7,7 @@ from itertools import accumulate, islice
 from random import Random
 
 from .. import units
-from .._above import above
+from ..hashing import sample_keys
 from .job import Job
 
 __all__ = ["published_jobs", "sample_text"]
@@ -51,8 +51,7 @@ def sample_text(words: int = 100_000, files: int = 10, vocabulary: int = 5_000, 
     """
     count = units.count(words, "words", least=0, most=MOST_WORDS)
     parts = units.count(files, "files", most=10**6)
-    words_of = above("hashing.sample_keys")
-    known = words_of("words", units.count(vocabulary, "vocabulary", most=len(words_of())))
+    known = sample_keys("words", units.count(vocabulary, "vocabulary", most=len(sample_keys())))
     chance = Random(units.count(seed, "seed", least=0, most=2**64 - 1))
     weights = list(accumulate(1 / rank for rank in range(1, len(known) + 1)))
     chosen = iter(chance.choices([str(it) for it in known], cum_weights=weights, k=count))

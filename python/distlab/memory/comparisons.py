@@ -12,7 +12,6 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
-from .._above import above
 from .._room import range_fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
@@ -73,8 +72,9 @@ class _Comparison(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """A line for each value of the second thing that was varied: :func:`distlab.plot.mmu_comparison`."""
-        drawn: Axes = above("plot.mmu_comparison")(self, ax, **options)
-        return drawn
+        from .. import plot
+
+        return plot.mmu_comparison(self, ax, **options)
 
 
 @dataclass(frozen=True, eq=False, repr=False)

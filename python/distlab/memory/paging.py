@@ -18,7 +18,6 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
-from .._above import above
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
@@ -236,7 +235,9 @@ class Series(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the miss ratio against the number of frames: see :func:`distlab.plot.miss_ratio_curves`."""
-        return above("plot.miss_ratio_curves")({self.policy: (self.frames, self.miss_ratio)}, ax, **options)
+        from .. import plot
+
+        return plot.miss_ratio_curves({self.policy: (self.frames, self.miss_ratio)}, ax, **options)
 
     def __repr__(self) -> str:
         sizes = f"{self.frames.min():,} to {self.frames.max():,} frames"
@@ -421,7 +422,9 @@ class Comparison(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a miss ratio curve for each policy: see :func:`distlab.plot.miss_ratio_curves`."""
-        return above("plot.miss_ratio_curves")(self, ax, **options)
+        from .. import plot
+
+        return plot.miss_ratio_curves(self, ax, **options)
 
     def __repr__(self) -> str:
         sizes = f"{self.frames.min():,} to {self.frames.max():,} frames"
@@ -521,7 +524,9 @@ class Curve(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the miss ratio against the number of frames: see :func:`distlab.plot.miss_ratio_curves`."""
-        return above("plot.miss_ratio_curves")(self, ax, **options)
+        from .. import plot
+
+        return plot.miss_ratio_curves(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<LRU's miss ratio curve of {self.references:,} references to {self.pages:,} pages>"

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .._above import above
 from .._saved import Savable
 from ..errors import ParameterError
 
@@ -283,8 +282,9 @@ class Timetable(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot which process ran when: see :func:`distlab.plot.timetable`."""
-        drawn: Axes = above("plot.timetable")(self, ax, **options)
-        return drawn
+        from .. import plot
+
+        return plot.timetable(self, ax, **options)
 
     @property
     def utilisation(self) -> float:

@@ -6,7 +6,6 @@ import html
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from .._above import above
 from .._saved import Savable
 from . import _arguments as arguments
 
@@ -290,8 +289,9 @@ class Translation(Savable):
 
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot the page table walk: see :func:`distlab.plot.page_walk`."""
-        drawn: Axes = above("plot.page_walk")(self, ax)
-        return drawn
+        from .. import plot
+
+        return plot.page_walk(self, ax)
 
     @property
     def page_bits(self) -> int:

@@ -1,67 +1,8 @@
-"""The notebooks that come with the package, and how they are copied out of it."""
+"""The notebooks that come with the package, and the function that copies them into a folder."""
 
-from __future__ import annotations
-
-import argparse
-from collections.abc import Sequence
-from pathlib import Path
-
-from .._saved import write_whole
+from .. import _moved
+from .copying import copy
 
 __all__ = ["copy"]
 
-
-def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[Path]]:
-    """Copy the notebooks into a folder, which is created if needed.
-
-    Parameters
-    ----------
-    folder : str or Path
-        Where to.
-    force : bool
-        Overwrite notebooks that were changed there. By default they are kept.
-
-    Returns
-    -------
-    copied, kept : list of Path
-        The notebooks that are as in the package now, and those that were changed and kept.
-
-    Examples
-    --------
-    >>> import tempfile
-    >>> from distlab import notebooks
-    >>> with tempfile.TemporaryDirectory() as folder:
-    ...     copied, kept = notebooks.copy(folder)
-    >>> copied[0].name, kept
-    ('01_raft_under_faults.ipynb', [])
-    """
-    folder = Path(folder)
-    folder.mkdir(parents=True, exist_ok=True)
-    copied, kept = [], []
-    for source in sorted(Path(__file__).parent.glob("*.ipynb")):
-        target = folder / source.name
-        if target.exists() and not force and target.read_bytes() != source.read_bytes():
-            kept.append(target)
-        else:
-            write_whole(target, source.read_bytes())
-            copied.append(target)
-    return copied, kept
-
-
-def main(arguments: Sequence[str] | None = None) -> int:
-    """Run ``python -m distlab notebooks``."""
-    parser = argparse.ArgumentParser(
-        prog="python -m distlab notebooks", description="Copy the notebooks into a folder."
-    )
-    parser.add_argument("folder", type=Path, metavar="DIR", help="where to; it is created if needed")
-    parser.add_argument("--force", action="store_true", help="overwrite notebooks that you have changed")
-    options = parser.parse_args(arguments)
-    try:
-        copied, kept = copy(options.folder, force=options.force)
-    except OSError as error:
-        parser.error(f"cannot write to {options.folder}: {error.strerror}")
-    print(f"{len(copied)} notebooks are in {options.folder}")
-    for path in kept:
-        print(f"  {path.name} was changed there and is kept; --force overwrites it")
-    print("to run them: pip install 'distlab[notebooks,widgets]' jupyterlab, then jupyter lab")
-    return 0
+_moved.keep_names(__name__)

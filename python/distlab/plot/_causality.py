@@ -9,11 +9,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ..checkers import records
+from ..checkers.causality import Causality
+from ..checkers.causality import Cut as Judged
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
-from ..judging import records
-from ..judging.causality import Causality
-from ..judging.causality import Cut as Judged
 from . import _records
 
 #: The kinds of row, by the code that the native module gives them.

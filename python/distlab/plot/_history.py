@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.text import Text
 
-    from ..judging.history import History, Operation
-    from ..judging.verdict import Classification, Verdict
+    from ..checkers.history import History, Operation
+    from ..checkers.verdict import Classification, Verdict
 
 LIMIT = 400
 """How many operations a picture shows before it asks for a window."""

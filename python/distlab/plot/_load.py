@@ -11,8 +11,8 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._checked import checked
+from ..checkers.records import Latency
 from ..errors import ParameterError, ParameterTypeError
-from ..judging.records import Latency
 from . import _arguments as given
 from . import _style as style
 from ._records import FAIL, INFO, OK, FaultInterval, Floats, Load

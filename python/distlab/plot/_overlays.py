@@ -15,7 +15,7 @@ from ._records import Trace
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-    from ..judging.causality import Causality
+    from ..checkers.causality import Causality
     from ._causality import DrawnCut
 
 #: Colours of what is drawn over all else.

@@ -12,8 +12,8 @@ from numpy.typing import NDArray
 
 from .._checked import checked
 from .._saved import savable
+from ..checkers.records import Latency
 from ..errors import ParameterError, ParameterTypeError
-from ..judging.records import Latency
 
 Floats = NDArray[np.float64]
 

@@ -12,8 +12,8 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._checked import checked
+from ..checkers import records
 from ..errors import DistlabError, ParameterError, ParameterTypeError
-from ..judging import records
 from . import _style as style
 from ._arrows import DENSE, Messages, colours_of, draw_messages, lines_of, messages_of
 from ._causality import chain_of, cuts_of, event_of, order_of
@@ -24,7 +24,7 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-    from ..judging.causality import Causality
+    from ..checkers.causality import Causality
 
 #: What happens at one node, and its mark.
 MARKS = {

@@ -8,7 +8,6 @@ from typing import Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from .._above import above
 from ..cluster import Cluster
 from ..frames import Columns
 
@@ -90,7 +89,9 @@ class Quality(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot who suspected whom when, and whether that was right: :func:`distlab.plot.suspicions`."""
-        return above("plot.suspicions")(self, ax, **options)
+        from .. import plot
+
+        return plot.suspicions(self, ax, **options)
 
     def __repr__(self) -> str:
         found = "no crash detected" if np.isnan(self.detection) else f"detection after {self.detection:.3g} s"

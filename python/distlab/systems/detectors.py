@@ -9,7 +9,6 @@ from statistics import fmean, pstdev
 from typing import Any, Literal, Protocol
 
 from .. import units
-from .._above import above
 from .._core import nanoseconds
 from .._setting import Setting
 from ..errors import ParameterError, ParameterTypeError
@@ -187,7 +186,9 @@ class Phi(Setting):
 
     def plot(self, intervals: Iterable[Duration] = (), ax: Any = None, **options: Any) -> Any:
         """Plot phi over the time since the last heartbeat: :func:`distlab.plot.phi`."""
-        return above("plot.phi")(self, intervals, ax, **options)
+        from .. import plot
+
+        return plot.phi(self, intervals, ax, **options)
 
     def to_data(self) -> dict[str, Any]:
         threshold, normal = self._threshold(), self._is_normal()

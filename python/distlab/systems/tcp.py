@@ -10,9 +10,9 @@ from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpa
 import numpy as np
 
 from .. import units
-from .._above import above
 from .._core import World, nanoseconds
 from .._saved import Savable, savable
+from ..checkers.records import Trace
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
@@ -20,7 +20,6 @@ from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import ALL, CLOCKS, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError, ParameterTypeError
 from ..exploring.exploration import Exploration
-from ..judging.records import Trace
 from ..units import Duration
 
 __all__ = ["Segment", "Segments", "Tcp", "captured"]
@@ -146,7 +145,9 @@ class Segments(Savable, list[Segment]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the segments as arrows between the hosts, with time running down: :func:`distlab.plot.segments`."""
-        return above("plot.segments")(self, ax, **options)
+        from .. import plot
+
+        return plot.segments(self, ax, **options)
 
 
 def captured(trace: Trace) -> Segments:

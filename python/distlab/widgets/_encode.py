@@ -12,9 +12,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ..checkers import records
+from ..checkers.causality import Causality
 from ..errors import ParameterError, ParameterTypeError
-from ..judging import records
-from ..judging.causality import Causality
 from ..plot import _records
 from ..plot._arrows import colours_of
 from ..plot._causality import DrawnCut

@@ -6,7 +6,7 @@ import random
 import pytest
 
 import distlab as dl
-from distlab.judging import _history_text as texts
+from distlab.checkers import _history_text as texts
 
 
 def described(history):

@@ -8,8 +8,8 @@ from matplotlib.figure import Figure
 from matplotlib.text import Annotation
 
 import distlab as dl
+from distlab.checkers.verdict import MODELS
 from distlab.errors.vacuous import quietly
-from distlab.judging.verdict import MODELS
 
 TRANSACTIONAL = MODELS[MODELS.index("strict-serializable") :]
 

@@ -5,8 +5,8 @@ import pickle
 import pytest
 
 import distlab as dl
+from distlab.checkers.verdict import MODELS
 from distlab.errors.vacuous import quietly
-from distlab.judging.verdict import MODELS
 
 
 def vacuous(call, reason):

@@ -5,16 +5,13 @@ import re
 import subprocess
 import sys
 from importlib import import_module
-from pathlib import Path
 from typing import get_type_hints
 
 import pytest
 
 import distlab as dl
-from distlab._above import above
 from distlab.cluster.options import ClusterOptions
 
-SOURCES = Path(dl.__file__).parent
 FACADES = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
 SHARED = [it.name for it in inspect.signature(dl.Cluster).parameters.values() if it.kind is it.KEYWORD_ONLY]
 
@@ -44,7 +41,7 @@ def test_everything_is_listed_before_it_is_imported():
     names, public, unknown = run(
         "import distlab as dl; print(*dir(dl)); print(*dl.__all__); print(hasattr(dl, 'Raftt'))"
     ).splitlines()
-    assert set(public.split()) | {"errors", "judging", "systems", "units"} <= set(names.split())
+    assert set(public.split()) | {"checkers", "errors", "systems", "units"} <= set(names.split())
     assert unknown == "False"
 
 
@@ -61,14 +58,6 @@ def test_a_name_that_is_misspelt_is_an_error_with_a_suggestion():
     assert (error.value.name, error.value.obj) == ("Raftt", dl)
     for name in ("a.b", "", "__wrapped__"):
         assert not hasattr(dl, name)
-
-
-def test_what_stands_above_is_there():
-    """It is called by name, so that no type checker sees that it went."""
-    texts = [path.read_text(encoding="utf-8") for path in SOURCES.rglob("*.py")]
-    names = {name for text in texts for name in re.findall(r'above\(\s*"([\w.]+)"', text)}
-    assert len(names) > 20
-    assert all(callable(above(name)) for name in names)
 
 
 @pytest.mark.parametrize("text", ["dl.Tran", "dl.Raft(se", "dl.Ntp(off", "dl.Cluster.of([], tr", "raft.run_u"])
@@ -99,7 +88,7 @@ def test_notebooks_complete(text, jedi):
 
 def test_options_are_those_of_a_cluster():
     assert list(ClusterOptions.__annotations__) == SHARED
-    names = vars(import_module("distlab.cluster"))
+    names = vars(import_module("distlab.cluster.base"))
     hints = get_type_hints(dl.Cluster.__init__, names)
     assert get_type_hints(ClusterOptions) == {name: hints[name] for name in SHARED}
 

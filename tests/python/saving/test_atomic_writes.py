@@ -147,7 +147,7 @@ DIRECT = {
     ("_saved.py", "draft.open"): "syncs the draft",
     ("experiments/_done.py", "self._path.open"): "appends the rows of a sweep",
     ("experiments/_workers.py", "os.fdopen"): "a pipe",
-    ("judging/verdict.py", "figure.savefig"): "to memory",
+    ("checkers/verdict.py", "figure.savefig"): "to memory",
     ("widgets/_picture.py", "figure.savefig"): "to memory",
 }
 

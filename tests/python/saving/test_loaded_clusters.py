@@ -7,10 +7,10 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab._above import above
-from distlab.cluster import _facades
+from distlab.cluster.base import _facades
+from distlab.systems import import_all
 
-above("systems.import_all")()
+import_all()
 
 
 class Tally:

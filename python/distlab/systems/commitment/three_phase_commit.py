@@ -13,7 +13,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.plan import Plan
 from ...cluster.provocation import Limit, Provocation
 from ...units import Duration
-from . import AtomicCommit, chance
+from .cluster import AtomicCommit, chance
 
 __all__ = ["ThreePhaseCommit"]
 

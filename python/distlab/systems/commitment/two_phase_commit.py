@@ -11,7 +11,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.provocation import Limit
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...units import Duration
-from . import AtomicCommit, chance
+from .cluster import AtomicCommit, chance
 
 __all__ = ["TwoPhaseCommit"]
 

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...judging._history_columns import STATUS
-from ...judging.history import History
+from ...checkers._history_columns import STATUS
+from ...checkers.history import History
 
 __all__ = ["Deeds", "judged"]
 

@@ -12,7 +12,7 @@ from ...units import Duration
 from .arrays import Array
 
 if TYPE_CHECKING:
-    from . import Dsm
+    from .cluster import Dsm
 
 __all__ = ["DsmMachine", "DsmOp"]
 

@@ -19,7 +19,7 @@ from .arrays import MOST_ACCESS, Array, belongs
 from .machine import known, part, word
 
 if TYPE_CHECKING:
-    from . import Dsm
+    from .cluster import Dsm
 
 __all__ = ["BUILT_IN", "ProgramMachine", "begin", "given"]
 

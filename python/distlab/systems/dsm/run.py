@@ -16,7 +16,7 @@ from .arrays import Array
 from .races import Race
 
 if TYPE_CHECKING:
-    from . import Dsm
+    from .cluster import Dsm
 
 __all__ = ["Run"]
 

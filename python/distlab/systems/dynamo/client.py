@@ -11,7 +11,7 @@ from ...errors import ParameterError, ParameterTypeError
 from .versions import VersionContext
 
 if TYPE_CHECKING:
-    from . import Dynamo
+    from .cluster import Dynamo
 
 __all__ = ["DynamoClient", "DynamoOp"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from . import Dynamo
+    from .cluster import Dynamo
 
 __all__ = ["read_until_settled"]
 

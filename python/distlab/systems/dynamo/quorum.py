@@ -16,9 +16,9 @@ from ... import units
 from ..._core import nanoseconds, quorum_trials
 from ..._room import fits
 from ..._saved import Savable
+from ...checkers.records import Latency
 from ...distributions import Exponential, Mixture, Pareto, Shifted, distribution
 from ...errors import ParameterError
-from ...judging.records import Latency
 from ...units import Duration
 
 __all__ = ["Quorum", "Staleness"]

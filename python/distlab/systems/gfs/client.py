@@ -13,7 +13,7 @@ from ...errors import ParameterError, ParameterTypeError
 from .records import framed, unframed
 
 if TYPE_CHECKING:
-    from . import Gfs
+    from .cluster import Gfs
 
 __all__ = ["GfsClient", "GfsOp"]
 

@@ -11,7 +11,7 @@ from ... import units
 from .client import GfsOp
 
 if TYPE_CHECKING:
-    from . import Gfs
+    from .cluster import Gfs
 
 __all__ = ["stale_reads"]
 

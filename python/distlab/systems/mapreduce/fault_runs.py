@@ -13,7 +13,7 @@ from ...mapreduce.plan import written
 from .run import JobOp
 
 if TYPE_CHECKING:
-    from . import MapReduce
+    from .cluster import MapReduce
 
 __all__ = ["check_jobs", "plan_jobs"]
 

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ..._above import above
 from ...cluster import Op
 from ...errors import ParameterError
 from ...frames import Columns
@@ -17,7 +16,7 @@ from ...mapreduce.keys import Pair
 from ...units import Duration
 
 if TYPE_CHECKING:
-    from . import MapReduce
+    from .cluster import MapReduce
 
 __all__ = ["JobOp", "Rates", "Tasks"]
 
@@ -33,7 +32,9 @@ class Tasks(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot who did what when: :func:`distlab.plot.job_tasks`."""
-        return above("plot.job_tasks")(self, ax, **options)
+        from ... import plot
+
+        return plot.job_tasks(self, ax, **options)
 
 
 class Rates(Columns):
@@ -41,7 +42,9 @@ class Rates(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the rates over time, as figure 3 of the paper does: :func:`distlab.plot.job_rates`."""
-        return above("plot.job_rates")(self, ax, **options)
+        from ... import plot
+
+        return plot.job_rates(self, ax, **options)
 
 
 class JobOp(Op):

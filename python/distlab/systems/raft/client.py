@@ -9,7 +9,7 @@ from ..store import StoreClient, operation
 from .session import Session
 
 if TYPE_CHECKING:
-    from . import Raft
+    from .cluster import Raft
 
 __all__ = ["Client", "operation"]
 

@@ -10,7 +10,7 @@ from ...cluster.portrait import FAULT_VERBS, LogPortrait, Portrait, Tone, Verb, 
 from .membership import Membership
 
 if TYPE_CHECKING:
-    from . import Raft
+    from .cluster import Raft
 
 TONES: Mapping[str, Tone] = {
     "follower": "calm",

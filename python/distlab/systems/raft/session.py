@@ -11,7 +11,7 @@ from ...units import Duration
 from ..store import operation
 
 if TYPE_CHECKING:
-    from . import Raft
+    from .cluster import Raft
 
 __all__ = ["Session", "retried"]
 

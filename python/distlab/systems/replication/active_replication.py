@@ -9,7 +9,7 @@ from ... import units
 from ...cluster.options import ClusterOptions
 from ...units import Duration
 from ..detectors import Detector
-from . import COMMON_MUTANTS, ReplicatedCluster
+from .cluster import COMMON_MUTANTS, ReplicatedCluster
 
 __all__ = ["ActiveReplication"]
 

@@ -10,7 +10,7 @@ from ...cluster.options import ClusterOptions
 from ...errors import ParameterError
 from ...units import Duration
 from ..detectors import Detector
-from . import COMMON_MUTANTS, ReplicatedCluster
+from .cluster import COMMON_MUTANTS, ReplicatedCluster
 from .primary_backup import AUTHORITIES, replicated
 from .promises import AUTHORITY
 

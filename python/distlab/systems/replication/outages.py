@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ... import units
-from ...judging.records import Trace
+from ...checkers.records import Trace
 
 __all__ = ["JOINING", "LEFT_OUT", "SERVING", "outages"]
 

@@ -8,10 +8,9 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ... import units
-from ..._above import above
 from ..._saved import Savable, savable
+from ...checkers.records import Trace, table
 from ...errors import ParameterError
-from ...judging.records import Trace, table
 
 __all__ = ["LAYERS", "CallStack", "Layer", "traced"]
 
@@ -61,7 +60,9 @@ class CallStack(Savable, list[Layer]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the layers over time: :func:`distlab.plot.call_stack`."""
-        return above("plot.call_stack")(self, ax, **options)
+        from ... import plot
+
+        return plot.call_stack(self, ax, **options)
 
     def _texts(self) -> list[list[str]]:
         def time(it: float) -> str:

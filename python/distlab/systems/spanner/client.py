@@ -17,7 +17,7 @@ from ...units import Duration
 from ..transactions import _operation
 
 if TYPE_CHECKING:
-    from . import Spanner
+    from .cluster import Spanner
 
 __all__ = ["SpannerClient", "SpannerRead", "SpannerSteps", "SpannerTransaction"]
 

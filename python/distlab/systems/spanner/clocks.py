@@ -9,7 +9,7 @@ from ... import units
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
 from ..sizes import MOST_PEERS
-from ..timekeeping import interval, tolerance
+from ..timekeeping.cluster import interval, tolerance
 
 __all__ = ["masters"]
 

@@ -12,7 +12,7 @@ from ...cluster.provocation import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from .._limits import identical, limited_names
-from . import ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
+from .cluster import ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
 
 __all__ = ["Berkeley", "Cristian", "Ntp"]
 

@@ -18,7 +18,7 @@ from ...cluster.workload import Load, Workload, pause
 from ...errors import ClockError, ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, identical
-from . import ClockCluster, ClockOptions, check_size, interval, tolerance
+from .cluster import ClockCluster, ClockOptions, check_size, interval, tolerance
 
 __all__ = ["TrueTime", "WaitOp"]
 

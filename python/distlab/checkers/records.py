@@ -13,7 +13,6 @@ from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
 from .. import units
-from .._above import above
 from .._checked import checked
 from .._core import nanoseconds
 from .._saved import Savable, written
@@ -121,7 +120,9 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which share of operations was answered within which time: :func:`distlab.plot.latency_cdf`."""
-        return above("plot.latency_cdf")(self, ax, **options)
+        from .. import plot
+
+        return plot.latency_cdf(self, ax, **options)
 
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> NDArray[Any]:
         # Not by numpy.array, which knows no copy=None before numpy 2.
@@ -333,23 +334,27 @@ class Trace(Savable):
     @checked
     def to_shiviz(self, path: str | Path | None = None) -> str | None:
         """Write a log for ShiViz, with vector clocks. Without a path the text is returned."""
-        text: str | None = above("judging.exports.shiviz")(self, path)
-        return text
+        from .exports import shiviz
+
+        return shiviz(self, path)
 
     @checked
     def to_perfetto(self, path: str | Path | None = None) -> str | None:
         """Write a trace for Perfetto. Without a path the text is returned."""
-        text: str | None = above("judging.exports.perfetto")(self, path)
-        return text
+        from .exports import perfetto
+
+        return perfetto(self, path)
 
     @checked
     def plot(self, window: tuple[units.Duration, units.Duration] | None = None, ax: Any = None, **options: Any) -> Any:
         """Plot the space-time diagram of a time window (default: the whole trace): :func:`distlab.plot.spacetime`."""
+        from .. import plot
+
         bounds = None
         if window is not None:
             begin, end = (units.seconds(nanoseconds(it, "window")) for it in window)
             bounds = (begin, end)
-        return above("plot.spacetime")(self, bounds, ax, **options)
+        return plot.spacetime(self, bounds, ax, **options)
 
     def __repr__(self) -> str:
         dropped = f", {self.dropped} older ones dropped" if self.dropped else ""

@@ -16,7 +16,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core, units
-from .._above import above
 from .._checked import checked
 from .._saved import Savable, savable, written
 from ..errors import HistoryError, ParameterTypeError
@@ -792,8 +791,9 @@ class History(Savable):
         transactions of one process; ``strong-session-serializable`` does, and ``strict-serializable`` also keeps the
         order in real time.
         """
-        verdict: Verdict = above("judging.verdict.check")(self, model, spec, **options)
-        return verdict
+        from .verdict import check
+
+        return check(self, model, spec, **options)
 
     def staleness(self) -> list[StaleRead]:
         """Return the stale reads of a store that returns siblings: what each of them missed, and since when.
@@ -807,21 +807,27 @@ class History(Savable):
         >>> [(stale.read.process, stale.missed[0].argument, stale.since) for stale in h.staleness()]
         [('b', 1, 2.0)]
         """
-        found: list[StaleRead] = above("judging.staleness.stale_reads")(self)
-        return found
+        from .staleness import stale_reads
+
+        return stale_reads(self)
 
     def classify(self, spec: Any = None, **options: Any) -> Classification:
         """Check the history against all consistency models: see :func:`distlab.classify`."""
-        ladder: Classification = above("judging.verdict.classify")(self, spec, **options)
-        return ladder
+        from .verdict import classify
+
+        return classify(self, spec, **options)
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot latencies over time: :func:`distlab.plot.latency_series`. :meth:`intervals` plots the operations."""
-        return above("plot.latency_series")(self.columns, ax, **options)
+        from .. import plot
+
+        return plot.latency_series(self.columns, ax, **options)
 
     def intervals(self, ax: Any = None, **options: Any) -> Any:
         """Plot the operations as bars, one row for each process: :func:`distlab.plot.history_intervals`."""
-        return above("plot.history_intervals")(self, ax, **options)
+        from .. import plot
+
+        return plot.history_intervals(self, ax, **options)
 
     def __repr__(self) -> str:
         counted = ", ".join(f"{count} {name}" for name, count in self.counts().items())

@@ -11,7 +11,6 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from .. import units
-from .._above import above
 from .._checked import checked
 from .._core import state_machine
 from .._saved import Savable, savable
@@ -176,7 +175,9 @@ class Verdict(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the witness or the counterexample: :func:`distlab.plot.verdict`."""
-        return above("plot.verdict")(self, ax, **options)
+        from .. import plot
+
+        return plot.verdict(self, ax, **options)
 
     @property
     def _outcome(self) -> str:
@@ -563,7 +564,9 @@ class Classification(Savable, Mapping[str, Verdict]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which models hold and which fail: :func:`distlab.plot.ladder`."""
-        return above("plot.ladder")(self, ax, **options)
+        from .. import plot
+
+        return plot.ladder(self, ax, **options)
 
     def __repr__(self) -> str:
         if self.vacuous:

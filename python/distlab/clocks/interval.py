@@ -1,0 +1,111 @@
+"""Times that are known to lie between two bounds."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import Any
+
+from .. import units
+from .._checked import checked
+from .._saved import Savable
+from ..errors import ClockError, ParameterTypeError
+from ._common import Relation
+
+__all__ = ["Interval"]
+
+
+@dataclass(frozen=True)
+class Interval(Savable):
+    """A time known to lie between ``earliest`` and ``latest``, both included, in any unit.
+
+    ``a < b`` means that ``a`` was certainly before ``b``. Intervals that touch or overlap are not ordered.
+
+    Parameters
+    ----------
+    earliest, latest : float or int
+
+    Raises
+    ------
+    ClockError
+        If ``latest`` is before ``earliest``.
+
+    Notes
+    -----
+    TrueTime: Corbett et al. 2012, section 3; lecture notes, section 2.13.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> now = dl.clocks.Interval.around(100, epsilon=4)
+    >>> now
+    Interval(earliest=96, latest=104)
+    >>> now.after(95), now.after(96), now.before(105), now.commit_wait
+    (True, False, True, 8)
+    >>> now < dl.clocks.Interval(105, 110), now.relation(dl.clocks.Interval(104, 110))
+    (True, 'concurrent')
+    """
+
+    earliest: float
+    latest: float
+
+    def __post_init__(self) -> None:
+        for name in ("earliest", "latest"):
+            units.real(getattr(self, name), name, "a number", least=-math.inf)
+        if self.earliest > self.latest:
+            raise ClockError(f"an interval from {self.earliest} to {self.latest}: it ends before it begins")
+
+    @classmethod
+    @checked
+    def around(cls, reading: float, epsilon: float) -> Interval:
+        """Return the interval for a clock that shows ``reading`` and is wrong by at most ``epsilon``."""
+        return cls(reading - epsilon, reading + epsilon)
+
+    @property
+    def epsilon(self) -> float:
+        """Half the width of the interval: how far the time can be from its middle."""
+        return (self.latest - self.earliest) / 2
+
+    @property
+    def commit_wait(self) -> float:
+        """How long a commit with timestamp ``latest`` waits until it has passed on every clock: 2 epsilon."""
+        return self.latest - self.earliest
+
+    @checked
+    def after(self, time: float) -> bool:
+        """Return whether ``time`` has certainly passed."""
+        return self.earliest > time
+
+    @checked
+    def before(self, time: float) -> bool:
+        """Return whether ``time`` has certainly not come yet."""
+        return self.latest < time
+
+    def __contains__(self, time: float) -> bool:
+        return self.earliest <= time <= self.latest
+
+    def relation(self, other: Interval) -> Relation:
+        """Return how this time is ordered relative to ``other``; "concurrent" if the intervals do not tell."""
+        _interval(other)
+        if self.latest < other.earliest:
+            return "before"
+        if other.latest < self.earliest:
+            return "after"
+        return "equal" if self == other and self.earliest == self.latest else "concurrent"
+
+    def intersection(self, other: Interval) -> Interval | None:
+        """Return the intersection, or None if the intervals do not overlap: then one of the clocks is wrong."""
+        _interval(other)
+        earliest, latest = max(self.earliest, other.earliest), min(self.latest, other.latest)
+        return Interval(earliest, latest) if earliest <= latest else None
+
+    def __lt__(self, other: Interval) -> bool:
+        return self.relation(other) == "before" if isinstance(other, Interval) else NotImplemented
+
+    def __gt__(self, other: Interval) -> bool:
+        return self.relation(other) == "after" if isinstance(other, Interval) else NotImplemented
+
+
+def _interval(other: Any) -> None:
+    if not isinstance(other, Interval):
+        raise ParameterTypeError("other", other, "an Interval")

@@ -1,0 +1,71 @@
+"""Retransmission timeouts from measured round-trip times."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .._checked import checked
+from .._core import (
+    nanoseconds,
+    round_trip,
+)
+from .._saved import Savable
+from ..errors import ParameterError
+from ..units import Duration, seconds
+
+__all__ = ["RoundTrips"]
+
+
+class RoundTrips(Savable):
+    """Compute retransmission timeouts from measured round-trip times (RFC 6298).
+
+    Immutable: :meth:`measured` returns a new object.
+
+    Parameters
+    ----------
+    samples : iterable of duration
+        The round-trip times so far.
+
+    Attributes
+    ----------
+    smoothed, variation : float
+        The smoothed round-trip time (SRTT) and its variation (RTTVAR), in seconds; 0 before the first measurement.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> trips = dl.clocks.RoundTrips(["100ms", "300ms"])
+    >>> trips.smoothed, trips.variation, trips.timeout(least="200ms")
+    (0.125, 0.0875, 0.475)
+    """
+
+    __slots__ = ("_known", "_timeout", "smoothed", "variation")
+
+    @checked
+    def __init__(self, samples: Iterable[Duration] = ()) -> None:
+        self._known: tuple[int, int] | None = None
+        self._timeout: int | None = None
+        self.smoothed = self.variation = 0.0
+        for place, sample in enumerate(samples):
+            self._learn(sample, f"samples[{place}]")
+
+    def _learn(self, sample: Duration, parameter: str) -> None:
+        self._known, smoothed, variation, self._timeout = round_trip(self._known, nanoseconds(sample, parameter))
+        self.smoothed, self.variation = seconds(smoothed), seconds(variation)
+
+    def measured(self, sample: Duration) -> RoundTrips:
+        """Return the estimate after another round-trip time."""
+        after = RoundTrips()
+        after._known, after._timeout = self._known, self._timeout
+        after._learn(sample, "sample")
+        return after
+
+    def timeout(self, least: Duration = "1s", most: Duration = "120s") -> float:
+        """Return the retransmission timeout in seconds, from ``least`` to ``most``; 1 before the first measurement."""
+        lowest, highest = nanoseconds(least, "least"), nanoseconds(most, "most")
+        if lowest > highest:
+            raise ParameterError("least", least, f"no more than most, which is {seconds(highest):g} s")
+        return 1.0 if self._timeout is None else seconds(min(max(self._timeout, lowest), highest))
+
+    def __repr__(self) -> str:
+        return f"RoundTrips(smoothed={self.smoothed:g}, variation={self.variation:g})"

@@ -1,0 +1,698 @@
+"""The class ``Cluster``, which is the base of every system, and the function that loads a saved cluster."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
+
+from .. import units
+from .._core import World, nanoseconds
+from .._room import fits
+from .._saved import refuse_later, write_whole
+from ..checkers.records import table
+from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
+from ..units import Duration
+from ._durations import in_nanoseconds
+from .by_hand import ByHand
+from .faults import Call, FaultVerbs, Hazard
+from .invariants import Invariants, Monitored
+from .journal import journaled
+from .network import Disk, Network
+from .observed import Observed
+from .operation import Op
+from .options import ClusterOptions, TraceLevel, as_data, closed, hand_on, spell_out
+from .own_nodes import OwnNodes
+from .pickling import Picklable
+from .plan import Plan, from_core, to_core
+from .portrait import FAULT_VERBS, Verb
+from .provocation import Limit, Provocation
+from .running import LATER, PROGRAMS, Repeatable, opened
+from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
+from .timing import Timed
+from .tolerance import Tolerance
+from .watching import planned
+from .wiring import Wiring
+from .workload import Load, Workload
+
+if TYPE_CHECKING:
+    from ..exploring.exploration import Exploration
+
+__all__ = ["Cluster", "load"]
+
+_ZONES = "lists of names of nodes"
+
+NODE_BYTES = 12_000
+"""The address space that a node needs, at most: about 7 kB, and spare capacity of the list of nodes."""
+
+
+class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable):
+    """A simulated cluster: nodes, their network and disks, and a clock. The same seed gives the same run.
+
+    Create one with a protocol's class, such as :class:`distlab.Raft`, or with :meth:`of` from your own nodes.
+
+    Parameters
+    ----------
+    nodes : mapping of str to node
+        Objects with handlers (see :class:`distlab.Node`), or built-in nodes as data (``{"echo": {}}``).
+    seed : int
+        Seed of all random numbers: the same seed and the same calls give the same run.
+    network : Network, optional
+        Latency, loss and bandwidth; by default ``Network()``, unless the protocol's class says otherwise.
+    disk : Disk, optional
+        How long a write takes to become durable; by default it is durable at once.
+    service : Distribution, duration, pair of durations, or mapping, optional
+        How long a node takes to process a message or call, one at a time; by default no time. A mapping sets it by
+        node, or by node and kind, with ``"*"`` for all others: ``{"n0": "50ms", "*": {"query": "5ms", "*": "20ms"}}``.
+    trace : {"summary", "off", "full"}
+        What to record: ``"summary"`` is faults and notes, ``"off"`` nothing, ``"full"`` also every message, timer,
+        call, write and commit.
+    check_invariants : bool, list of str, or mapping of str to callable
+        The invariants to check after every step, as for :meth:`watch`: all (True), those named, or all and further
+        predicates. If one does not hold, :class:`InvariantViolation` is raised, and the cluster cannot run any further.
+    manual : bool
+        Whether events happen only when you trigger them (``deliver``, ``fire``, ``settle`` ...).
+    limits : mapping, optional
+        The most events waiting (``pending``, default 4,000,000), events at one time (``instant``, 1,000,000), actions
+        of one handler call (``effects``, 1,000,000), and rows in the trace (``trace_rows``, 4,000,000).
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> class Pong(dl.Node):
+    ...     def on_message(self, cx, sender, msg):
+    ...         if msg < 3:
+    ...             cx.send(sender, msg + 1)
+    >>> cluster = dl.Cluster.of({"a": Pong(), "b": Pong()}, seed=1, trace="full")
+    >>> cluster.inject("a", "b", 0).run_for("1s")
+    <Cluster of 2 nodes at 1 s, seed 1>
+    >>> cluster.metrics["sent"]
+    3
+    """
+
+    _protocol: ClassVar[str] = ""  # of a facade whose nodes are all of one protocol: its name
+    _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # what one may do to a node of it in a player
+    tolerance: Tolerance = Tolerance()
+    """The faults that the protocol tolerates."""
+    _provoked: ClassVar[Mapping[str, Provocation]] = {}  # where a mutant is looked for, if not in any run
+    _limit: ClassVar[Limit | None] = None  # what breaks its promise
+    _loaded: int = 0  # how many workloads there are
+    _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # saved beside the world; with those of its bases
+    _asked_before: int = 0  # operations that are not of this cluster but of the one that it goes on from
+
+    @closed
+    def __init__(
+        self,
+        nodes: Mapping[str, Any],
+        *,
+        seed: int = 0,
+        network: Network | None = None,
+        disk: Disk | None = None,
+        service: Any = None,
+        trace: TraceLevel = "summary",
+        check_invariants: Invariants = False,
+        manual: bool = False,
+        limits: Mapping[str, int] | None = None,
+    ) -> None:
+        if not isinstance(nodes, Mapping):
+            raise ParameterTypeError("nodes", nodes, "a mapping of names to nodes")
+        if not nodes:
+            raise ParameterError("nodes", nodes, "at least one node")
+        self._begin(as_data(seed, network, disk, service, trace, manual, limits), nodes)
+        if isinstance(service, Mapping):
+            self._serve(service)
+        if check_invariants is not False:
+            self.watch(check_invariants)
+        self._deeds.clear()  # all that was part of making it
+        if type(self) is Cluster and self._made is not None:  # the caller may change its node objects later
+            options = {name: it for name, it in self._made[1].items() if name != "nodes"}
+            self._made = ({**nodes, **self._world.python_nodes()},), options
+
+    def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
+        """Makes the world, as settings for the simulator say, and starts its nodes."""
+        fits(NODE_BYTES * len(nodes), "nodes", len(nodes))
+        self._world = World(settings)
+        self._agenda: list[tuple[int, int, Callable[[Any], object]]] = []
+        self._planned = 0
+        self._kin = object()  # forks have the same
+        self._steps: list[int] = []  # of a replay: how many rows the trace had before the first step, and after each
+        self._join(nodes)
+
+    def __init_subclass__(cls, **rest: Any) -> None:
+        """A facade is known by being a class: :func:`load` finds it by its protocol."""
+        super().__init_subclass__(**rest)
+        spell_out(cls)
+        if protocol := vars(cls).get("_protocol"):
+            _facades.setdefault(protocol, cls)
+
+    @classmethod
+    def of(cls, nodes: Mapping[str, Any] | Sequence[Any], **options: Unpack[ClusterOptions]) -> Cluster:
+        """Create a cluster from your own nodes.
+
+        Parameters
+        ----------
+        nodes : mapping of str to node, or sequence of nodes
+            Objects with handlers, or built-in nodes as data. Nodes in a sequence are named ``n0, n1, ...``.
+        **options
+            As for :class:`Cluster`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Cluster.of([{"echo": {}}, {"echo": {}}]).nodes
+        ['n0', 'n1']
+        """
+        if isinstance(nodes, Mapping):
+            return Cluster(nodes, **options)
+        listed = units.listed(nodes, "nodes", "a mapping of names to nodes, or a list of nodes")
+        fits(NODE_BYTES * len(listed), "nodes", len(listed))  # before the names are made
+        return Cluster({f"n{i}": node for i, node in enumerate(listed)}, **options)
+
+    def nemesis(
+        self,
+        *hazards: str | Hazard,
+        until: Duration,
+        start: Duration | None = None,
+        nodes: Sequence[str] | None = None,
+        most_down: int | None = None,
+        zones: Sequence[Sequence[str]] = (),
+        seed: int | None = None,
+    ) -> Plan:
+        """Plan random faults, each of them repaired by ``until``.
+
+        Parameters
+        ----------
+        *hazards : str or Hazard
+            What may go wrong: names such as ``"crash", "partition", "lossy"``, or a :class:`Hazard`.
+        until : duration
+            The time by which every fault is repaired.
+        start : duration, optional
+            The time from which faults may happen; now by default.
+        nodes : sequence of str, optional
+            The nodes that may be hit; by default the cluster's ``nodes``, which leaves out clients.
+        most_down : int, optional
+            How many nodes may be crashed, wiped or paused at the same time; by default a minority.
+        zones : sequence of sequences of str
+            Groups of nodes that fail together (racks, regions), for hazards with ``scope="zone"``.
+        seed : int, optional
+            Seed of the random faults; by default the cluster's.
+
+        Returns
+        -------
+        Plan
+            The faults and their times in seconds, in order, to save, draw, shrink, or apply to another cluster. It
+            depends only on the arguments and the seed, not on the run.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(5, seed=3, check_invariants=True)
+        >>> plan = raft.nemesis("crash", "partition", "lossy", until="10s")
+        >>> raft.run(until="12s").has_leader(), len(plan) > 10
+        (True, True)
+        """
+        if not hazards:
+            raise ParameterError("hazards", hazards, "at least one")
+        start_ns = self._world.now if start is None else nanoseconds(start, "start")
+        if (until_ns := nanoseconds(until, "until")) <= start_ns:
+            raise ParameterError("until", until, f"a time after the start, which is {units.seconds(start_ns):g} s")
+        drawn = self._drawn(
+            hazards,
+            start_ns,
+            until_ns,
+            self.nodes if nodes is None else units.members(nodes, "nodes", "a list of names of nodes"),
+            most_down,
+            zones,
+            self.seed if seed is None else units.seed(seed),
+        )
+        plan = planned(drawn)
+        self._plan_faults(plan)
+        return plan
+
+    def _drawn(
+        self,
+        hazards: Iterable[str | Hazard],
+        start_ns: int,
+        until_ns: int,
+        nodes: Sequence[str],
+        most_down: int | None,
+        zones: Sequence[Sequence[str]],
+        seed: int,
+    ) -> Plan:
+        """Random faults, which do not happen yet."""
+        data = {
+            "hazards": [Hazard.of(it).to_data() for it in hazards],
+            "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),
+            "zones": [
+                units.members(it, "zones", "lists of names of nodes")
+                for it in units.listed(zones, "zones", "lists of names of nodes")
+            ],
+            "from": start_ns,
+            "until": until_ns,
+        }
+        with units.called("", "nemesis"):
+            plan = self._world.plan(data, seed, list(nodes))
+        return Plan((units.seconds(at_ns), from_core(fault)) for at_ns, fault in plan)
+
+    def _plan_fault(self, time_ns: int, fault: str | Mapping[str, Any]) -> None:
+        self._plan_faults(Plan([(units.seconds(time_ns), fault)]))
+
+    @journaled
+    def _plan_faults(self, plan: Plan) -> None:
+        self._world.schedule_all(plan._for(self))
+
+    @journaled
+    def strike(self, fault: str | Mapping[str, Any]) -> Self:
+        if not isinstance(fault, str | Mapping):
+            raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
+        fault = in_nanoseconds(fault, "fault")
+        meant = to_core(fault, self._world.names, self._roles) if self._roles else fault
+        with self._explained():
+            self._world.apply(meant)
+        return self
+
+    def _fault(self, fault: str | Mapping[str, Any]) -> None:
+        self.strike(fault)
+
+    def _own_lie(self, function: Callable[[str, Any], object]) -> int:
+        return self._world.add_lie(function)
+
+    # -- asking ---------------------------------------------------------------------------------------
+
+    @journaled
+    def call(self, node: str, call: Any) -> Op:
+        """Call a node from outside the cluster: its ``on_call`` handler gets ``call``. Returns the operation."""
+        op = Op(self, self._world.call(node, call))
+        if self.manual:  # by hand only messages, timers and syncs wait
+            with self._explained():
+                for row in self._world.pending(False):
+                    if row["kind"] == "call":
+                        self._world.deliver(row["id"])
+        return op
+
+    @journaled
+    def inject(self, src: str, dst: str, message: Any) -> Self:
+        """Deliver a message to ``dst`` now, as if ``src`` had sent it."""
+        for end, name in (("src", src), ("dst", dst)):
+            with units.called(end, "node"):
+                self._world.is_up(name)
+        number = self._world.inject(src, dst, message)
+        if self.manual:
+            with self._explained():
+                self._world.deliver(number)
+        return self
+
+    @journaled
+    def load(self, workload: Workload) -> Load:
+        """Start a workload on client nodes. Returns the running workload."""
+        data = units.instance(workload, "workload", Workload).to_data()
+        begin = max(data["from"], self._world.now)
+        if data.get("until", begin + 1) <= begin:
+            raise ParameterError("until", workload.until, f"a time after the start, {units.seconds(begin):g} s")
+        self._loaded += 1
+        with units.called("", "workload"):
+            return Load(self, self._world.add_load(data))
+
+    # -- time travel ----------------------------------------------------------------------------------
+
+    def fork(self, seed: int | None = None) -> Self:
+        """Return a copy of the cluster. It continues exactly as the original does, unless it gets another ``seed``.
+
+        Cheap: the two share unchanged data.
+        """
+        copy = object.__new__(type(self))
+        copy.__dict__.update(self.__dict__)
+        copy._world = self._world.fork(None if seed is None else units.seed(seed))
+        copy._agenda = list(self._agenda)
+        copy._forget_others()
+        copy._connect()
+        if seed is not None:
+            copy._record("fork", {"seed": seed})
+        return copy
+
+    @journaled
+    def snapshot(
+        self,
+        initiator: str | None = None,
+        *,
+        algorithm: SnapshotAlgorithm = "chandy_lamport",
+        unsafe: bool = False,
+    ) -> Snapshot:
+        """Start a global snapshot at a node, now. Every protocol supports it without code of its own.
+
+        Parameters
+        ----------
+        initiator : str, optional
+            The node that starts it; by default the first that is up. Several snapshots may be in progress at once.
+        algorithm : {"chandy_lamport", "lai_yang", "naive"}
+            ``"chandy_lamport"`` sends a marker on every channel, and needs reliable FIFO channels. ``"lai_yang"`` marks
+            each message with whether its sender has recorded its state, and needs reliable channels in any order.
+            ``"naive"`` records each node when a request reaches it, and no channels: the result may be inconsistent.
+        unsafe : bool
+            Whether to allow a network on which the algorithm gives wrong results or may never complete.
+
+        Returns
+        -------
+        Snapshot
+            Not complete yet: ``snapshot.wait()`` runs the cluster until it is.
+
+        Raises
+        ------
+        ParameterError
+            If the initiator is down, or the network lacks what the algorithm needs and ``unsafe`` is False.
+        OutOfMemory
+            If the records of all n (n - 1) channels cannot fit into memory.
+
+        Notes
+        -----
+        With n nodes, Chandy-Lamport sends n (n - 1) markers and n - 1 reports. Lai-Yang sends n - 1 requests, n - 1
+        reports, and one more report for each message that was under way. A node that crashes loses what it recorded.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=1, network=dl.Network(fifo=True))
+        >>> _ = raft.run_until(raft.has_leader)
+        >>> snapshot = raft.snapshot("n2").wait()
+        >>> [status["role"] for status in map(raft.status, raft.nodes)].count("leader"), snapshot.consistent
+        (1, True)
+        """
+        units.choice(algorithm, "algorithm", ALGORITHMS)
+        if initiator is None:
+            up = [name for name in self.nodes if self.up(name)]
+            if not up:
+                raise ParameterError("initiator", initiator, "a node that is up: all are down")
+            initiator = up[0]
+        elif not self.up(self._known(initiator)):
+            raise ParameterError("initiator", initiator, "a node that is up")
+        if not units.flag(unsafe, "unsafe"):
+            check_channels(self._world.channels(), algorithm)
+        check_size(self._world.node_count, algorithm)
+        number = self._world.begin_snapshot(initiator, algorithm)
+        return Snapshot(self, initiator, number, algorithm)
+
+    def save(self, path: str | os.PathLike[str] | None = None) -> bytes:
+        """Return the whole cluster as bytes, and also write them to ``path`` if it is given.
+
+        Raises
+        ------
+        ParameterError
+            If Python code is planned with ``at(...).do(...)``: code cannot be saved.
+        """
+        if code := [it for _, _, it in self._agenda if not isinstance(it, Call)]:
+            raise ParameterError("at(...).do(...)", len(code), "no planned Python code in a saved cluster")
+        saved = self._world.save(self._notes())
+        if path is not None:
+            write_whole(units.path(path), saved)
+        return saved
+
+    @classmethod
+    def load_from(cls, source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> Self:
+        """Load a cluster from the bytes that :meth:`save` returned, or from a file. See :func:`distlab.load`."""
+        world, notes = opened(source, nodes)
+        cls._refuse_later(notes)
+        cluster = cls._of(world, notes)
+        is_one = cls._is_saved(cluster) if _SYSTEM not in notes else notes[_SYSTEM] == cls._protocol
+        if cls._protocol and not is_one:
+            raise ParameterError("source", world.names, f"a saved {cls.__name__}")
+        cluster._restore()
+        cluster._watch_again(notes.get(_PREDICATES, ()))
+        return cluster
+
+    @classmethod
+    def _all_kept(cls) -> list[str]:
+        """The attributes that are saved beside the world: its own, and those of its bases."""
+        return sorted({name for it in cls.__mro__ for name in vars(it).get("_kept", ())})
+
+    def _notes(self) -> dict[str, Any]:
+        """What is saved beside the world, as data."""
+        own: dict[str, Any] = {"tolerance": self.tolerance} if "tolerance" in vars(self) else {}
+        if self._checked:
+            own[_PREDICATES] = list(self._checked)
+        if self._agenda:
+            own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._agenda if isinstance(it, Call)]
+        return {_SYSTEM: self._protocol, **own} | {name: getattr(self, name) for name in self._all_kept()}
+
+    @classmethod
+    def _of(cls, world: World, notes: Mapping[str, Any]) -> Self:
+        """One that goes on from a saved world, and what was saved with it."""
+        cluster = object.__new__(cls)
+        cluster._world = world
+        cluster._agenda, cluster._planned, cluster._steps, cluster._kin = [], 0, [], object()
+        cluster._deeds = []
+        for at, verb, arguments in notes.get(_AGENDA, ()):
+            cluster._plan(at, Call(verb, arguments))
+        if "_loaded" not in notes:
+            cluster._loaded = 1 + int(max(world.outcomes()["load"], default=-1))
+        vars(cluster).update({name: notes[name] for name in (*cls._all_kept(), "tolerance") if name in notes})
+        return cluster
+
+    @classmethod
+    def _refuse_later(cls, notes: Mapping[str, Any]) -> None:
+        """Refuse the file of a later version if that has saved more than this one knows."""
+        known = {_SYSTEM, _AGENDA, _PREDICATES, LATER, PROGRAMS, "tolerance", *cls._all_kept()}
+        refuse_later(cls.__name__, notes.get(LATER), set(notes) - known)
+
+    @classmethod
+    def unpack(cls, text: str, nodes: Sequence[type] = ()) -> Cluster:
+        """Load a cluster from the text in a test that :meth:`Counterexample.to_pytest` wrote."""
+        from ..exploring.counterexample import unpacked
+
+        classes = units.listed(nodes, "nodes", "a list of classes")
+        return load(unpacked(text), classes)
+
+    @classmethod
+    def _is_saved(cls, cluster: Cluster) -> bool:
+        """Whether a cluster is one of these, if its file does not say so: by its first disk, which a crash leaves."""
+        first = cluster._world.names[0]
+        _, disk = cluster._world.state(first)
+        return isinstance(disk, dict) and cls._protocol in disk and not _is_own(cluster)
+
+    def _restore(self) -> None:
+        """Finds again what the facade keeps beside the world, and what was not saved of it."""
+
+    def _put_clients(self, start: float, until: float) -> None:
+        """Start the workload during which the cluster must tolerate faults."""
+        if self.tolerance.load is not None:
+            self.workload(**self.tolerance.load, start=start, until=until)
+
+    # -- exploring ------------------------------------------------------------------------------------
+
+    def explore(self, depth: int | None = None, **options: Any) -> Exploration:
+        """Explore every state that the cluster can reach from its present one, in every order of events.
+
+        Time is ignored: messages arrive in any order (with ``Network(fifo=True)``, in order on each link), timers
+        expire in any order that their durations allow, and every outcome of a handler's random choice is tried. The
+        cluster itself does not change. It must have no running workload, planned faults and the like: explore before
+        you start those, and give the requests of clients as ``calls``.
+
+        Parameters
+        ----------
+        depth : int, optional
+            The most states on a path, the first one included; unlimited by default.
+        faults : Budget
+            How often each kind of fault may happen. None happens by default.
+        calls : mapping of str to list
+            The calls that clients make to each node, as for :meth:`call`. Each is made when the one before it has been
+            answered, or any time later.
+        timing : {"asynchronous", "synchronous"}
+            Whether a timer may expire while messages are under way, or only when all have arrived, as with timeouts
+            longer than any message delay.
+        messages : {"bag", "set", "fifo"}, optional
+            Whether equal messages under way are counted (``"bag"``) or merged into one (``"set"``), or each link keeps
+            its order (``"fifo"``). By default as the network does.
+        partial_sends : bool, optional
+            Whether a crash may also lose any of the node's messages that have not arrived yet, as when a process dies
+            in the middle of a broadcast. By default only if ``timing`` is synchronous.
+        mending : bool
+            Whether to assume that crashed nodes recover and partitions heal at some time: matters for ``eventually``.
+        crashable, liars, partitionable : list of str, optional
+            The nodes that may crash, send false messages, or be partitioned; all nodes by default.
+        history : bool
+            Whether states include the order in which operations were called and answered, for properties that read
+            ``view.history``.
+        clock : {"refused", "frozen"}
+            What happens when a handler reads its clock: an error, because an exploration ignores time; or the clock
+            always shows the same time.
+        **options
+            As for :func:`distlab.explore`: ``invariants, always, sometimes, eventually, max_states, symmetry, ...``.
+            Predicates get a :class:`View` of the cluster.
+
+        Returns
+        -------
+        Exploration
+            What was found. Its counterexamples can be replayed as clusters.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> cluster = dl.Cluster.of({"a": {"echo": {}}, "b": {"echo": {}}})
+        >>> found = cluster.explore(calls={"a": [{"echo": {"ping": {"to": "b", "count": 2}}}]})
+        >>> found.distinct, found.complete
+        (6, True)
+        """
+        from ..exploring.exploration import explore
+
+        if depth is not None:
+            options["max_depth"] = units.count(depth, "depth")
+        return explore(self, **options)
+
+    def replay(
+        self,
+        steps: Iterable[Any],
+        *,
+        calls: Mapping[str, Sequence[Any]] | None = None,
+        strict: bool = True,
+        invariants: bool | Iterable[str] = False,
+        always: Mapping[str, Callable[[Any], object]] | None = None,
+    ) -> Self:
+        """Return a copy that has repeated the steps of a counterexample, in manual mode and with a full trace.
+
+        Parameters
+        ----------
+        steps : iterable
+            The steps, as data: :attr:`Counterexample.actions`.
+        calls : mapping of str to list, optional
+            The calls that :meth:`explore` was given.
+        strict : bool
+            Whether a step that is not possible is an error; otherwise the copy stops before it.
+        invariants : bool or list of str
+            The protocols' invariants to check after every step; none by default.
+        always : mapping of str to callable
+            Predicates that are given the copy, checked after every step.
+
+        Raises
+        ------
+        InvariantViolation, PropertyViolation
+            If an invariant or a predicate does not hold.
+        StepImpossible
+            If a step is not possible and ``strict`` is True.
+        """
+        from ..exploring.clusters import replay
+
+        steps = units.listed(steps, "steps", "the steps of a counterexample")
+        return cast("Self", replay(self, steps, calls, units.flag(strict, "strict"), invariants, always or {}))
+
+    # -- the rest -------------------------------------------------------------------------------------
+
+    def _join(self, nodes: Mapping[str, Any]) -> None:
+        """Adds nodes, and starts them."""
+        self._world.spawn(dict(nodes))
+        with self._explained():
+            self._world.start_nodes()
+
+    def _known(self, node: Any) -> str:
+        if not self._world.has_node(node):
+            raise UnknownNode(node, tuple(self._world.names))
+        return cast(str, node)
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        """Gives a violation what only the cluster knows: the trace, and the line that runs it again."""
+        try:
+            yield
+        except InvariantViolation as violation:
+            if violation.trace is None:
+                violation.trace = self.trace
+            if violation.replay is None:
+                diary = self._diary()
+                violation.plan, violation.replay = diary.plan, diary.replay
+            raise
+
+    def __repr__(self) -> str:
+        count = len(self.nodes)
+        nodes = f"{count} node{'s' if count != 1 else ''}"
+        return f"<{type(self).__name__} of {nodes} at {self.now:g} s, seed {self.seed}>"
+
+    def _repr_html_(self) -> str:
+        rows = [(name, "up" if self.up(name) else "down", self.status(name)) for name in self.nodes]
+        head = list(dict.fromkeys(key for _, _, status in rows for key in status))
+        lines = [[name, up, *(status.get(key, "") for key in head)] for name, up, status in rows]
+        return table(["node", "", *head], lines, repr(self))
+
+
+def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> Cluster:
+    """Load a cluster from the bytes that :meth:`Cluster.save` returned, or from a file.
+
+    A saved cluster is data: reading it runs no code. If it has nodes written in Python, pass their classes as
+    ``nodes``.
+
+    Parameters
+    ----------
+    source : bytes or path
+        The saved bytes, or the path of the file.
+    nodes : sequence of type
+        The classes of the nodes written in Python, and of objects in their data. A class that has moved since, for
+        example from a notebook to a module, is found by its name.
+
+    Raises
+    ------
+    SaveFileError
+        If the data is damaged, incomplete, not a saved cluster, or from a newer version.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> raft = dl.Raft(3, seed=4).run_for("1s")
+    >>> again = dl.load(raft.save())
+    >>> again.run_for("1s").fingerprint == raft.run_for("1s").fingerprint
+    True
+    """
+    world, notes = opened(source, nodes)
+    plain = Cluster._of(world, notes)
+    facade = _guessed(plain) if _SYSTEM not in notes else _named(notes[_SYSTEM])
+    facade._refuse_later(notes)
+    cluster = plain if facade is Cluster else facade._of(world, notes)
+    cluster._restore()
+    if not all(hasattr(cluster, name) for name in facade._all_kept()):  # it only resembles that system
+        cluster = plain
+    cluster._watch_again(notes.get(_PREDICATES, ()))
+    return cluster
+
+
+_SYSTEM = "system"
+"""Among what is saved beside a world: the protocol of its facade; of nodes of several, or of one's own, nothing."""
+
+_AGENDA = "agenda"
+"""Among them: the calls that are planned."""
+
+_PREDICATES = "predicates"
+"""Key of the saved names of the watched invariants that are written in Python."""
+
+_facades: dict[str, type[Cluster]] = {}
+"""By protocol, of those systems that were imported."""
+
+
+def _named(protocol: str) -> type[Cluster]:
+    """The facade of a protocol."""
+    from ..systems import import_all
+
+    if protocol and protocol not in _facades:
+        import_all()
+    if protocol and protocol not in _facades:
+        raise SaveFileError(f"this is a saved cluster of {protocol}, a system that this version does not know")
+    return _facades[protocol] if protocol else Cluster
+
+
+def _guessed(cluster: Cluster) -> type[Cluster]:
+    """The facade whose cluster was saved, if the file does not say it, as those of version 0.1.0."""
+    from ..systems import import_all
+
+    import_all()
+    return next((it for it in _facades.values() if it._is_saved(cluster)), Cluster)
+
+
+def _is_own(cluster: Cluster) -> bool:
+    """Whether a node that is up is written in Python."""
+
+    def is_own(node: str) -> bool:
+        try:
+            return cluster.node(node) is not None
+        except ParameterError:
+            return False
+
+    return any(map(is_own, cluster._world.names))
+
+
+hand_on(vars(Cluster)["of"].__func__, Cluster.__init__)

@@ -1,0 +1,601 @@
+"""The cluster, clients and operations that two-phase and three-phase commit share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import ExitStack
+from typing import Any, ClassVar, Unpack
+
+import numpy as np
+
+from ... import units
+from ..._checked import checked
+from ..._core import nanoseconds
+from ...cluster import Cluster, Op
+from ...cluster.journal import journaled
+from ...cluster.network import Disk, Network
+from ...cluster.options import ClusterOptions
+from ...cluster.provocation import Provocation
+from ...cluster.tolerance import ALL, CRASHES, Amid, Tolerance
+from ...cluster.workload import Keys, Load, Workload
+from ...errors import ParameterError, ParameterTypeError, UnknownNode
+from ...units import Duration
+from ..sizes import MOST_CLIENTS, client_names, limited_names, new_clients
+from ..transactions import without_retries
+from .doubts import DECIDED, doubts
+
+__all__ = ["AtomicCommit", "CommitClient", "CommitOp"]
+
+FIELDS: Mapping[str, tuple[str, ...]] = {
+    "get": ("key",),
+    "put": ("key", "value"),
+    "append": ("key", "value"),
+    "add": ("key", "by", "least"),
+    "refuse": (),
+}
+"""The arguments of each operation, by its name; ``least`` may be left out."""
+
+UNCOUNTED = ("work", "start", "result")
+"""Messages to and from clients, which are not part of the commit protocol."""
+
+DAY = 86_400.0
+"""How long a doubt is waited for, in seconds."""
+
+
+class CommitOp(Op):
+    """A transaction. It may still be running.
+
+    Attributes
+    ----------
+    status : str
+        ``"pending"``, ``"ok"`` (it committed), ``"fail"`` (it was aborted).
+    result : str or None
+        ``"committed"`` or ``"aborted"``; None while it is running.
+    answers : list or None
+        If it committed, the values that its ``get`` and ``add`` read, in order.
+    txn : str or None
+        The name of the transaction in the records of the nodes, such as ``"alice.1"``; None before it has begun.
+    """
+
+    _cluster: AtomicCommit
+
+    def _ended(self) -> tuple[str, Any]:
+        """How it ended, and what the reply says besides."""
+        if self.reply is None:
+            return "", {}
+        ((word, fields),) = self.reply[self._cluster._protocol].items()
+        return str(word), fields
+
+    @property
+    def result(self) -> str | None:
+        word, _ = self._ended()
+        return word or None
+
+    @property
+    def answers(self) -> list[Any] | None:
+        word, fields = self._ended()
+        return list(fields["answers"]) if word == "committed" else None
+
+    @property
+    def txn(self) -> str | None:
+        _, fields = self._ended()
+        if "txn" in fields:
+            return _name(fields["txn"])
+        client = self._row["node"]
+        state = self._cluster._live(client)
+        for txn, asking in ({} if state is None else state["asking"]).items():
+            if asking["op"] == self.number:
+                return _name(txn)
+        return None
+
+
+class CommitClient:
+    """A client that runs transactions. It is a node of its own."""
+
+    def __init__(self, cluster: AtomicCommit, name: str) -> None:
+        self._cluster = cluster
+        self.name = name
+
+    def transaction(self, work: Mapping[str, Iterable[Any]]) -> CommitOp:
+        """Run a transaction on several participants. All of its operations happen, or none.
+
+        Parameters
+        ----------
+        work : mapping of str to iterable of tuple
+            For each participant involved, its operations in order: ``("get", key)``, ``("put", key, value)``,
+            ``("append", key, item)`` (to a list), ``("add", key, amount)`` and ``("add", key, amount, least)`` (the
+            participant votes NO if the sum would be below ``least``), and ``("refuse",)`` (it votes NO).
+
+        Returns
+        -------
+        CommitOp
+
+        Raises
+        ------
+        ParameterError
+            If there is no participant, or an item is not one of these operations.
+        UnknownNode
+            If a name is not that of a participant.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.TwoPhaseCommit(participants=2, seed=1)
+        >>> alice = bank.client("alice")
+        >>> pay = alice.transaction({"db0": [("add", "alice", -30, 0)], "db1": [("add", "bob", 30)]})
+        >>> bank.run_until(pay), pay.result
+        (True, 'aborted')
+        >>> _ = bank.run_until(alice.transaction({"db0": [("put", "alice", 100)]}))
+        >>> pay = alice.transaction({"db0": [("add", "alice", -30, 0)], "db1": [("add", "bob", 30)]})
+        >>> _ = bank.run_for("1s")
+        >>> pay.result, pay.answers, bank.values("db0"), bank.values("db1")
+        ('committed', [100, None], {'alice': 70}, {'bob': 30})
+        """
+        if not isinstance(work, Mapping):
+            raise ParameterTypeError("work", work, "a mapping of participants to lists of operations")
+        if not work:
+            raise ParameterError("work", work, "at least one participant")
+        parts = []
+        for node, ops in work.items():
+            self._cluster._participant(node)
+            listed = units.listed(ops, f"work[{node!r}]", "a list of operations")
+            parts.append({"node": node, "ops": [_operation(op, f"work[{node!r}][{i}]") for i, op in enumerate(listed)]})
+        protocol = self._cluster._protocol
+        with ExitStack() as names:
+            for at, node in enumerate(work):
+                names.enter_context(units.called(f"work[{node!r}]", f"call.{protocol}.transact.parts[{at}].ops"))
+            asked = self._cluster.call(self.name, {protocol: {"transact": {"parts": parts}}})
+        return CommitOp(self._cluster, asked.number)
+
+    def transfer(self, source: str, target: str, key: str, amount: int, least: int | None = 0) -> CommitOp:
+        """Move an amount of ``key`` from one participant to another; aborts if less than ``least`` would remain.
+
+        A negative amount goes the other way.
+        """
+        units.whole(amount, "amount", "a whole number", least=1 - 2**63, most=2**63 - 1)
+        work: dict[str, list[Any]] = {self._cluster._participant(node): [] for node in (source, target)}
+        payer, payee = (source, target) if amount >= 0 else (target, source)
+        work[payer].append(("add", key, -abs(amount), least))
+        work[payee].append(("add", key, abs(amount)))
+        return self.transaction(work)
+
+    def __repr__(self) -> str:
+        return f"<CommitClient {self.name} of {self._cluster!r}>"
+
+
+class AtomicCommit(Cluster):
+    """The base of :class:`distlab.TwoPhaseCommit` and :class:`distlab.ThreePhaseCommit`."""
+
+    mutants: ClassVar[tuple[str, ...]] = ()
+    tolerance = Tolerance(
+        hazards=CRASHES,
+        most_down=ALL,
+        idle=("undecided", "in_doubt", "locks"),
+        consistent="strict-serializable",
+        load={"clients": 3, "rate": 40.0, "keys": 10, "mix": {"read": 0.3, "update": 0.3, "read_modify_write": 0.4}},
+        amid={"in doubt": Amid("in_doubt"), "before it had decided": Amid("undecided")},
+    )
+    _protocol: ClassVar[str] = ""
+    _roles = ("coordinator",)
+    _provoked: ClassVar[Mapping[str, Provocation]] = {
+        name: Provocation({"disk": Disk(sync=("0ms", "8ms"))}) for name in ("vote_before_sync", "decide_before_sync")
+    } | {"guess_abort": Provocation({"cooperative": True})}
+
+    def _set_up(
+        self,
+        participants: int | Sequence[str],
+        config: Mapping[str, Any],
+        retry: Duration | tuple[Duration, Duration] | None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        """Makes the world: a coordinator and participants that share a configuration."""
+        names = limited_names(participants, "participants", "db", MOST_CLIENTS)
+        if "tc" in names:
+            raise ParameterError("participants", names, "names other than tc, which is the coordinator's")
+        if config["mutant"] is not None:
+            units.choice(config["mutant"], "mutant", self.mutants)
+        for name, span in config.items():
+            if isinstance(span, dict) and span["min"] == 0:
+                raise ParameterError(name, 0, "durations above 0")
+        self._participants = names
+        self._client_config: dict[str, Any] = {
+            "coordinator": "tc",
+            "participants": names,
+            "retry": None if retry is None else units.span(retry, "retry"),
+        }
+        coordinator = {"tc": {self._protocol: {"coordinator": {"config": dict(config)}}}}
+        others = {name: {self._protocol: {"participant": {"config": dict(config)}}} for name in names}
+        super().__init__({**coordinator, **others}, **options)
+        if retry is None:
+            self.tolerance = without_retries(self.tolerance)
+
+    def _put_clients(self, start: float, until: float) -> None:
+        if self.tolerance.load is not None:
+            load = {"width": min(2, len(self._participants)), **self.tolerance.load}
+            self.workload(**load, start=start, until=until)
+
+    # -- who there is ---------------------------------------------------------------------------------
+
+    @property
+    def nodes(self) -> list[str]:
+        """The names of the coordinator, ``tc``, and of the participants."""
+        return ["tc", *self._participants]
+
+    @property
+    def participants(self) -> list[str]:
+        """The names of the participants."""
+        return list(self._participants)
+
+    @property
+    def clients(self) -> list[str]:
+        """The names of the clients."""
+        others = set(self.nodes)
+        return [name for name in self._world.names if name not in others]
+
+    def _participant(self, node: Any) -> str:
+        if node not in self._participants:
+            raise UnknownNode(node, tuple(self._participants))
+        return str(node)
+
+    def _live(self, node: str) -> dict[str, Any] | None:
+        """The live state of a node, whatever its part; None while it is down."""
+        state, _ = self._world.state(node)
+        if state is None:
+            return None
+        (found,) = state[self._protocol].values()
+        return dict(found)
+
+    def _disk(self, node: str) -> dict[str, Any]:
+        _, disk = self._world.state(node)
+        return dict(disk[self._protocol])
+
+    _kept = ("_client_config",)
+
+    @classmethod
+    def _is_saved(cls, cluster: Cluster) -> bool:
+        """Whether a cluster that was read is one of these."""
+        if "tc" not in cluster._world.names or cluster._world.status("tc").get("role") != "coordinator":
+            return False
+        _, disk = cluster._world.state("tc")
+        return cls._protocol in disk
+
+    def _restore(self) -> None:
+        if "_client_config" in vars(self):
+            self._participants = self._client_config["participants"]
+            return
+        # A file of version 0.1.0 says it by the nodes alone.
+        roles = {name: self._world.status(name).get("role") for name in self._world.names}
+        self._participants = [name for name, role in roles.items() if role == "participant"]
+        self._client_config = {"coordinator": "tc", "participants": self._participants}
+        for name in self.clients:
+            state = self._live(name)
+            if state is not None:
+                self._client_config = {**state["config"]}
+
+    # -- clients --------------------------------------------------------------------------------------
+
+    @journaled
+    def client(self, name: str) -> CommitClient:
+        """Return the client with this name. The first call with a name adds it to the cluster."""
+        self._add_clients([units.name(name, "name", "the name of a client")], 2)
+        return CommitClient(self, name)
+
+    def _add_clients(self, names: Sequence[str], width: int) -> None:
+        """Add those of these clients that do not exist yet."""
+        client = {self._protocol: {"client": {"config": {**self._client_config, "width": width}}}}
+        if new := new_clients(names, self.nodes, self._world):
+            self._join(dict.fromkeys(new, client))
+
+    @journaled
+    def workload(
+        self,
+        clients: int | Sequence[str] = 1,
+        *,
+        rate: float | None = None,
+        arrivals: str = "poisson",
+        think: Any = 0.0,
+        keys: Keys | int | None = None,
+        width: int = 2,
+        mix: str | Mapping[str, float] | None = None,
+        start: Duration | None = None,
+        until: Duration | None = None,
+        limit: int | None = None,
+    ) -> Load:
+        """Start a workload: transactions that use one key at several participants.
+
+        Reads get the key from each of them, updates write it at each, and ``read_modify_write`` is a transfer: it
+        subtracts from the first participant what it adds at the others, so that the sum over all of them stays zero.
+
+        Parameters
+        ----------
+        clients : int or list of str
+            How many clients (``c0, c1, ...``), or their names.
+        width : int
+            How many participants a transaction involves. Clients that exist already keep their earlier value.
+        mix : str or mapping, optional
+            As for :class:`distlab.Workload`; by default only transfers.
+        rate, arrivals, think, keys, until, limit
+            As for :class:`distlab.Workload`.
+        start : duration, optional
+            The time of the first request; now by default.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.TwoPhaseCommit(participants=4, seed=2)
+        >>> load = bank.workload(clients=3, rate=100, keys=1_000, limit=200)
+        >>> _ = bank.run_for("5s")
+        >>> sum(load.counts().values()), load.counts()["ok"] > 180
+        (200, True)
+        >>> sum(sum(bank.values(name).values()) for name in bank.participants)
+        0
+        """
+        if units.count(width, "width") > len(self._participants):
+            raise ParameterError("width", width, f"at most the number of participants ({len(self._participants)})")
+        names = client_names(clients, len(self._participants))
+        self._add_clients(names, width)
+        begin = self.now if start is None else start
+        earlier = len(self._world.outcomes()["called_ns"])
+        asked = {"read_modify_write": 1.0} if mix is None else mix
+        return self.load(
+            Workload(
+                names,
+                rate,
+                arrivals,
+                think,
+                keys=keys,
+                mix=asked,
+                start=begin,
+                until=until,
+                limit=limit,
+                first_value=earlier + 1,
+            )
+        )
+
+    # -- what they know -------------------------------------------------------------------------------
+
+    def transactions(self, node: str) -> dict[str, str]:
+        """Return the state of each transaction on a node's disk.
+
+        Returns
+        -------
+        dict of str to str
+            By name (``"alice.1"`` is the first of the client ``alice``): ``"collecting"`` (the coordinator waits for
+            votes), ``"prepared"`` or ``"precommitted"`` (the participant is in doubt), ``"committed"``, ``"aborted"``.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> cluster = dl.TwoPhaseCommit(participants=2, network=dl.Network(latency="5ms"))
+        >>> _ = cluster.client("c0").transaction({"db0": [("put", "x", 1)], "db1": [("put", "x", 1)]})
+        >>> _ = cluster.run_for("12ms")
+        >>> [cluster.transactions(name) for name in cluster.nodes]
+        [{'c0.1': 'collecting'}, {'c0.1': 'prepared'}, {'c0.1': 'prepared'}]
+        """
+        disk = self._disk(self._known(node))
+        found = {_name(txn): next(iter(it)) if isinstance(it, dict) else it for txn, it in disk["settled"].items()}
+        for txn, it in disk["open"].items():
+            ((state, fields),) = it.items()
+            if state != "announcing":
+                found[_name(txn)] = "precommitted" if fields.get("precommitted") else state
+        return found
+
+    def decision(self, node: str, txn: str | CommitOp) -> str | None:
+        """Return a node's decision about a transaction: ``"commit"``, ``"abort"``, or None if it knows none yet.
+
+        Parameters
+        ----------
+        node : str
+            Which node: ``"tc"`` or a participant.
+        txn : str or CommitOp
+            Its name, such as ``"alice.1"``, or the operation that ``transaction`` returned.
+        """
+        name = self._name_of(txn) if isinstance(txn, CommitOp) else txn
+        if name is not None and not isinstance(name, str):
+            raise ParameterTypeError("txn", txn, "the name of a transaction, or an operation of a client")
+        words = {"committed": "commit", "aborted": "abort"}
+        return words.get(self.transactions(node).get(name, "")) if name else None
+
+    def _name_of(self, op: CommitOp) -> str | None:
+        """The name of an operation's transaction; of one that began after a fork, as this cluster has it."""
+        if op.txn is not None or op._cluster._kin is not self._kin:
+            return op.txn
+        here = CommitOp(self, op.number)
+        known = op.number < len(self._world.outcomes()["called_ns"])
+        return here.txn if known and here.invoked == op.invoked else None
+
+    def decisions(self, txn: str | CommitOp) -> dict[str, str | None]:
+        """Return the decision of each node about a transaction: ``"commit"``, ``"abort"`` or None."""
+        return {node: self.decision(node, txn) for node in self.nodes}
+
+    def values(self, node: str) -> dict[str, Any]:
+        """Return the data on a participant's disk."""
+        return dict(self._disk(self._participant(node))["values"])
+
+    def in_doubt(self) -> dict[str, list[str]]:
+        """Return for each participant its transactions in doubt: it voted YES and does not know the decision."""
+        doubts = ("prepared", "precommitted")
+        return {
+            node: [txn for txn, state in self.transactions(node).items() if state in doubts]
+            for node in self._participants
+        }
+
+    def locks_held(self) -> dict[str, dict[str, str]]:
+        """Return for each participant the transaction that holds the lock on each key. A node that is down has none."""
+        held = {}
+        for node in self._participants:
+            state = self._live(node)
+            held[node] = {} if state is None else {key: _name(txn) for key, txn in state["locks"].items()}
+        return held
+
+    # -- what it costs --------------------------------------------------------------------------------
+
+    def in_doubt_intervals(self) -> dict[str, Any]:
+        """Find in the trace when participants were in doubt: from their vote YES until they knew the decision.
+
+        Returns
+        -------
+        dict of str to numpy array
+            ``node`` (names), ``txn`` (numbers, equal for one transaction), ``start, end`` (seconds; ``end`` is nan
+            while the doubt lasts), ``outcome`` (``"committed"``, ``"aborted"`` or ``""``). A crash in which
+            the vote is lost ends a doubt without an outcome; one in which the decision is lost begins another.
+            After a wipe it may not show any more what an earlier crash has lost: it counts as having lost nothing.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> cluster = dl.TwoPhaseCommit(participants=3, network=dl.Network(latency="5ms"))
+        >>> work = {name: [("put", "x", 1)] for name in cluster.participants}
+        >>> _ = cluster.client("c0").transaction(work)
+        >>> doubts = cluster.run_for("1s").in_doubt_intervals()
+        >>> doubts["node"].tolist(), (doubts["end"] - doubts["start"]).round(6).tolist()
+        (['db0', 'db1', 'db2'], [0.01, 0.01, 0.01])
+        """
+        found = doubts(self._recorded("doubts", whole=False)._rows_of("note", "crash"), self._doubted())
+        columns = list(zip(*found, strict=True)) if found else [()] * 5
+        kinds = (np.str_, np.uint64, np.float64, np.float64, np.str_)
+        names = ("node", "txn", "start", "end", "outcome")
+        return {name: np.array(column, kind) for name, column, kind in zip(names, columns, kinds, strict=True)}
+
+    def _doubted(self) -> set[tuple[str, int]]:
+        """What the disks are in doubt about: participants, and transactions by their numbers in the trace."""
+        places = {name: place for place, name in enumerate(self._world.names)}
+        return {
+            (node, places[client] << 48 | seq & (1 << 48) - 1)
+            for node in self._participants
+            for (client, seq), it in self._disk(node)["open"].items()
+            if "prepared" in it
+        }
+
+    def message_counts(self) -> dict[str, int]:
+        """Count the messages of each kind. Needs ``trace="full"``.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> cluster = dl.TwoPhaseCommit(participants=3, trace="full")
+        >>> op = cluster.client("c0").transaction({name: [] for name in cluster.participants})
+        >>> _ = cluster.run_for("1s")
+        >>> cluster.message_counts()
+        {'work': 3, 'start': 1, 'prepare': 3, 'vote': 3, 'commit': 3, 'result': 1}
+        >>> cluster.messages_per_transaction()
+        9.0
+        """
+        counts: dict[str, int] = {}
+        for row in self._recorded("messages", "full").rows("send"):
+            counts[row["label"]] = counts.get(row["label"], 0) + 1
+        return counts
+
+    def messages_per_transaction(self) -> float:
+        """Return the average number of messages that the protocol sent per finished transaction.
+
+        Messages to and from clients (``work``, ``start`` and ``result``) are not counted. Needs ``trace="full"``. The
+        result is nan if no transaction has finished.
+        """
+        counts = self.message_counts()
+        ended = sum(self._world.outcomes()["replied_ns"] >= 0)
+        protocol = sum(count for kind, count in counts.items() if kind not in UNCOUNTED)
+        return float(protocol / ended) if ended else float("nan")
+
+    @classmethod
+    @checked
+    def blocking_windows(
+        cls,
+        down: Iterable[Duration],
+        *,
+        participants: int = 3,
+        latency: Duration = "5ms",
+        **options: Any,
+    ) -> dict[str, Any]:
+        """Measure how long participants are blocked, and hold their locks, while the coordinator is down.
+
+        For each duration in ``down``, a new cluster runs one transaction. The coordinator crashes while the last votes
+        are on their way to it, and restarts after that duration.
+
+        Parameters
+        ----------
+        down : iterable of duration
+            How long the coordinator is down.
+        participants : int
+            How many participants there are.
+        latency : duration
+            How long every message takes.
+        **options
+            As for the class, except ``network``.
+
+        Returns
+        -------
+        dict of str to numpy array
+            ``down`` and ``window`` (the longest time that a participant was in doubt), in seconds, and ``outcome``
+            (``"committed"``, ``"aborted"``). The window is 0 if all vote NO, and nan if somebody is still in doubt a
+            day after the restart.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> two = dl.TwoPhaseCommit.blocking_windows(["1s", "5s", "20s"])
+        >>> (two["window"] - two["down"]).round(3).tolist()
+        [0.016, 0.016, 0.016]
+        >>> dl.ThreePhaseCommit.blocking_windows(["1s", "5s", "20s"])["window"].round(3).tolist()
+        [0.405, 0.405, 0.405]
+        """
+        times = [nanoseconds(it, "down") for it in down]
+        delay = units.seconds(units.positive(latency, "latency"))
+        facade: Any = cls
+        found = [facade(participants, network=Network(latency=delay), **options)._blocked(it, delay) for it in times]
+        if None in found:
+            allowed = "a latency short enough, with the time that disks and nodes take, for votes to be asked in time"
+            raise ParameterError("latency", latency, allowed)
+        return {
+            "down": np.array(times, np.float64) / units.SECOND,
+            "window": np.array([window for window, _ in found], np.float64),
+            "outcome": np.array([outcome for _, outcome in found], np.str_),
+        }
+
+    def _blocked(self, down_ns: int, delay: float) -> tuple[float, str] | None:
+        """The longest doubt about one transaction whose coordinator crashes, and its outcome; None: nobody voted."""
+        self.client("c0").transaction({name: [("put", "x", 1)] for name in self._participants})
+        self.run_until(lambda: all(map(self.transactions, self._participants)), timeout=DAY)
+        # The trace is read on the way: a long wait pushes out what was before.
+        trace = self._recorded("doubts", whole=False)
+        starts = {row["node"]: row["time"] for row in trace.rows("note", "in doubt")}
+        if not starts:
+            return (0.0, "aborted") if trace.rows("note", "voted no") else None
+        self.run_for(0.2 * delay).crash("tc")
+        back_ns = self._world.now + down_ns
+        self.at(units.seconds(back_ns)).recover("tc")
+        step = delay
+        while any(self.in_doubt().values()):
+            left = units.seconds(back_ns - self._world.now) + DAY
+            if left <= 0:
+                return np.nan, ""
+            self.run_for(min(step := 2 * step, left))
+        ends = [row for row in self.trace.rows("note") if row["label"] in DECIDED and row["node"] in starts]
+        return max((row["time"] - starts[row["node"]], row["label"]) for row in ends)
+
+
+def chance(value: float, parameter: str) -> int:
+    """Convert a probability to parts per million."""
+    return round(units.probability(value, parameter) * 1_000_000)
+
+
+def _operation(op: Any, parameter: str) -> Any:
+    """An operation as data: ``("put", "x", 5)`` is ``{"put": {"key": "x", "value": 5}}``."""
+    allowed = (
+        "('get', key), ('put', key, value), ('append', key, item), ('add', key, amount), "
+        "('add', key, amount, least) or ('refuse',)"
+    )
+    if not isinstance(op, tuple | list) or not op:
+        raise ParameterTypeError(parameter, op, allowed)
+    kind, *given = op
+    fields = FIELDS.get(kind) if isinstance(kind, str) else None
+    if fields is None or len(given) not in (len(fields), len(fields) - (kind == "add")):
+        raise ParameterError(parameter, op, allowed)
+    return {kind: dict(zip(fields, given, strict=False))} if fields else kind
+
+
+def _name(txn: Any) -> str:
+    """The name of a transaction: ``client.count``, or ``client.incarnation.count`` after the client's first crash."""
+    client, seq = (txn["client"], txn["seq"]) if isinstance(txn, dict) else txn
+    incarnation, count = (seq >> 32) + 1, seq & 0xFFFF_FFFF
+    return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"

@@ -1,0 +1,850 @@
+"""The class ``Dsm``: a cluster of machines that share memory."""
+
+from __future__ import annotations
+
+import inspect
+import itertools
+import math
+import random
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Any, ClassVar, Literal, Self, Unpack, cast
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from ... import units
+from ..._checked import checked
+from ..._core import Content, World, nanoseconds
+from ...checkers.history import History
+from ...cluster import Cluster
+from ...cluster.journal import journaled
+from ...cluster.network import Network
+from ...cluster.operation import Op
+from ...cluster.options import ClusterOptions
+from ...cluster.programs import preferring, remember
+from ...cluster.provocation import Limit, Provocation
+from ...cluster.running import PROGRAMS
+from ...cluster.tolerance import DELAYS, Tolerance
+from ...cluster.workload import Load, Workload, pause
+from ...errors import ParameterError, ParameterTypeError
+from ...exploring.exploration import Exploration
+from ...units import Duration
+from .._setup import call_now, exempt_from_service
+from . import speed
+from .arrays import Array, belongs
+from .costs import TREADMARKS, Costs
+from .histories import AT_ONCE, judged
+from .machine import DsmMachine, known, word
+from .programs import BUILT_IN, LOCKS, ProgramMachine, given
+from .races import EVENT, events
+from .run import Run
+from .sections import STEPS, critical_sections
+from .speed import SpeedUp
+
+__all__ = ["Dsm", "speed_up"]
+
+PROTOCOLS = ("swap", "ivy", "single_writer", "treadmarks", "eager")
+STARTS = ("everywhere", "divided", "first")
+MOST_PAGES = 1 << 22
+"""The most pages times machines: each machine has an entry for every page. The same holds for variables and locks."""
+
+WEAK = ("treadmarks", "eager")
+"""The protocols that are lazy-release consistent; the others are linearizable."""
+
+_LOADED_MACHINES = 8
+"""The most machines that run the workload of a fault run."""
+
+_COMMANDS = 10_000
+"""After so many operations a workload begins anew with the same ones."""
+
+_ALLOWED_PLACE = "a mapping of names to (page, place), such as {'x': ('P', 0)}"
+
+
+class Dsm(Cluster):
+    """Distributed shared memory: programs on many machines read and write one memory, page by page.
+
+    The machines are called ``m0, m1, ...``.
+
+    Parameters
+    ----------
+    machines : int
+        How many machines.
+    variables : mapping of str to (str, int), optional
+        For each variable the name of its page, and its place in it: every variable has 8 bytes. Larger data are in
+        arrays: :meth:`array`.
+    locks : sequence of str
+        The names of the locks. The i-th is managed by machine i, counted round and round.
+    protocol : {"treadmarks", "swap", "ivy", "single_writer", "eager"}
+        How pages are kept consistent. ``"swap"``: there is one copy of a page, which moves. ``"ivy"``: many machines
+        may read a page, or one may write it. ``"single_writer"``: one may write, and the others then fetch what has
+        changed. ``"treadmarks"``: all may write; who acquires a lock fetches changes when it needs them. ``"eager"``:
+        all may write; who releases a lock sends its changes to all copies.
+    causal : bool
+        With ``"treadmarks"``, whether a lock brings all that its last holder knew, or only what was written under it.
+    initial : mapping of str to int, optional
+        The initial values of variables; 0 for all others.
+    start : {"everywhere", "divided", "first"}, optional
+        Who has the pages at first: all machines may read all, or each has a part of them, or the first machine has all.
+        By default ``"divided"`` for ``"swap"``, and ``"everywhere"`` for all others.
+    costs : Costs, optional
+        What takes time, such as :data:`distlab.dsm.TREADMARKS`. By default only messages do.
+    backbone : float, optional
+        Bytes per second that all messages share, as on an Ethernet (1.25e6). None: no limit.
+    page_size : int or str
+        The size of a page in bytes, a multiple of 8.
+    retry : duration or None
+        How long a machine waits for an answer before it repeats its request; twice as long each further time. None: it
+        never does, which is enough if no message is lost.
+    collect_above : int or str
+        How many bytes of diffs a machine keeps before the next barrier removes those of all machines.
+    replay_limit : int or str
+        How many bytes other machines may have changed for a program written in Python before :meth:`fork` and
+        :meth:`save` are refused: a copy of a program has to repeat its run.
+    network : Network, optional
+        Latency, loss and bandwidth; by default ``Network()``, or with ``costs`` their constant latency.
+    mutant : str, optional
+        A rule that is broken, for mutation tests: one of ``Dsm.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If two variables have the same place, ...
+
+    Notes
+    -----
+    With ``"swap"``, ``"ivy"`` and ``"single_writer"``, :attr:`history` is linearizable; with ``"treadmarks"`` and
+    ``"eager"`` it is lazy-release consistent. If a machine crashes, its pages and locks are lost: operations that need
+    other machines then fail.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> dsm = dl.Dsm(machines=3, variables={"x": ("A", 0), "y": ("B", 0)}, locks=["A", "B"], seed=1)
+    >>> m0, m1 = dsm.machine("m0"), dsm.machine("m1")
+    >>> dsm.run_until(m0.lock("A")), dsm.run_until(m0.write("x", 7)), dsm.run_until(m0.unlock("A"))
+    (True, True, True)
+    >>> dsm.vector("m0"), dsm.pages("m1")
+    ([1, 0, 0], {'A': 'read', 'B': 'read'})
+    """
+
+    _protocol = "shared_memory"
+    _limit = Limit(("crash",))
+    _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
+    _programs: Mapping[str, Callable[..., Any]] = {}
+    """The functions that it was started or loaded with, by name. Forks share it."""
+    mutants: ClassVar[tuple[str, ...]] = (
+        *("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order"),
+    )
+    tolerance = Tolerance(
+        hazards=(*DELAYS[:2], "lossy", "duplicates", "corrupt", "partition", "isolate", "omit"),
+        heals="1h",
+        load={"rate": 40.0, "locked": True},
+    )
+    _provoked: ClassVar[Mapping[str, Provocation]] = {
+        name: Provocation(
+            {
+                "machines": 4,
+                "variables": {f"v{it}": (f"P{it % 2}", it) for it in range(6)},
+                "locks": ["L0", "L1", "L2"],
+                "retry": "20ms",
+            },
+            begin=lambda dsm: _share_variables(dsm),
+            within=(),
+        )
+        for name in mutants
+    }
+
+    def __init__(
+        self,
+        machines: int = 3,
+        *,
+        variables: Mapping[str, tuple[str, int]] | None = None,
+        locks: Sequence[str] = (),
+        protocol: Literal["treadmarks", "swap", "ivy", "single_writer", "eager"] = "treadmarks",
+        causal: bool = True,
+        initial: Mapping[str, int] | None = None,
+        start: Literal["everywhere", "divided", "first"] | None = None,
+        costs: Costs | None = None,
+        backbone: float | None = None,
+        page_size: int | str = 4_096,
+        retry: Duration | None = "1s",
+        collect_above: int | str = "256MiB",
+        replay_limit: int | str = "256MiB",
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        count = units.count(machines, "machines", most=1_024)
+        kind = units.choice(protocol, "protocol", PROTOCOLS)
+        begin = ("divided" if kind == "swap" else "everywhere") if start is None else start
+        units.choice(begin, "start", STARTS)
+        if kind == "swap" and begin == "everywhere":
+            raise ParameterError(
+                "start", start, "'divided' or 'first' with protocol='swap', which has one copy of a page"
+            )
+        if not units.flag(causal, "causal") and kind != "treadmarks":
+            raise ParameterError("causal", causal, "True, unless protocol='treadmarks'")
+        if mutant is not None:
+            units.choice(mutant, "mutant", self.mutants)
+            if kind != "treadmarks":
+                raise ParameterError("mutant", mutant, "None, unless protocol='treadmarks'")
+        size = units.size(page_size, "page_size")
+        if size % 8 or size > 1 << 24:
+            raise ParameterError("page_size", page_size, "a multiple of 8 bytes, at most 16 MiB")
+        self._pages, self._places = _placed(variables, size)
+        listed = _lock_names(locks)
+        for parameter, number in (("variables", len(self._places)), ("locks", len(listed))):
+            if number * count > MOST_PAGES:
+                raise ParameterError(parameter, number, f"at most {MOST_PAGES // count:,}, on {count} machines")
+        self._declared = listed
+        self._locks = [*listed, *(it for it in LOCKS if it not in listed)]
+        self._arrays: dict[str, list[Any]] = {}
+        self._named = {at: name for name, at in self._places.items()}
+        self._runs: list[dict[str, Any]] = []
+        spent = Costs() if costs is None else units.instance(costs, "costs", Costs)
+        if options.get("network") is None:
+            options["network"] = Network() if costs is None else Network(latency=spent.message)
+        if backbone is not None:
+            options["network"] = replace(cast("Network", options["network"]), backbone=backbone)
+        self._config: dict[str, Any] = {
+            "machines": count,
+            "protocol": kind,
+            "start": begin,
+            "page_size": size,
+            "variables": list(self._places.items()),
+            "locks": self._locks,
+            "causal": causal,
+            "costs": spent.to_data(),
+            "retry": 0 if retry is None else units.positive(retry, "retry"),
+            "collect_above": units.size(collect_above, "collect_above"),
+            "replay_limit": units.size(replay_limit, "replay_limit"),
+            "mutant": mutant,
+        }
+        node = {"shared_memory": {"config": self._config, "initial": self._first_content(initial)}}
+        super().__init__({f"m{it}": node for it in range(count)}, **options)
+        exempt_from_service(self, options.get("service"), AT_ONCE)
+        if retry is None:  # a lost message is never sent again
+            self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
+
+    def _first_content(self, initial: Mapping[str, int] | None) -> Content:
+        self._initial = dict.fromkeys(self._places, 0)
+        if initial is not None and not isinstance(initial, Mapping):
+            raise ParameterTypeError("initial", initial, "a mapping of variables to whole numbers")
+        for name, value in (initial or {}).items():
+            self._initial[known(name, "initial", self._places, "a variable")] = word(value)
+        content = Content()
+        for at, value in sorted((self._places[name], it) for name, it in self._initial.items() if it):
+            content = content + Content.zeros(at - len(content)) + value.to_bytes(8, "little", signed=True)
+        return content + Content.zeros(len(self._pages) * self._config["page_size"] - len(content))
+
+    # -- what it is made of ---------------------------------------------------------------------------------
+
+    def machine(self, name: str) -> DsmMachine:
+        """Return a machine, to read and write as it does."""
+        return DsmMachine(self, self._known(name))
+
+    @journaled
+    def array(self, name: str, shape: int | Sequence[int], dtype: Any = "f8", values: ArrayLike | None = None) -> Array:
+        """Create an array in the memory, on pages of its own, in no simulated time.
+
+        Parameters
+        ----------
+        name : str
+            Its name.
+        shape : int or sequence of int
+            Its shape.
+        dtype : data-type
+            The type of its items: numbers or booleans.
+        values : array_like, optional
+            Its initial values; 0 by default.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dsm = dl.Dsm(2)
+        >>> grid = dsm.array("grid", (3, 2), "f4", [[1, 2], [3, 4], [5, 6]])
+        >>> op = dsm.machine("m1").read(grid[1:])
+        >>> dsm.run_until(op), op.result.tolist()
+        (True, [[3.0, 4.0], [5.0, 6.0]])
+        """
+        units.name(name, "name")
+        if name in self._taken():
+            raise ParameterError("name", name, "a name that no variable, page or array has")
+        try:
+            kind = np.dtype(dtype)
+        except (TypeError, UnicodeEncodeError):
+            raise ParameterTypeError("dtype", dtype, "a type of numpy, such as 'f4'") from None
+        if kind.kind not in "biufc":
+            raise ParameterError("dtype", dtype, "a type of numbers or booleans")
+        sizes = [shape] if isinstance(shape, int | np.integer) else units.listed(shape, "shape", "whole numbers")
+        dimensions = tuple(units.count(it, "shape") for it in sizes)
+        size = self._config["page_size"]
+        at = len(self._pages) * size
+        made = Array(name, at, dimensions, kind.str, speed.as_list(values))
+        pages = -(-made.nbytes // size)
+        if pages > (free := MOST_PAGES // len(self.nodes) - len(self._pages)):
+            raise ParameterError("shape", shape, f"an array of at most {free:,} pages")
+        content = Content.zeros(made.nbytes) if values is None else Content(made._filled(values).tobytes())
+        self._tell_all({"grow": {"content": content, "item": min(kind.itemsize, 4)}})
+        # New ones: forks share the old ones.
+        self._pages = [*self._pages, *([name] if pages == 1 else (f"{name}/{it}" for it in range(pages)))]
+        self._named = {**self._named, at: name}
+        self._arrays = {**self._arrays, name: [at, list(dimensions), kind.str]}
+        return made
+
+    def _taken(self) -> set[str]:
+        """The names that no new array can have: of variables, of pages, and of arrays of several pages."""
+        return {*self._named.values(), *self._pages, *(it.rpartition("/")[0] for it in self._pages)}
+
+    @classmethod
+    def _of(cls, world: World, notes: Mapping[str, Any]) -> Self:
+        dsm = super()._of(world, notes)
+        dsm._programs = notes.get(PROGRAMS, {})
+        return dsm
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        """Whatever runs the world does it in here, and a program of a copy begins only then."""
+        with preferring(self._programs), super()._explained():
+            yield
+
+    def _at_once(self, node: str, call: Any) -> None:
+        """Has a machine do something now, in no time."""
+        call_now(self, [(node, {"shared_memory": call})])
+
+    def _tell_all(self, call: Any) -> None:
+        """Execute a call on all machines now, in no time."""
+        call_now(self, [(node, {"shared_memory": call}) for node in self.nodes])
+
+    def _free_names(self, prefix: str, count: int) -> list[str]:
+        """Return names that no variable, page, array or lock has."""
+        taken = {*self._taken(), *self._locks}
+        return list(
+            itertools.islice((name for it in itertools.count() if (name := f"{prefix}{it}") not in taken), count)
+        )
+
+    def _add_variables(self) -> list[str]:
+        """Add six variables on new pages, and return their names."""
+        size, names = self._config["page_size"], self._free_names("load/x", 6)
+        per_page = min(3, size // 8)
+        pages, first = self._free_names("load/P", len(names) // per_page), len(self._pages) * size
+        places = {name: first + it // per_page * size + it % per_page * 8 for it, name in enumerate(names)}
+        self._tell_all({"grow": {"content": Content.zeros(len(pages) * size), "item": 4}})
+        self._tell_all({"declare": {"variables": list(places.items()), "locks": []}})
+        self._pages, self._places = [*self._pages, *pages], self._places | places
+        self._named = self._named | {at: name for name, at in places.items()}
+        self._initial = self._initial | dict.fromkeys(names, 0)
+        return names
+
+    def _add_locks(self) -> list[str]:
+        """Add locks for a workload, and return their names."""
+        # Without causality, diffs of one page that come with different locks can overwrite each other.
+        names = self._free_names("load/L", 2 if self._config["causal"] else 1)
+        self._tell_all({"declare": {"variables": [], "locks": names}})
+        self._locks = [*self._locks, *names]
+        return names
+
+    def _variable(self, name: Any) -> str:
+        return known(name, "place", self._places, "a variable, or an array of dsm.array")
+
+    def _lock(self, name: Any) -> str:
+        return known(name, "lock", self._declared, "a lock")
+
+    def _check_place(self, place: Array) -> None:
+        if not belongs(place, self._arrays):
+            raise ParameterError("place", place, "an array of this memory")
+
+    def _names_by_address(self) -> dict[int, str]:
+        return dict(sorted(self._named.items()))
+
+    # -- what can be read -----------------------------------------------------------------------------------
+
+    def vector(self, machine: str) -> list[int]:
+        """Return the vector of a machine: how many intervals of each machine it knows.
+
+        Only ``"treadmarks"`` has vectors.
+        """
+        if self._config["protocol"] != "treadmarks":
+            raise ParameterError("protocol", self._config["protocol"], "'treadmarks': no other protocol has vectors")
+        return list(self.status(self._known(machine))["vector"])
+
+    def pages(self, machine: str) -> dict[str, str | None]:
+        """Return what a machine may do with each page: ``"read"``, ``"write"`` (and read), or None for nothing.
+
+        An array that has several pages is listed as ``name/0, name/1, ...``.
+        """
+        found = self._memory(machine, {"pages": {"access": True}})["pages"]
+        access = {"none": None, "read": "read", "write": "write"}
+        # A machine that has crashed has lost the arrays.
+        return dict.fromkeys(self._pages) | {
+            name: access[it["access"]] for name, it in zip(self._pages, found, strict=False)
+        }
+
+    @property
+    def versions(self) -> dict[str, int]:
+        """How often each page has been written: its latest version, with ``"single_writer"``."""
+        every = [self._memory(name, {"pages": {"version": True}})["pages"] for name in self.nodes if self.up(name)]
+        longest = (
+            max((it[place]["version"] for it in every if place < len(it)), default=0)
+            for place in range(len(self._pages))
+        )
+        return dict(zip(self._pages, longest, strict=True))
+
+    def _memory(self, machine: str, parts: Mapping[str, Any]) -> Any:
+        state, _ = self._world.state(self._known(machine), {"state": {"shared_memory": {"memory": dict(parts)}}})
+        if state is None:
+            raise ParameterError("machine", machine, "a machine that is up")
+        return state["shared_memory"]["memory"]
+
+    def _log(self, machine: str) -> Any:
+        return events(self._memory(machine, {"log": True})["log"], machine)
+
+    def _lengths(self) -> list[int]:
+        """How many events each machine has written down."""
+        logs = (self._memory(it, {"log": True})["log"][0] if self.up(it) else b"" for it in self.nodes)
+        return [memoryview(it).nbytes // EVENT.itemsize for it in logs]
+
+    def _totals(self) -> dict[str, int]:
+        found = [self.status(name) for name in self.nodes if self.up(name)]
+        return {name: sum(it[name] for it in found) for name in ("messages", "payload", "diffs")}
+
+    def counts(self) -> dict[str, int]:
+        """Return how many ``messages`` were sent, with how many bytes of memory (``payload``), and ``diffs`` made."""
+        return self._totals()
+
+    @property
+    def payload(self) -> int:
+        """Bytes of the memory sent so far: pages whole, diffs by the words that have changed."""
+        return self._totals()["payload"]
+
+    @property
+    def diffs(self) -> int:
+        """Diffs made so far."""
+        return self._totals()["diffs"]
+
+    @property
+    def history(self) -> History:
+        """The history of reads and writes of variables.
+
+        What programs do is in it, too. With ``"treadmarks"`` and ``"eager"`` it also has the acquires and releases of
+        locks; a barrier is in it as a lock that every machine takes twice. Arrays are not in it:
+        :attr:`distlab.dsm.Run.races` judges what programs do to them.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> def count(m):
+        ...     yield m.lock("A")
+        ...     yield m.write("x", 1 + (yield m.read("x")))
+        ...     yield m.unlock("A")
+        >>> dsm = dl.Dsm(3, variables={"x": ("P", 0)}, locks=["A"])
+        >>> dsm.run_until(dsm.start(count)), len(dsm.history), dsm.history.check("sequential").ok
+        (True, 12, True)
+        """
+        raw = self._world.history()
+        weak = self._config["protocol"] in WEAK
+        done = self._program_records()
+        variables = {at: name for name, at in self._places.items()}
+        history = self._told(judged(raw, weak, self._initial, done, variables, self._locks))
+        history._lacks = self._lacking(done)
+        return history
+
+    def _program_records(self) -> dict[int, Any]:
+        """Return the recorded accesses of programs, by the number of each machine that is up."""
+        up = [(place, name) for place, name in enumerate(self.nodes) if self._runs and self.up(name)]
+        return {place: self._memory(name, {"deeds": True})["deeds"] for place, name in up}
+
+    def _lacking(self, done: Mapping[int, Any]) -> str | None:
+        """What programs have done that nobody knows any more."""
+        for place, name in enumerate(self.nodes if self._runs else []):
+            if place not in done or self.status(name)["lost"] == place:
+                return f"what programs have done on {name}, which has crashed"
+            if done[place][3]:
+                return f"what programs have done on {name} after 4,000,000 steps"
+        return None
+
+    @journaled
+    @checked
+    def workload(
+        self,
+        machines: Sequence[str] | None = None,
+        *,
+        rate: float | None = None,
+        arrivals: str = "poisson",
+        think: Any = None,
+        variables: Sequence[str] | None = None,
+        reads: float = 0.5,
+        start: Duration | None = None,
+        until: Duration | None = None,
+        limit: int | None = None,
+        locked: bool = False,
+    ) -> Load:
+        """Start a workload: machines read and write variables. For anything else write a program.
+
+        Parameters
+        ----------
+        machines : list of str, optional
+            The machines that do so; all by default.
+        rate, arrivals, think, until, limit
+            As for :class:`distlab.Workload`. Without ``rate`` and ``limit``, ``think`` is 1 ms by default: some
+            of these operations take no time.
+        variables : list of str, optional
+            The variables, all equally likely; by default all that there are.
+        reads : float
+            The fraction of operations that read.
+        start : duration, optional
+            The time of the first request; now by default.
+        locked : bool
+            Whether the machines run critical sections: lock, read, write, read, unlock. The workload adds locks of its
+            own, and variables if there are none. It needs ``rate``, and ``until`` or ``limit``, which it exceeds to
+            complete its sections. Requests come at fixed intervals; ``arrivals``, ``think`` and ``reads`` do not apply.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dsm = dl.Dsm(4, variables={"x": ("P", 0), "y": ("P", 1)}, protocol="ivy", seed=1)
+        >>> load = dsm.workload(reads=0.9, limit=200)
+        >>> _ = dsm.run_for("10s")
+        >>> load.counts()["ok"], dsm.history.check("linearizable").ok
+        (200, True)
+        """
+        names = self.nodes if machines is None else [self._known(name) for name in machines]
+        chosen = [*self._places] if variables is None else [self._variable(it) for it in variables]
+        if not chosen and not (locked and variables is None):
+            raise ParameterError("variables", variables, "at least one variable")
+        share = units.probability(reads, "reads")
+        self._settle_runs()
+        begin = self.now if start is None else start
+        if locked:
+            for name, value, usual in (("think", think, None), ("reads", reads, 0.5)):
+                if value != usual:
+                    raise ParameterError(name, value, f"{usual}, with locked=True")
+            return self._run_sections(Workload(names, rate, "fixed", start=begin, until=until, limit=limit), chosen)
+        first = len(self._world.outcomes()["called_ns"]) * _COMMANDS
+        dice = random.Random(f"workload {self.seed} {first}")
+        commands = [
+            ("read", dice.choice(chosen)) if dice.random() < share else ("write", dice.choice(chosen), first + number)
+            for number in range(1, _COMMANDS + 1)
+        ]
+        options: dict[str, Any] = {"mix": {"command": 1.0}, "commands": commands, "until": until, "limit": limit}
+        return self.load(Workload(names, rate, arrivals, pause(think, rate, limit), start=begin, **options))
+
+    def _run_sections(self, workload: Workload, variables: Sequence[str]) -> Load:
+        """Start a workload of critical sections. It is ended by its limit alone, so that every lock is released."""
+        data, machines = workload.to_data(), len(workload.clients)
+        if workload.rate is None:
+            raise ParameterError("rate", None, "operations a second, with locked=True")
+        span = units.seconds(data["until"] - max(data["from"], self._world.now)) if "until" in data else math.inf
+        if not 0 < (operations := min(span * workload.rate, data.get("limit", math.inf))) < 2**62:
+            raise ParameterError("until", workload.until, "a time after the start, or a limit, with locked=True")
+        rounds = math.ceil(operations / (STEPS * machines))
+        variables, locks = variables or self._add_variables(), self._add_locks()
+        first = len(self._world.outcomes()["called_ns"]) * _COMMANDS + 1
+        dice = random.Random(f"workload {self.seed} {first}")
+        commands = critical_sections(machines, min(rounds, _COMMANDS // machines), variables, locks, first, dice)
+        limit = rounds * STEPS * machines
+        return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands), until=None, limit=limit))
+
+    def _put_clients(self, start: float, until: float) -> None:
+        load = dict(self.tolerance.load or {})
+        if load.get("locked"):
+            load.setdefault("machines", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
+            if "variables" not in load and self._is_used():
+                load["variables"] = self._add_variables()  # the results of the caller's own work stay as they are
+        self.workload(**load, start=start, until=until)
+
+    def _is_used(self) -> bool:
+        """Return True if a workload or an operation has been started, or code is planned."""
+        return bool(self._loaded or self._agenda or {*self._world.history()["kinds"]} - {*AT_ONCE})
+
+    def _check_results(self) -> None:
+        _complete(self)  # no consistency model holds for a memory that has lost pages
+
+    def _promised(self) -> str | None:
+        if self.tolerance.consistent is not None:
+            return self.tolerance.consistent
+        if self._lacking(self._program_records()):
+            return None
+        if self._config["protocol"] not in WEAK:
+            return "linearizable"
+        return "lazy-release" if self._config["causal"] or self._has_only_sections() else None
+
+    def _has_only_sections(self) -> bool:
+        """Return True if one workload with ``locked=True`` made all operations: then one lock guards them all."""
+        raw = self._world.history()
+        others = {raw["kinds"][it] for it in raw["kind"][raw["load"] < 0]}
+        return self._loaded == 1 and "acquire" in raw["kinds"] and others <= {*AT_ONCE}
+
+    # -- programs -------------------------------------------------------------------------------------------
+
+    @journaled
+    def start(self, program: str | Callable[..., Any], *arguments: Any, **sizes: Any) -> Run:
+        """Start a program on all machines.
+
+        Parameters
+        ----------
+        program : callable or str
+            A generator function: it is called on each machine with a :class:`distlab.dsm.ProgramMachine` and the
+            arguments. Or one of ``"jacobi", "matmul", "tsp", "quicksort", "sum"``, which are written in Rust.
+        *arguments
+            Arrays of this memory, and data such as numbers and text.
+        **sizes
+            For a program by name, how much there is to do: ``rows, columns, rounds, alone`` (how long it takes one
+            machine) for ``"jacobi"``, ``size, alone`` for ``"matmul"``, ``cities, step`` for ``"tsp"``, ``count, least,
+            thousand`` for ``"quicksort"``, ``count, thousand`` for ``"sum"``.
+
+        Returns
+        -------
+        Run
+            What comes of it. ``dsm.run_until(run)`` runs the cluster until all machines have ended.
+
+        Notes
+        -----
+        One program runs at a time. What it does may depend only on what it is given and reads, not on clocks, random
+        numbers or globals: a fork runs it again.
+        """
+        self._settle_runs()
+        if self._runs and self.runs[-1]._open:
+            raise ParameterError("program", program, f"none while another one runs: {self.runs[-1]}")
+        before = {*self._arrays}
+        if isinstance(program, str):
+            make = BUILT_IN[units.choice(program, "program", tuple(BUILT_IN))]
+            if arguments:
+                raise ParameterError("arguments", arguments, f"none: {program} makes its own arrays")
+            allowed = list(inspect.signature(make).parameters)[1:]
+            if unknown := sizes.keys() - {*allowed}:
+                raise ParameterError("sizes", sorted(unknown)[0], f"some of {', '.join(allowed)}")
+            name, value = program, {program: make(self, **sizes)}
+            arrays = {it.partition("-")[0]: it for it in self._arrays if it not in before}
+        else:
+            if not callable(program) or not inspect.isgeneratorfunction(inspect.unwrap(program)):
+                raise ParameterTypeError("program", program, "a generator function, or the name of a program")
+            if sizes:
+                raise ParameterError("sizes", sorted(sizes)[0], "no options with a function: give it arguments")
+            told = given(self, arguments)
+            try:
+                inspect.signature(program).bind(None, *arguments)
+            except TypeError as error:
+                raise ParameterError("arguments", arguments, f"those of {program.__name__}", str(error)) from None
+            speed.last_arguments[program] = arguments
+            arrays = {it.name: it.name for it in arguments if isinstance(it, Array)}
+            name, kind = program.__name__, remember(program)
+            self._programs = {**self._programs, program.__qualname__: program}
+            value = {"foreign": {"kind": kind, "given": told, "limit": self._config["replay_limit"]}}
+            self._world.call_out()
+        lengths, begin = self._lengths(), self._totals()
+        ops = [self.call(it, {"shared_memory": {"run": {"program": value}}}).number for it in self.nodes]
+        # A new list: forks share the old one.
+        kept = {"name": name, "ops": ops, "begin": begin, "end": None, "first": lengths, "lengths": None}
+        self._runs = [*self._runs, {**kept, "arrays": arrays, "why": None}]
+        return Run(self, len(self._runs) - 1)
+
+    @property
+    def runs(self) -> list[Run]:
+        """All programs that were started, in order: also those of the cluster that this one is a copy of."""
+        return [Run(self, index) for index in range(len(self._runs))]
+
+    def _settle_runs(self) -> None:
+        """Keeps what runs have cost that have ended, before anything else happens.
+
+        If a program has raised an error on one machine, it ends on the others, too.
+        """
+        for place, kept in enumerate(self._runs):
+            run = Run(self, place)
+            if kept["end"] is not None:
+                continue
+            if why := run._error:
+                self._stop(run, why)
+            elif not run._open:
+                self._end(run)
+
+    def _stop(self, run: Run, why: str) -> None:
+        """Ends a program that can never go on."""
+        for number in run._open:
+            self._at_once(self._world.op(number)["node"], {"stop": {"op": number, "why": why}})
+        self._end(run, why)
+
+    def _end(self, run: Run, why: str | None = None) -> None:
+        """Keeps what a program has cost, and why it was ended."""
+        ended = {**run._kept, "end": self._totals(), "lengths": self._lengths(), "why": why}
+        self._runs = [*self._runs[: run._index], ended, *self._runs[run._index + 1 :]]
+
+    def explore(self, depth: int | None = None, **options: Any) -> Exploration:
+        """Explore as :meth:`distlab.Cluster.explore` does. Needs ``retry=None``: repeated requests have no end.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dsm = dl.Dsm(2, variables={"x": ("P", 0)}, locks=["A"], protocol="ivy", retry=None)
+        >>> calls = {name: [{"shared_memory": {"write": {"key": "x", "value": 1}}}] for name in dsm.nodes}
+        >>> dsm.explore(calls=calls, invariants=["OneWriter"]).ok
+        True
+        """
+        if self._config["retry"]:
+            problem = (
+                "explore() needs a memory that does not retransmit requests, since every retransmission is a new "
+                "state: create it with dl.Dsm(..., retry=None)"
+            )
+            raise ParameterError("retry", units.seconds(self._config["retry"]), "None", problem)
+        return super().explore(depth, **options)
+
+    def run_until(self, condition: Op | Callable[..., object], timeout: Duration = "60s") -> bool:
+        """Run until an operation is answered, a program has ended, or a condition holds; at most ``timeout``.
+
+        As :meth:`distlab.Cluster.run_until`. A program that can never go on is ended: its ``reason`` says why.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dsm = dl.Dsm(2, variables={"x": ("P", 0)})
+        >>> dsm.run_until(dsm.machine("m0").write("x", 1), timeout="1s")
+        True
+        """
+        if not isinstance(condition, Run):
+            return super().run_until(condition, timeout)
+        run, window = condition, units.SECOND
+        if run._cluster._kin is not self._kin:
+            raise ParameterError("condition", run, "a program of this cluster, or of one it was forked from")
+        deadline = self._world.now + nanoseconds(timeout, "timeout")
+        run = Run(self, run._index)
+        self._settle_runs()
+        while waiting := run._open:
+            until = min(deadline, self._world.now + window)
+            first = waiting[0]
+            if self._through_agenda(until, lambda time, op=first: self._world.run_op(op, time)):  # type: ignore[misc]
+                continue
+            if why := self._stuck():
+                self._stop(run, why)
+            elif self._world.now >= deadline:
+                return False
+            window *= 2
+        self._settle_runs()
+        return True
+
+    def _stuck(self) -> str | None:
+        """Who waits for what, if no machine can ever go on."""
+        facts = {name: self.status(name) for name in self.nodes if self.up(name)}
+        held = {lock: name for name, it in facts.items() for lock in it["holds"]}
+        # Who waits at the barrier and is not among these has just left it, or is about to come.
+        gathered = {self.nodes[machine] for it in facts.values() for machine in it["gathered"]}
+        waits: dict[str, list[str]] = {}
+        for name, it in facts.items():
+            if it["doing"] == "waits for a lock" and it["lock"] in held:
+                holder = facts[held[it["lock"]]]
+                if holder["doing"] == "idle" and it["lock"] in holder["by_hand"]:
+                    return None  # whoever had it locked can have it unlocked
+                waits[name] = [held[it["lock"]]]
+            elif name in gathered:
+                waits[name] = [other for other in facts if other not in gathered]
+        if not waits or not all(name in waits or it["doing"] == "idle" for name, it in facts.items()):
+            return None
+        if any(not others for others in waits.values()):
+            return None  # all have met, and will hear of it
+        words = []
+        for name, others in waits.items():
+            what = f"lock {facts[name]['lock']!r}" if facts[name]["doing"] == "waits for a lock" else "the barrier"
+            whom = ", ".join(f"{it} (has ended)" if it not in waits else it for it in others[:8])
+            words.append(f"{name} waits for {what}: {whom}")
+        return "; ".join(words)
+
+
+def _lock_names(locks: Any) -> list[str]:
+    listed = [units.name(it, "locks") for it in units.listed(locks, "locks", "a list of names")]
+    if len({*listed}) < len(listed):
+        raise ParameterError("locks", locks, "a list of distinct names")
+    return listed
+
+
+def _placed(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
+    """The names of the pages, and the address of each variable."""
+    if variables is None:
+        return [], {}
+    if not isinstance(variables, Mapping):
+        raise ParameterTypeError("variables", variables, _ALLOWED_PLACE)
+    pages: dict[str, int] = {}
+    names: dict[int, str] = {}
+    for name, given_place in variables.items():
+        parameter = f"variables[{name!r}]"
+        units.name(name, "variables")
+        if not isinstance(given_place, tuple | list) or len(given_place) != 2:
+            raise ParameterTypeError(parameter, given_place, "(page, place), such as ('P', 0)")
+        page = units.name(given_place[0], parameter, "the name of a page")
+        last = page_size // 8 - 1
+        place = units.whole(given_place[1], parameter, f"a place in the page, from 0 to {last}", most=last)
+        at = pages.setdefault(page, len(pages)) * page_size + place * 8
+        if at in names:
+            raise ParameterError(parameter, given_place, "a place that no other variable has")
+        names[at] = name
+    return list(pages), {name: at for at, name in names.items()}
+
+
+@checked
+def speed_up(
+    program: str | Callable[..., Any],
+    *arguments: Any,
+    machines: Iterable[int] = range(1, 9),
+    costs: Costs | None = TREADMARKS,
+    timeout: Duration = "1000h",
+    sizes: Mapping[str, Any] | None = None,
+    **options: Any,
+) -> SpeedUp:
+    """Measure how much faster a program is on more machines.
+
+    Parameters
+    ----------
+    program : callable or str
+        As for :meth:`Dsm.start`.
+    *arguments
+        Its arguments; arrays are made anew for each run. By default those with which the function was started last.
+    machines : iterable of int
+        On how many machines to run it.
+    costs : Costs, optional
+        What takes time.
+    timeout : duration
+        The most simulated time for each run.
+    sizes : mapping, optional
+        For a program by name, how much there is to do.
+    **options
+        As for :class:`distlab.Dsm`.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> found = dl.dsm.speed_up("sum", machines=[1, 4], sizes={"count": 10_000, "thousand": "0.1s"})
+    >>> 3.5 < found[4] < 4
+    True
+    """
+    options = {"costs": costs, **options}
+    return speed.measure(Dsm, program, arguments, machines, timeout, sizes or {}, options)
+
+
+def _complete(dsm: Dsm) -> None:
+    """Raise an error if a part of the memory is gone."""
+    if lost := [name for name in dsm.nodes if dsm.status(name)["lost"] == dsm.nodes.index(name)]:
+        raise dsm._complained("the memory is complete", f"the pages of {', '.join(lost)} are gone")
+
+
+def _share_variables(dsm: Dsm) -> None:
+    """All machines take locks in turn, and read and write what these guard."""
+    dsm.start(_exercise, dsm.seed)
+
+
+def _exercise(m: ProgramMachine, seed: int) -> Any:
+    """A random program without races: variable i is guarded by lock i mod 3."""
+    dice = np.random.default_rng([seed, m.index])
+    for _ in range(60):
+        held = sorted({int(it) for it in dice.integers(0, 3, 2)})
+        for place, number in enumerate(held):
+            yield m.lock(f"L{number}")
+            for _ in range(int(dice.integers(1, 5))):
+                variable = f"v{dice.choice([it for it in range(6) if it % 3 in held[: place + 1]])}"
+                if dice.integers(2):
+                    yield m.write(variable, int(dice.integers(1, 2**40)))
+                else:
+                    yield m.read(variable)
+        for number in held:
+            yield m.unlock(f"L{number}")
+        yield m.work(f"{int(dice.integers(1, 9))}ms")

@@ -1,0 +1,729 @@
+"""The class ``Dynamo``: a cluster of Dynamo nodes and its clients."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from types import MappingProxyType
+from typing import Any, ClassVar, Self, Unpack
+
+import numpy as np
+
+from ... import units
+from ...checkers._history_columns import STATUS
+from ...checkers.history import History, Operation
+from ...checkers.staleness import StaleRead
+from ...cluster import Cluster
+from ...cluster.journal import journaled
+from ...cluster.network import Network
+from ...cluster.options import ClusterOptions
+from ...cluster.portrait import Portrait, plain_portrait
+from ...cluster.provocation import Limit
+from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
+from ...errors import ParameterError, ParameterTypeError, UnknownNode
+from ...units import Duration
+from .._limits import allow_recovery, identical, limited_names, narrow
+from ..store import ClientCluster
+from .client import DynamoClient
+from .convergence import read_until_settled
+from .mutants import MUTANTS, PROVOKED
+from .versions import Version, has_write, name_of, short_version, version_of
+
+__all__ = ["Dynamo"]
+
+HINTS = ("substitute", "next", "all", "coordinator", "off")
+VERSIONS = ("dotted", "vector", "timestamp")
+REPAIRS = ("after", "before", "off")
+COORDINATORS = ("first", "fastest", "any", "member")
+PLACEMENTS = ("hashed", "even")
+MOST_COPIES = 1_000
+MOST_MEMBERS = 10_000
+"""Every node keeps a list of all others."""
+MOST_TOKENS = 2**22
+"""The most tokens on the ring, and the most replicas of partitions."""
+MOST_LEAVES = 2**24
+"""The most leaves in the Merkle trees of all nodes together; each takes about 70 bytes."""
+MOST_SHOWN = 4
+"""With more keys, a picture of a node shows none."""
+
+
+REQUESTS = ("ask", "told", "pass", "passed", "store", "stored", "read", "holds")
+"""The kinds of messages that carry out requests; all others are about members, hints, trees and tombstones."""
+
+OPERATIONS = ("read", "write", "delete")
+"""The kinds of operations of clients; all others are made by hand."""
+
+
+class Dynamo(ClientCluster):
+    """A key-value store without a master, which accepts writes as long as any node can be reached.
+
+    Every key belongs to ``n`` nodes, its owners, which follow each other on a ring. A write is answered when ``w``
+    nodes have it, a read when ``r`` have answered. If an owner cannot be reached, another node stores the write for it
+    as a hint, and hands it off when the owner is back. Clients that write without knowing of each other create several
+    versions of a key, its siblings; a read returns all of them, and a client merges them with its next write.
+
+    Parameters
+    ----------
+    nodes : int or list of str
+        How many nodes, or their names; at most 10,000.
+    n : int, optional
+        How many nodes own each key; by default 3, or all if there are fewer.
+    r, w : int
+        How many nodes must answer a read, and acknowledge a write. If ``r + w <= n``, reads may miss the last write:
+        after faults, and with ``coordinator="any"`` also without; :class:`distlab.Quorum` predicts how often.
+    pr, pw : int
+        How many of these must be owners of the key, rather than nodes that stand in for them.
+    sloppy : bool
+        Whether other nodes stand in for owners that cannot be reached (a sloppy quorum). If not, only owners count.
+    hints : {"substitute", "next", "all", "coordinator", "off"}, optional
+        Who stores what an owner has missed. ``"substitute"``: the next node on the ring that is not an owner, another
+        one for each (the coordinator, if there is none left), as in the paper; the default. ``"next"``: the next node
+        that can be reached, even if it is an owner, as in figure 2.61 of the notes. ``"all"``: all owners that can be
+        reached. ``"coordinator"``: the node that coordinates the write, as in Cassandra; the default without sloppy
+        quorums.
+    hint_window : duration
+        How long hints are kept, counted anew when the node that has them restarts. If an owner is away for longer,
+        anti-entropy repairs it. A write that only hints have is lost then, and nobody takes more hints for that owner:
+        writes need other owners until it is back.
+    hint_limit : int
+        The most keys for which a node stores hints, not counting those that it passes on while members change.
+    hint_rate : int
+        The most hints that a node hands off per second.
+    versions : {"dotted", "vector", "timestamp"}
+        Which versions of a key replace others. ``"dotted"``: a write replaces exactly what its client had read (dotted
+        versions). ``"vector"``: vector clocks as in the paper, which can lose concurrent updates made through the same
+        node. ``"timestamp"``: the last write wins, by the clocks of the nodes.
+    clock_limit : int, optional
+        With vector clocks: the most entries of a clock. The oldest is removed first, and replaced values may come back.
+    repair : {"after", "before", "off"}
+        When a read updates owners that lack something: after it is answered; also before (then, if ``r + w > n``, no
+        later read returns less); or never.
+    anti_entropy : duration, optional
+        How often each node compares its keys with another node, using Merkle trees. None: never.
+    leaves : int
+        How many leaves the Merkle tree of a partition has: a power of two.
+    gossip : duration, optional
+        How often each node exchanges what it knows of members with another, chosen at random. None: never, so that
+        members cannot change.
+    timeout : duration
+        How long a node waits for another before it passes it over; clients wait three times as long.
+    probe : duration, optional
+        How often a node tries those again that it passes over. None: never, so that they may stay unreachable; then
+        ``tolerance`` guarantees neither hand-off nor eventual consistency.
+    grace : duration, optional
+        How long tombstones of deleted keys are kept at least; it must be longer than ``hint_window``. They are also
+        kept while any member is down, since that may have older versions. None: forever.
+    coordinator : {"first", "fastest", "any", "member"}
+        Which node a client asks: the first owner that it can reach; the one that was fastest in its last read of the
+        key; any owner; or any node, which forwards the request to an owner, as behind a load balancer.
+    placement : {"hashed", "even"}
+        Whether the positions of nodes on the ring are hashes of their names, or evenly spaced, as in the figures.
+    tokens : int, optional
+        How many positions each node has; by default 64, or 1 if they are evenly spaced.
+    partitions : int or None, optional
+        Into how many equal partitions keys are divided; each belongs to the first ``n`` nodes after its end. None:
+        every key belongs to the nodes after its own position. By default 256, or as many as nodes if these are evenly
+        spaced.
+    racks : mapping of str to str, optional
+        The rack of each node. The owners of a key are in different racks, if there are enough.
+    check_invariants : bool or list of str
+        Whether to check the invariants after every step: OnlyCoveredGo, HintsKept, TreesEqualStore, NamesOnce,
+        AnsweredKept, TombstonesKept, RingsMeet. Vector clocks and timestamps lose writes, which breaks OnlyCoveredGo,
+        HintsKept and AnsweredKept.
+    mutant : str, optional
+        A rule that is broken, for mutation tests: one of ``Dynamo.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If ``n`` is greater than the number of nodes, or ``r`` or ``w`` is 0 or greater than ``n``; if the ring
+        has more than 2**22 tokens or replicas of partitions, or all Merkle trees together more than 2**24 leaves.
+
+    Examples
+    --------
+    Ann and Bob change a shopping cart in two tabs, without knowing of each other:
+
+    >>> import distlab as dl
+    >>> shop = dl.Dynamo(["A", "B", "C", "D", "E"], seed=1)
+    >>> ann, bob = shop.client("ann"), shop.client("bob")
+    >>> _ = shop.run_until(ann.put("cart", ["milk"])), shop.run_until(seen := ann.get("cart"))
+    >>> _ = ann.put("cart", ["milk", "tea"], context=seen), bob.put("cart", ["milk", "rye"], context=seen)
+    >>> _ = shop.run_for("1s").run_until(both := bob.get("cart"))
+    >>> sorted(both.values)
+    [['milk', 'rye'], ['milk', 'tea']]
+    >>> _ = shop.run_until(bob.update("cart", "union")), shop.run_until(merged := ann.get("cart"))
+    >>> sorted(merged.values[0]), shop.lost()
+    (['milk', 'rye', 'tea'], [])
+    """
+
+    mutants: ClassVar[tuple[str, ...]] = MUTANTS
+    tolerance = Tolerance(
+        hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
+        idle=("hints",),
+        consistent="eventual",
+        load={"clients": 3, "rate": 40.0, "keys": 20},
+        amid={"with hints": Amid("hints")},
+    )
+    _protocol = "dynamo"
+    _limit = Limit(("disk_lies",), within=("crash",))
+    _provoked = MappingProxyType(PROVOKED)
+    _kept = ("_changes", "_client_config", "_members", "_servers")
+
+    def __init__(
+        self,
+        nodes: int | Sequence[str] = 5,
+        *,
+        n: int | None = None,
+        r: int | None = None,
+        w: int | None = None,
+        pr: int = 0,
+        pw: int = 0,
+        sloppy: bool = True,
+        hints: str | None = None,
+        hint_window: Duration = "3h",
+        hint_limit: int = 1_000_000,
+        hint_rate: int = 10_000,
+        versions: str = "dotted",
+        clock_limit: int | None = None,
+        repair: str = "after",
+        anti_entropy: Duration | None = "60s",
+        leaves: int = 64,
+        gossip: Duration | None = "1s",
+        timeout: Duration = "50ms",
+        probe: Duration | None = "1s",
+        grace: Duration | None = "10d",
+        coordinator: str = "first",
+        placement: str = "hashed",
+        tokens: int | None = None,
+        partitions: int | str | None = "default",
+        racks: Mapping[str, str] | None = None,
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        names = limited_names(nodes, "nodes", MOST_MEMBERS)
+        copies = min(3, len(names)) if n is None else units.count(n, "n", most=MOST_COPIES)
+        if copies > len(names):
+            raise ParameterError("n", n, f"at most the number of nodes, which is {len(names)}")
+        window, kept = units.positive(hint_window, "hint_window"), _every(grace, "grace")
+        if kept is not None and kept <= window:
+            raise ParameterError(
+                "grace", grace, f"longer than hint_window ({units.seconds(window):g} s): a hint is older"
+            )
+        self._client_config = {
+            "ring": _ring(names, copies, placement, tokens, partitions, racks),
+            "sloppy": units.flag(sloppy, "sloppy"),
+            "hints": units.choice(hints or ("substitute" if sloppy else "coordinator"), "hints", HINTS),
+            "window": window,
+            "most_hints": units.count(hint_limit, "hint_limit", least=0, most=2**32 - 1),
+            "hint_rate": units.count(hint_rate, "hint_rate", most=2**32 - 1),
+            "versions": _rule(versions, clock_limit),
+            "repair": units.choice(repair, "repair", REPAIRS),
+            "compare": _every(anti_entropy, "anti_entropy"),
+            "leaves": _leaves(leaves),
+            "gossip": _every(gossip, "gossip"),
+            "timeout": units.positive(timeout, "timeout"),
+            "probe": _every(probe, "probe"),
+            "grace": kept,
+            "coordinator": units.choice(coordinator, "coordinator", COORDINATORS),
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
+        }
+        usual = {"r": min(2, copies) if r is None else r, "w": min(2, copies) if w is None else w}
+        self._client_config["quorum"] = {"r": 1, "w": 1}
+        self._client_config["quorum"] = self._quorum({**usual, "pr": pr, "pw": pw})
+        _check_size(self._client_config, len(names), compares=anti_entropy is not None)
+        self._servers, self._members, self._changes = list(names), list(names), []
+        network = options.get("network") or Network()
+        if isinstance(network, Network):
+            options["network"] = replace(network, count_kinds=True)
+        Cluster.__init__(self, identical(names, self._new_server()), **options)
+        self._fit_tolerance()
+
+    def _fit_tolerance(self) -> None:
+        """Adapt the tolerance to how soon nodes find each other again, and hand hints off."""
+        config = self._client_config
+        if config["probe"] is None:
+            narrow(self, idle=(), consistent=None)
+        hand_off = 100 * units.SECOND // config["hint_rate"]  # the 20 keys of its workload, for several owners
+        allow_recovery(self, 10 * (config["probe"] or 0) + 50 * config["timeout"] + hand_off)
+
+    _members: list[str]
+    """Who belongs when all changes are made."""
+    _changes: list[dict[str, Any]]
+    """All changes of members, as data."""
+
+    def _new_server(self) -> Any:
+        return {"dynamo": {"server": {"config": self._client_config}}}
+
+    def _new_client(self) -> dict[str, Any]:
+        """The state of a client that joins now. It knows who belongs now: all the first members may have left."""
+        known = [view for name in self._members if (view := self._view(name)) is not None] if self._changes else []
+        return {**super()._new_client(), "view": max(known, key=lambda it: it["made"], default=None)}
+
+    def _quorum(self, given: Mapping[str, Any]) -> dict[str, int]:
+        """How many nodes must answer, as data; what is not given is as usual."""
+        usual, copies = self._client_config["quorum"], self._client_config["ring"]["n"]
+        owners = units.count(given["n"], "n", most=copies) if "n" in given else copies
+        found = {"n": 0 if owners == copies else owners}
+        for name in ("r", "w"):
+            number = given.get(name, min(usual[name], owners))
+            found[name] = units.count(number, name, most=owners)
+            among = given.get(f"p{name}", min(usual.get(f"p{name}", 0), found[name]))
+            found[f"p{name}"] = units.count(among, f"p{name}", least=0, most=found[name])
+        return found
+
+    # -- who there is ---------------------------------------------------------------------------------
+
+    @journaled
+    def client(self, name: str) -> DynamoClient:
+        """Return the client with this name. The first call with a name adds it to the cluster."""
+        return DynamoClient(self, self._client_node(name))
+
+    def _server(self, node: Any) -> str:
+        if node not in self._servers:
+            raise UnknownNode(node, tuple(self._servers))
+        return str(node)
+
+    def _by_hand(self, node: str, call: Any) -> Any:
+        """Makes a call to a server, and returns the reply at once."""
+        op = self.call(node, {"dynamo": call})
+        if not self.manual:
+            self.run_until(op)
+        return op.reply["dynamo"]
+
+    def preference_list(self, key: str, count: int | None = None) -> list[str]:
+        """Return the nodes that a key belongs to, in order: its ``n`` owners, and then those that stand in for them.
+
+        Parameters
+        ----------
+        key : str
+            The key.
+        count : int, optional
+            How many nodes to return; by default the owners.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(["A", "B", "C", "D", "E"])
+        >>> len(shop.preference_list("cart")), sorted(shop.preference_list("cart", 5))
+        (3, ['A', 'B', 'C', 'D', 'E'])
+        """
+        units.text(key, "key", "the name of a key")
+        most = self._client_config["ring"]["n"] if count is None else units.count(count, "count", least=0)
+        copy = self.fork()  # to ask changes a run
+        node = next(filter(copy.up, self._servers), self._servers[0])
+        if not copy.up(node):
+            copy.recover(node)
+        found: list[str] = copy._by_hand(node, {"owners": {"key": key}})["owners"]["nodes"]
+        return found[:most]
+
+    def view(self, node: str) -> dict[str, list[str]]:
+        """Return what a node believes about the others.
+
+        Returns
+        -------
+        dict
+            ``members``: those that own keys; ``joining`` and ``leaving``: those for which a change is under way;
+            ``unreachable``: those that did not answer this node, and that it has not heard from since. All are empty
+            while the node is down.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(["A", "B", "C", "D"]).crash("D")
+        >>> _ = [shop.client("ann").put(f"k{i}", i) for i in range(20)]
+        >>> shop.run_for("1s").view("A")
+        {'members': ['A', 'B', 'C', 'D'], 'joining': [], 'leaving': [], 'unreachable': ['D']}
+        """
+        parts = {"state": {"dynamo": {"server": {"view": True, "down": True}}}}
+        state, _ = self._world.state(self._server(node), parts)
+        found: dict[str, list[str]] = {"members": [], "joining": [], "leaving": [], "unreachable": []}
+        if state is None:
+            return found
+        server = state["dynamo"]["server"]
+        view = server["view"]
+        found["members"], found["unreachable"] = _members(view["ring"]), list(server["down"])
+        if view["next"] is not None:
+            change = view["next"]["change"]
+            found["joining" if change["joins"] else "leaving"].append(change["member"]["node"])
+        return found
+
+    # -- what is where --------------------------------------------------------------------------------
+
+    def _disk(self, node: str, parts: Any) -> Any:
+        _, disk = self._world.state(self._server(node), {"disk": {"dynamo": parts}})
+        return disk["dynamo"]
+
+    def versions(self, key: str) -> dict[str, list[Version]]:
+        """Return the versions of a key that each node has a copy of, without hints; also those of nodes that are down.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(["A", "B", "C"], placement="even")
+        >>> _ = shop.run_until(shop.client("ann").put("x", 1)), shop.run_for("10ms")
+        >>> {node: found[0].value for node, found in shop.versions("x").items()}
+        {'A': 1, 'B': 1, 'C': 1}
+        """
+        units.text(key, "key", "the name of a key")
+        held = {node: self._disk(node, {"copies": {key: True}})["copies"].get(key) for node in self._servers}
+        return {node: [] if it is None else [version_of(one) for one in it["siblings"]] for node, it in held.items()}
+
+    def portrait(self, node: str) -> Portrait:
+        """Return what pictures show of a node: its role and status, and while it has few keys, each with its clocks.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(["A", "B", "C"], placement="even")
+        >>> _ = shop.run_until(shop.client("ann").put("x", "milk")), shop.run_for("10ms")
+        >>> shop.portrait("B").facts["x"]
+        'milk [A1]'
+        """
+        face = plain_portrait(self, node)
+        if not 0 < face.facts.get("keys", 0) <= MOST_SHOWN:
+            return face
+        copies = self._disk(node, {"copies": True})["copies"]
+        shown = {key: " and ".join(short_version(one) for one in it["siblings"]) for key, it in copies.items()}
+        return replace(face, facts={**face.facts, **shown})
+
+    def hints(self) -> dict[str, dict[str, list[str]]]:
+        """Return the hints: for each node that has some, the keys that each owner has missed.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(["A", "B", "C", "D"]).crash("A").crash("B").crash("C")
+        >>> _ = shop.client("ann").put("x", 1, w=1)
+        >>> shop.run_for("1s").hints()["D"]
+        {'A': ['x'], 'C': ['x']}
+        """
+        found: dict[str, dict[str, list[str]]] = {}
+        for node in self._servers:
+            for key, hint in self._disk(node, {"hints": True})["hints"].items():
+                for owner in hint["owners"]:
+                    found.setdefault(node, {}).setdefault(owner, []).append(key)
+        return found
+
+    # -- by hand --------------------------------------------------------------------------------------
+
+    @journaled
+    def join(self, name: str, rack: str | None = None) -> Self:
+        """Add a new node. It receives its share of the keys, and serves when all nodes know of it.
+
+        Changes of members are made one after the other. They wait for nodes that are down, until these are back or
+        :meth:`leave`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(["A", "B", "C"], seed=1).join("D").run_for("30s")
+        >>> shop.view("A")["members"]
+        ['A', 'B', 'C', 'D']
+        """
+        self._check_gossip()
+        if units.name(name, "name", "the name of a node") in self._world.names:
+            raise ParameterError("name", name, "a name that nobody has")
+        if rack is not None:
+            units.text(rack, "rack", "the name of a rack")
+        _check_size(self._client_config, len(self._members) + 1, compares=self._client_config["compare"] is not None)
+        self._join({name: self._new_server()})
+        self._servers, self._members = [*self._servers, name], [*self._members, name]
+        self._change(name, {"member": {"node": name, "name": name, "rack": rack}, "joins": True})
+        return self
+
+    @journaled
+    def leave(self, name: str) -> Self:
+        """Remove a node. Its keys and hints move to other nodes first; if it is down, it counts as lost for good.
+
+        No change waits for a lost node, and if it recovers, the others ignore it. If a node crashes while it leaves,
+        remove it once more.
+
+        Raises
+        ------
+        ParameterError
+            If fewer than ``n`` nodes would be left, or nodes do not gossip.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(["A", "B", "C", "D"], seed=1).leave("B").run_for("30s")
+        >>> shop.view("A")["members"]
+        ['A', 'C', 'D']
+        """
+        self._check_gossip()
+        members, lost = self._members, not self.up(self._server(name))
+        if name not in members:
+            if lost and (asked := next((it for it in self._servers if self._knows(it, name)), None)):
+                is_this = [it["member"]["node"] == name and not it["joins"] for it in self._changes]
+                changes = zip(self._changes, is_this, strict=True)
+                self._changes = [{**it, "lost": True} if this else it for it, this in changes]
+                self._spread(asked)
+                return self
+            raise ParameterError("name", name, f"one of the members: {', '.join(members)}")
+        copies = self._client_config["ring"]["n"]
+        if len(members) <= copies:
+            raise ParameterError("name", name, f"a node without which there are still n={copies} members")
+        asked = next((it for it in members if self.up(it) and it != name), None) if lost else name
+        if asked is None:
+            raise ParameterError("name", name, "a cluster in which some member is up")
+        self._members = [it for it in members if it != name]
+        self._change(asked, {"member": {"node": name, "name": name}, "joins": False, "lost": lost})
+        return self
+
+    def _check_gossip(self) -> None:
+        if self._client_config["gossip"] is None:
+            raise ParameterError("gossip", None, "a duration: without gossip nobody hears of a change of members")
+
+    def _view(self, node: str) -> Any:
+        """What a node believes about members, as data; None while it is down."""
+        state, _ = self._world.state(node, {"state": {"dynamo": {"server": {"view": True}}}})
+        return None if state is None else state["dynamo"]["server"]["view"]
+
+    def _knows(self, node: str, member: str) -> bool:
+        """Whether a node that is up still takes another one for a member."""
+        view = self._view(node)
+        return node != member and view is not None and member in _members(view["ring"])
+
+    def _change(self, node: str, change: dict[str, Any]) -> None:
+        """Spreads the next change of members, beginning at a node."""
+        self._changes = [*self._changes, change]
+        self._spread(node)
+
+    def _spread(self, node: str) -> None:
+        """Tells a node of all changes that it has not made: nobody else may have heard of the last ones."""
+        made = (self._view(node) or {"made": 0})["made"]
+        for number, change in enumerate(self._changes[made:], made + 1):
+            self.call(node, {"dynamo": {"change": {"number": number, "change": change}}})
+
+    @journaled
+    def send(self, key: str, src: str, dst: str) -> Self:
+        """Make a node send all that it has of a key to another, as read repair, anti-entropy and hand-off do."""
+        self.call(self._server(src), {"dynamo": {"send": {"key": key, "to": self._server(dst)}}})
+        return self
+
+    @journaled
+    def compare(self, node: str, other: str) -> Self:
+        """Make a node compare its Merkle trees with those of another now, and exchange what differs."""
+        _check_size(self._client_config, len(self._members), compares=True)
+        self.call(self._server(node), {"dynamo": {"compare": {"with": self._server(other)}}})
+        return self
+
+    @journaled
+    def reap(self, key: str, nodes: Sequence[str] | None = None) -> Self:
+        """Make nodes forget the tombstone of a deleted key now, even if another has an older copy."""
+        chosen = self._servers if nodes is None else units.members(nodes, "nodes", "a list of names of nodes")
+        for node in chosen:
+            self.call(self._server(node), {"dynamo": {"reap": {"key": key}}})
+        return self
+
+    # -- what came of it ------------------------------------------------------------------------------
+
+    @property
+    def _spec(self) -> str | type | None:
+        return "siblings"
+
+    def _promised(self) -> str | None:
+        """Copies become alike by reads that repair them. Clocks that forget may bring back what was replaced."""
+        rule = self._client_config["versions"]
+        forgets = isinstance(rule, Mapping) and rule["vector"]["limit"] is not None
+        return None if forgets or self._client_config["repair"] == "off" else self.tolerance.consistent
+
+    def _settled(self) -> History:
+        """The history, with what all clients read in the end: first that repairs the copies, then they must agree."""
+        config, copy = self._client_config, self.fork()
+        pause = max(2 * units.SECOND, 2 * (config["probe"] or 0), 10 * config["timeout"])
+        since = read_until_settled(copy, sorted({it.key for it in self.history}), units.seconds(pause))
+        history = copy.history
+        # Whoever read earlier may have done so before copies were alike.
+        late = [row for row, it in enumerate(history) if it.kind != "read" or it.invoked >= since]
+        return self._told(history.select(late))
+
+    @property
+    def history(self) -> History:
+        """The history of all reads, writes and deletes.
+
+        The result of a read is the list of values, that of a write the list of values that it replaced.
+        """
+        raw = self._world.history()
+        return self._told(History._of(raw, self._by_clients(raw), self._spec))
+
+    def _by_clients(self, raw: Mapping[str, Any]) -> Any:
+        """Which operations are clients'."""
+        asked = np.array([kind in OPERATIONS for kind in raw["kinds"]], dtype=bool)
+        chosen = asked[raw["kind"]] if len(raw["kind"]) else np.zeros(0, dtype=bool)
+        chosen[: self._asked_before] = False
+        return chosen
+
+    def staleness(self) -> list[StaleRead]:
+        """Return the reads that missed answered writes, and since when: :meth:`History.staleness`."""
+        return self.history.staleness()
+
+    def lost(self) -> list[Operation]:
+        """Return the answered writes that are gone: no node has them, and nobody who had read them replaced them.
+
+        Nodes that are down count with what is on their disks, unless they were removed as lost; hints count, too. A
+        delete is gone if something that it deleted is back. It looks at every key of every node.
+
+        Examples
+        --------
+        With timestamps the last write wins, and the other one is lost:
+
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(3, versions="timestamp")
+        >>> one, two = (shop.client(name).put("x", name) for name in ("ann", "bob"))
+        >>> len(shop.run_for("1s").lost())
+        1
+        """
+        held: dict[str, list[Any]] = {}
+        gone = {it["member"]["node"] for it in self._changes if it.get("lost")}
+        for node in self._servers:
+            if node in gone:
+                continue
+            disk = self._disk(node, {"copies": True, "hints": True})
+            records = [*disk["copies"].items(), *((key, it["record"]) for key, it in disk["hints"].items())]
+            for key, record in records:
+                held.setdefault(key, []).extend(record["siblings"])
+        raw = self._world.history()
+        chosen = self._by_clients(raw)
+        puts: dict[int, Any] = {}
+        deletes: dict[str, list[Any]] = {}
+        unsure: dict[str, int] = {}  # the last delete of a key of which nobody knows whether it took effect
+        for row in np.flatnonzero(chosen).tolist():
+            key, is_delete = raw["key"][row], raw["kinds"][raw["kind"][row]] == "delete"
+            kind, answer = self._answer(row)
+            if kind == "put":
+                puts[row] = answer
+                if is_delete:  # its tombstone may be forgotten since
+                    seen = (answer["context"] or {"seen": []})["seen"]
+                    deletes.setdefault(key, []).append({**answer, "seen": seen})
+            elif is_delete and answer.get("spread", kind == "pending"):
+                unsure[key] = row
+        for row in np.flatnonzero(chosen).tolist():
+            key, put = raw["key"][row], puts.get(row)
+            versions, dead = held.get(key, []), deletes.get(key, [])
+            if put is None or has_write(versions, name_of(put)):
+                chosen[row] = False
+            elif own := [it for it in dead if name_of(it) == name_of(put)]:
+                chosen[row] = any(has_write(own, name_of(it)) for it in versions)
+            else:
+                chosen[row] = row > unsure.get(key, -1) and not has_write(dead, name_of(put))
+        return list(History._of(raw, chosen, self._spec))
+
+    def _answer(self, row: int) -> tuple[str, Mapping[str, Any]]:
+        """The kind of the answer to an operation, and what it says."""
+        answer = (self._world.op(row)["reply"] or {"dynamo": {"pending": {}}})["dynamo"]
+        return next(iter(answer.items())) if isinstance(answer, Mapping) else (answer, {})
+
+    def _latest(self, key: str, values: Sequence[Any]) -> Any:
+        """Of the values that were read of a key the one that was written last."""
+        raw = self._world.history()
+        rows = [row for row in np.flatnonzero(self._by_clients(raw)).tolist() if raw["key"][row] == key]
+        puts = {row: answer for row in rows for kind, answer in (self._answer(row),) if kind == "put"}
+        known = [{**it, "seen": it["context"]["seen"]} for it in puts.values() if it["context"]]
+
+        def is_replaced(row: int) -> bool:
+            name = name_of(puts[row]) if row in puts else None
+            return name is not None and has_write([it for it in known if name_of(it) != name], name)
+
+        read = {repr(it) for it in values}  # 1 and True are not the same
+        failed = raw["outcome"] == STATUS.index("fail")
+        written = [row for row in rows if not failed[row] and repr(raw["argument"][row]) in read]
+        return next((raw["argument"][row] for row in reversed(written) if not is_replaced(row)), values[-1])
+
+    def message_counts(self) -> dict[str, int]:
+        """Count the messages that carried out requests, by kind: ``ask, told, store, stored, read, holds, ...``.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> shop = dl.Dynamo(5)
+        >>> _ = shop.run_until(shop.client("ann").put("x", 1)), shop.run_for("10ms")
+        >>> shop.message_counts()
+        {'ask': 1, 'store': 2, 'stored': 2, 'told': 1}
+        """
+        kinds = Counter(self._world.metrics()["kinds"])
+        return {kind: count for kind, count in kinds.items() if kind in REQUESTS}
+
+    def __repr__(self) -> str:
+        quorum = self._client_config["quorum"]
+        n, r, w = self._client_config["ring"]["n"], quorum["r"], quorum["w"]
+        weak = "" if r + w > n else ": r + w <= n, so reads may miss the last write"
+        return f"{super().__repr__()[:-1]}, n={n} r={r} w={w}{weak}>"
+
+
+def _members(ring: Mapping[str, Any]) -> list[str]:
+    """The names of the members of a ring."""
+    members = [it["node"] for it in ring["members"]]
+    for step in ring.get("steps", ()):
+        if "join" in step:
+            members.append(step["join"]["node"])
+        else:
+            members.remove(step["leave"])
+    return members
+
+
+def _ring(
+    names: Sequence[str],
+    copies: int,
+    placement: str,
+    tokens: int | None,
+    partitions: int | str | None,
+    racks: Mapping[str, str] | None,
+) -> dict[str, Any]:
+    even = units.choice(placement, "placement", PLACEMENTS) == "even"
+    if partitions == "default":
+        partitions = len(names) if even else 256
+    if partitions is not None:
+        units.count(partitions, "partitions", most=2**16)
+    if racks is not None and not isinstance(racks, Mapping):
+        raise ParameterTypeError("racks", racks, "a mapping of nodes to racks")
+    for name in racks or ():
+        if name not in names:
+            raise ParameterError(f"racks[{name!r}]", name, f"one of {', '.join(names)}")
+    rack = {name: units.text(it, f"racks[{name!r}]", "the name of a rack") for name, it in (racks or {}).items()}
+    usual = 1 if even else 64
+    return {
+        "members": [{"node": name, "name": name, "rack": rack.get(name)} for name in names],
+        "n": copies,
+        "tokens": usual if tokens is None else units.count(tokens, "tokens", most=2**14),
+        "even": even,
+        "partitions": partitions,
+        "steps": [],
+    }
+
+
+def _check_size(config: Mapping[str, Any], members: int, *, compares: bool) -> None:
+    """Refuse a ring, or Merkle trees if nodes compare them, that would not fit into memory."""
+    ring = config["ring"]
+    if (tokens := members * ring["tokens"]) > MOST_TOKENS:
+        raise ParameterError("tokens", ring["tokens"], f"at most {MOST_TOKENS // members:,} with {members:,} nodes")
+    if (replicas := (ring["partitions"] or tokens) * ring["n"]) > MOST_TOKENS:
+        allowed = f"at most {MOST_TOKENS // ring['n']:,} with n={ring['n']}; None makes one for each token"
+        raise ParameterError("partitions", ring["partitions"], allowed)
+    if compares and replicas * config["leaves"] > MOST_LEAVES:
+        allowed = f"at most {MOST_LEAVES // replicas:,}: each of {replicas:,} replicas of partitions has a Merkle tree"
+        raise ParameterError("leaves", config["leaves"], allowed)
+
+
+def _every(period: Duration | None, parameter: str) -> int | None:
+    """How often something happens, in nanoseconds; None: never."""
+    return None if period is None else units.positive(period, parameter)
+
+
+def _rule(versions: str, limit: int | None) -> Any:
+    units.choice(versions, "versions", VERSIONS)
+    if versions == "vector":
+        return {"vector": {"limit": None if limit is None else units.count(limit, "clock_limit", most=2**32 - 1)}}
+    if limit is not None:
+        raise ParameterError("clock_limit", limit, f"None with versions={versions!r}")
+    return versions
+
+
+def _leaves(leaves: int) -> int:
+    found = units.count(leaves, "leaves", most=2**16)
+    if found & (found - 1):
+        raise ParameterError("leaves", leaves, "a power of two")
+    return found

@@ -1,0 +1,863 @@
+"""The class ``Gfs``: a cluster of a master, chunkservers and clients."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, ClassVar, Literal, Unpack, cast
+
+import numpy as np
+
+from ... import units
+from ..._core import Content, nanoseconds
+from ...checkers.history import History
+from ...cluster import Cluster
+from ...cluster.journal import journaled
+from ...cluster.network import Disk, Network
+from ...cluster.options import ClusterOptions
+from ...cluster.provocation import Limit, Provocation
+from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
+from ...cluster.workload import Load, Workload
+from ...errors import ParameterError, ParameterTypeError, UnknownNode
+from ...exploring.exploration import Exploration
+from ...units import Duration
+from .._setup import call_now, exempt_from_service
+from .chunks import Chunk, Region, regions
+from .client import GfsClient, GfsOp, as_content, checked_path
+from .stale import stale_reads
+
+__all__ = ["Gfs"]
+
+ADMINISTRATION = ("install", "store", "replicate", "receive", "damage", "promote", "hand_over")
+"""Calls to nodes that are not operations on files."""
+
+ABOUT_FILES = (
+    *("lookup", "located", "ask", "told", "read", "data", "push", "pushed"),
+    *("commit", "apply", "applied", "done", "full"),
+)
+"""The kinds of messages that carry out what clients ask for."""
+
+MOST_SERVERS = 100_000
+"""The most chunkservers. Every shadow tracks them all, so shadows times chunkservers is limited to ten times this."""
+
+MOST_CHUNKS, MOST_REPLICAS = 2_000_000, 5_000_000
+"""The most chunks, and replicas of them, that installed files may bring a cluster to: about 1 GB of memory."""
+
+LONGEST_RECOVERY_NS = 365 * 86_400 * units.SECOND
+"""The most time that a fault run waits for recovery, however long the timeouts are."""
+
+NOWHERE = 2**32 - 1
+"""The rack of whoever is in none."""
+
+
+class GfsOptions(ClusterOptions, total=False):
+    """The options of :class:`distlab.Gfs`, where they are described."""
+
+    chunk_size: int | str
+    replicas: int
+    record_limit: int | str | None
+    block_size: int | str
+    lease: Duration
+    ack: Literal["all", "eager"]
+    racks: int | Mapping[str, str] | None
+    shadows: int
+    log: Literal["shipped", "raft"]
+    push: Literal["pipeline", "chain", "star"]
+    trash: Duration
+    cache: Duration
+    retry: Duration
+    clones: int | None
+    clone_rate: int | str
+
+
+HURRIED: Mapping[str, Any] = {
+    "chunk_size": 64,
+    "record_limit": 32,
+    "block_size": 16,
+    "lease": "3s",
+    "heartbeat": "0.2s",
+    "retry": "0.1s",
+    "cache": "3s",
+}
+"""Options with which much happens in little time."""
+
+
+class Gfs(Cluster):
+    """The Google File System: a master, chunkservers, and clients that read and write large files.
+
+    The nodes are called ``master``, ``c0, c1, ...`` and ``shadow0, ...``.
+
+    Parameters
+    ----------
+    chunkservers : int
+        How many chunkservers.
+    chunk_size : int or str
+        The size of a chunk, in bytes or as text such as ``"1MiB"``.
+    replicas : int
+        How many chunkservers keep each chunk.
+    record_limit : int or str, optional
+        The most bytes of an appended record; by default a quarter of a chunk.
+    block_size : int or str
+        How many bytes of a chunk have a checksum of their own.
+    lease : duration
+        How long a chunkserver may decide the order of writes to a chunk before it must ask again.
+    ack : {"all", "eager"}
+        When a write is acknowledged: once all replicas have it, or once the primary has it. Then it can be lost.
+    racks : int or mapping of str to str, optional
+        In how many racks the chunkservers are, in turn; or the rack of each node by name, which may include clients.
+        The replicas of a chunk are never all in one rack, and data takes the way through the fewest racks.
+    shadows : int
+        How many shadow masters.
+    log : {"shipped", "raft"}
+        Who keeps the master's log. ``"shipped"``: the master sends it to its shadows, and each has all of it before a
+        client is told of a change; while one is down, nothing changes, and :meth:`promote` replaces a lost master.
+        ``"raft"``: the master and its shadows keep it by Raft. Changes need a majority of them, which elects another
+        master if it has not heard from the old one for as long as ``retry``: messages must take much less.
+    push : {"pipeline", "chain", "star"}
+        How data gets to the replicas: each forwards it as it arrives, or once it has all, or the client sends all.
+    trash : duration
+        How long a deleted file can be restored.
+    cache : duration
+        How long a client relies on what it was told about the location of a chunk.
+    heartbeat : duration
+        The time between two heartbeats of a chunkserver. After 5 missing ones it counts as lost.
+    retry : duration
+        How long a node waits for an answer before it asks again; longer for large data.
+    clones : int, optional
+        How many chunks are cloned at the same time; by default 2 for every 5 chunkservers.
+    clone_rate : int or str
+        The most bytes per second for each clone.
+    mutant : str, optional
+        A rule that is broken, for mutation tests: one of ``Gfs.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If there are more replicas than chunkservers, the record limit is above the chunk size, ...
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> gfs = dl.Gfs(chunkservers=5, chunk_size="1MiB", seed=1)
+    >>> web = gfs.client("web")
+    >>> gfs.run_until(web.create("/log"))
+    True
+    >>> op = web.append("/log", b"GET /")
+    >>> gfs.run_until(op), op.result
+    (True, 0)
+    >>> chunk = gfs.chunks("/log")[0]
+    >>> len(chunk.replicas), chunk.primary in chunk.replicas
+    (3, True)
+    """
+
+    _protocol = "gfs"
+    _limit = Limit(("wipe",))
+    _within: ClassVar[tuple[str, ...]] = ("gfs",)  # where in a node, and in what it says, the file system is
+    _prefix: ClassVar[str] = "c"  # of the names of chunkservers
+    _others: ClassVar[tuple[str, ...]] = ()  # nodes that are neither for files nor clients
+    _administration: ClassVar[tuple[str, ...]] = ADMINISTRATION
+    # The kinds of calls that take no simulated time.
+    _instant: ClassVar[tuple[str, ...]] = ("allocate", "store", "replicate", "receive", "damage", "promote")
+    _kept: ClassVar[tuple[str, ...]] = ("_config", "_racks", "_recorded_so_far", "_servers")
+    _recorded_so_far = 0
+    mutants: ClassVar[tuple[str, ...]] = (
+        *("same_version", "late_lease", "any_version", "own_offsets", "as_it_comes"),
+        *("snapshot_under_lease", "unchecked_blocks", "answer_first", "former_master"),
+    )
+    tolerance = Tolerance(
+        hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"),
+        heals="200s",
+        idle=("lacking", "outstanding"),
+        load={"clients": 3, "rate": 20.0},
+    )
+
+    _provoked: ClassVar[Mapping[str, Provocation]] = {
+        **dict.fromkeys(mutants, Provocation(HURRIED)),
+        "late_lease": Provocation(
+            {**HURRIED, "retry": "0.6s", "network": Network(latency=("20ms", "60ms"))},
+            begin=lambda gfs: _send_to_sleep(gfs),
+            within=(),
+        ),
+        "any_version": Provocation(HURRIED, begin=lambda gfs: _scribble(gfs)),
+        "as_it_comes": Provocation(HURRIED, begin=lambda gfs: _scribble(gfs)),
+        "snapshot_under_lease": Provocation(HURRIED, begin=lambda gfs: _scribble(gfs)),
+        "unchecked_blocks": Provocation(HURRIED, begin=lambda gfs: _flip_bits(gfs), within=()),
+        "answer_first": Provocation(
+            {**HURRIED, "disk": Disk(sync=("5ms", "20ms"))}, begin=lambda gfs: _name_files(gfs), within=()
+        ),
+        "former_master": Provocation(
+            {**HURRIED, "shadows": 2, "log": "raft"}, begin=lambda gfs: _depose(gfs), within=()
+        ),
+    }
+
+    def __init__(
+        self,
+        chunkservers: int = 5,
+        *,
+        chunk_size: int | str = "64MiB",
+        replicas: int = 3,
+        record_limit: int | str | None = None,
+        block_size: int | str = "64KiB",
+        lease: Duration = "60s",
+        ack: Literal["all", "eager"] = "all",
+        racks: int | Mapping[str, str] | None = None,
+        shadows: int = 0,
+        log: Literal["shipped", "raft"] = "shipped",
+        push: Literal["pipeline", "chain", "star"] = "pipeline",
+        trash: Duration = "3d",
+        cache: Duration = "60s",
+        heartbeat: Duration = "2s",
+        retry: Duration = "1s",
+        clones: int | None = None,
+        clone_rate: int | str = "6.25MB",
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        count = units.count(chunkservers, "chunkservers", most=MOST_SERVERS)
+        copies = units.count(replicas, "replicas", most=2**31)
+        if copies > count:
+            raise ParameterError("replicas", replicas, f"no more than there are chunkservers ({count})")
+        size = units.size(chunk_size, "chunk_size")
+        limit = max(size // 4, 1) if record_limit is None else units.size(record_limit, "record_limit")
+        if limit > size:
+            raise ParameterError("record_limit", record_limit, f"no more than a chunk has ({size} bytes)")
+        others = units.count(shadows, "shadows", least=0, most=min(1_000, 10 * MOST_SERVERS // count))
+        masters = ["master", *(f"shadow{i}" for i in range(others))]
+        self._servers = servers = [f"{self._prefix}{i}" for i in range(count)]
+        self._racks = _racks(racks, servers)
+        self._config: dict[str, Any] = {
+            "masters": masters,
+            "chunk_size": size,
+            "record_limit": limit,
+            "block_size": units.size(block_size, "block_size"),
+            "replicas": copies,
+            "lease": units.positive(lease, "lease"),
+            "ack": units.choice(ack, "ack", ("all", "eager")),
+            "push": units.choice(push, "push", ("pipeline", "chain", "star")),
+            "beat": units.positive(heartbeat, "heartbeat"),
+            "retry": units.positive(retry, "retry"),
+            "cache": nanoseconds(cache, "cache"),
+            "trash": nanoseconds(trash, "trash"),
+            "clones": max(count * 2 // 5, 1) if clones is None else units.count(clones, "clones", most=2**31),
+            "clone_rate": units.size(clone_rate, "clone_rate"),
+            "log": units.choice(log, "log", ("shipped", "raft")),
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
+        }
+        places = [{"node": name, "rack": self._rack(name)} for name in servers]
+        master = self._wrapped({"master": {"config": self._config, "servers": places}})
+        nodes = dict.fromkeys(masters[:1], master)
+        alike = {rack: self._server_node(rack) for rack in sorted({self._rack(name) for name in servers})}
+        nodes |= {name: alike[self._rack(name)] for name in servers}
+        nodes |= dict.fromkeys(masters[1:], master) | self._other_nodes()
+        network = options.get("network") or Network()
+        if isinstance(network, Network):
+            options["network"] = replace(network, count_kinds=True)
+        super().__init__(nodes, **options)
+        exempt_from_service(self, options.get("service"), self._instant)
+        if (heals := self._recovery_ns()) > nanoseconds(self.tolerance.heals, "heals"):
+            self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, LONGEST_RECOVERY_NS)))
+
+    def _recovery_ns(self) -> int:
+        """Return the time that recovery may take: leases expire, servers report, and requests are retried."""
+        return int(2 * self._config["lease"] + 20 * self._config["beat"] + 40 * self._config["retry"])
+
+    # -- who there is ---------------------------------------------------------------------------------
+
+    def _wrapped(self, data: Any) -> Any:
+        """Something for the file system, as its node understands it."""
+        for name in reversed(self._within):
+            data = {name: data}
+        return data
+
+    def _setup_call(self, call: Any) -> Any:
+        """Return a call to the file system that takes no simulated time, as its node understands it."""
+        return self._wrapped(call)
+
+    def _unwrapped(self, data: Any) -> Any:
+        """What a node says of the file system."""
+        for name in self._within:
+            data = data[name]
+        return data
+
+    def _server_node(self, _rack: int) -> Any:
+        """A chunkserver in a rack. All in a rack are one object, which is read once."""
+        return self._wrapped({"server": {"config": self._config}})
+
+    def _other_nodes(self) -> dict[str, Any]:
+        """Nodes that are neither for files nor clients."""
+        return {}
+
+    def _rack(self, node: str) -> int:
+        return self._racks.get(node, NOWHERE)
+
+    @property
+    def nodes(self) -> list[str]:
+        """The names of the master, the chunkservers and the shadows."""
+        return self._world.names[: self._first_client]
+
+    @property
+    def _first_client(self) -> int:
+        return len(self._servers) + len(self._config["masters"]) + len(self._others)
+
+    @property
+    def chunkservers(self) -> list[str]:
+        """The names of the chunkservers."""
+        return list(self._servers)
+
+    @property
+    def clients(self) -> list[str]:
+        """The names of the clients."""
+        return self._world.names[self._first_client :]
+
+    @property
+    def master(self) -> str | None:
+        """The name of the node that is the master, if there is one: after a change, of a former shadow."""
+        leading = [
+            (status["epoch"], name)
+            for name in self._config["masters"]
+            if self.up(name) and (status := self.status(name))["role"] == "master"
+        ]
+        return max(leading)[1] if leading else None
+
+    def _chunkserver(self, node: Any, parameter: str) -> str:
+        if not isinstance(node, str):
+            raise ParameterTypeError(parameter, node, "the name of a chunkserver")
+        if node not in self._servers:
+            raise UnknownNode(node, tuple(self._servers))
+        return node
+
+    @journaled
+    def client(self, name: str) -> GfsClient:
+        """Return the client with this name. The first call with a name adds it to the cluster."""
+        units.name(name, "name", "the name of a client")
+        self._add_clients([name])
+        return GfsClient(self, name)
+
+    def _add_clients(self, names: Sequence[str]) -> None:
+        """Add those of these clients that do not exist yet."""
+        known = set(filter(self._world.has_node, names))
+        if known and (taken := known.intersection([*self._servers, *self._config["masters"], *self._others])):
+            raise ParameterError("name", min(taken), "a name that no server has")
+        if new := {*names}.difference(known):
+            racks = {name: self._rack(name) for name in names if name in new}
+            alike = {it: self._wrapped({"client": {"config": self._config, "rack": it}}) for it in {*racks.values()}}
+            self._join({name: alike[rack] for name, rack in racks.items()})
+
+    def _next_record(self) -> int:
+        """A number for a record that no other one has."""
+        self._recorded_so_far += 1
+        return self._recorded_so_far
+
+    # -- what there is, seen from outside -------------------------------------------------------------
+
+    def _leading(self) -> str:
+        """The master."""
+        if (master := self.master) is not None:
+            return master
+        elected = self._config["log"] == "raft"
+        soon = "one that has a master: let it run until its shadows have elected one, for which a majority must be up"
+        raise ParameterError("gfs", self, soon if elected else "one whose master is up")
+
+    def _ask_master(self, parts: Mapping[str, Any]) -> Any:
+        """Parts of what the master knows."""
+        master = self._leading()
+        state, _ = self._world.state(master, {"state": self._wrapped({"master": parts})})
+        return self._unwrapped(state)["master"]
+
+    @property
+    def files(self) -> list[str]:
+        """The paths of all files, in alphabetical order."""
+        names = self._ask_master({"names": {"names": True}})["names"]["names"]
+        return [path for path, it in names.items() if it != "folder"]
+
+    def _handles(self, path: str) -> list[int]:
+        """The chunks of a file."""
+        found = self._ask_master({"names": {"names": {checked_path(path): True}}})["names"]["names"].get(path)
+        if not isinstance(found, Mapping):
+            raise ParameterError("path", path, "the path of a file")
+        return list(found["file"]["chunks"])
+
+    def chunks(self, path: str) -> list[Chunk]:
+        """Return the chunks of a file, in order.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(4, chunk_size=100, replicas=2)
+        >>> gfs.install({"/in": bytes(250)}).chunks("/in")[2]._replace(replicas=[])
+        Chunk(handle=2, version=1, primary=None, lease=None, replicas=[])
+        """
+        handles = self._handles(path)
+        if not handles:
+            return []
+        first, end = min(handles), max(handles) + 1
+        some = slice(first, end)
+        known = self._ask_master({"names": {"chunks": some}, "places": some, "leases": True})
+        places: list[list[str]] = [*known["places"], *([[]] * (end - first - len(known["places"])))]
+        found = []
+        for handle in handles:
+            lease = known["leases"].get(handle)
+            holder, until = (None, None) if lease is None else (lease["holder"], units.seconds(lease["until"]))
+            version = known["names"]["chunks"][handle - first]["version"]
+            found.append(Chunk(handle, version, holder, until, list(places[handle - first])))
+        return found
+
+    def _held(self, node: str) -> dict[int, Any]:
+        """All replicas of a chunkserver, by handle."""
+        _, disk = self._world.state(node, {"disk": self._wrapped({"replicas": True})})
+        return cast("dict[int, Any]", self._unwrapped(disk)["replicas"])
+
+    def replica(self, node: str, path: str, chunk: int | None = None) -> Content | None:
+        """Return what a chunkserver has of a file on its disk, whether it is up or not.
+
+        Parameters
+        ----------
+        node : str
+            The chunkserver.
+        path : str
+            The file.
+        chunk : int, optional
+            Only this chunk of the file, counted from 0. By default all of them, with zeros for those that it lacks.
+
+        Returns
+        -------
+        Content or None
+            The bytes; None if it has none of these chunks.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(3, chunk_size=4).install({"/in": b"abcdef"})
+        >>> bytes(gfs.replica("c0", "/in")), bytes(gfs.replica("c0", "/in", 1))
+        (b'abcdef', b'ef')
+        """
+        held, handles = self._held(self._chunkserver(node, "node")), self._handles(path)
+        if chunk is not None:
+            most = len(handles) - 1
+            found = held.get(handles[units.count(chunk, "chunk", least=0, most=most)]) if handles else None
+            return None if found is None else found["data"]
+        if not any(it in held for it in handles):
+            return None
+        size, whole = self._config["chunk_size"], Content()
+        for place, handle in enumerate(handles):
+            data = held[handle]["data"] if handle in held else Content()
+            last = place == len(handles) - 1
+            whole = whole + data if last else whole + data + Content.zeros(size - len(data))
+        return whole
+
+    def regions(self, path: str) -> list[Region]:
+        """Return the state of each region of a file, as in table 1 of the paper, seen on all its replicas.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(chunk_size=40, record_limit=20)
+        >>> ann = gfs.client("ann")
+        >>> _ = gfs.run_until(ann.create("/log"))
+        >>> for record in (b"A" * 16, b"B" * 16, b"C" * 16):
+        ...     _ = gfs.run_until(ann.append("/log", record))
+        >>> [tuple(region) for region in gfs.regions("/log")]
+        [(0, 32, 'defined'), (32, 40, 'unwritten'), (40, 56, 'defined')]
+        """
+        found, held = self.chunks(path), dict[str, dict[int, Any]]()
+        for node in {node for chunk in found for node in chunk.replicas}:
+            held[node] = self._held(node)
+        replicas = [[held[it][chunk.handle] for it in chunk.replicas if chunk.handle in held[it]] for chunk in found]
+        return regions(replicas, self._config["chunk_size"], self._config["block_size"])
+
+    @staticmethod
+    def locks(verb: str, *paths: str) -> list[tuple[str, str]]:
+        """Return the locks that the master takes for an operation, in order: paths, and ``"r"`` or ``"w"``.
+
+        Two operations wait for each other if both lock a path, at least one of them to write (``"w"``).
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Gfs.locks("snapshot", "/logs/web", "/save/web")
+        [('/logs', 'r'), ('/save', 'r'), ('/logs/web', 'w'), ('/save/web', 'w')]
+        """
+        units.choice(verb, "verb", (*CHANGES, *LOOKS))
+        mode, found = "w" if verb in CHANGES else "r", dict[str, str]()
+        for path in paths:
+            parts = checked_path(path, "paths").split("/")
+            above = ("/".join(parts[:count]) for count in range(2, len(parts)))
+            found |= {it: max(found.get(it, "r"), "r") for it in above}
+            found[path] = max(found.get(path, mode), mode)
+        return sorted(found.items(), key=lambda it: (it[0] != "/" and it[0].count("/"), it[0]))
+
+    def message_counts(self) -> dict[str, int]:
+        """Count the messages that carried out what clients asked for, by kind: all but heartbeats, leases and clones.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(network=dl.Network(latency="1ms")).install({"/in": b"text"})
+        >>> op = gfs.client("ann").read("/in", 0, 4)
+        >>> gfs.run_until(op), op.latency, gfs.message_counts()
+        (True, 0.004, {'lookup': 1, 'located': 1, 'read': 1, 'data': 1})
+        """
+        kinds = Counter(self._world.metrics()["kinds"])
+        return {kind: kinds[kind] for kind in ABOUT_FILES if kind in kinds}
+
+    @property
+    def _spec(self) -> str:
+        return "files"
+
+    @property
+    def history(self) -> History:
+        """The history of all operations on files. No consistency model describes them: see :meth:`regions`."""
+        raw = self._world.history()
+        about = np.array([kind in self._administration for kind in raw["kinds"]], dtype=bool)
+        chosen = ~about[raw["kind"]]
+        chosen[: self._asked_before] = False
+        return self._told(History._of(raw, chosen, self._spec))
+
+    def plot_layout(self, ax: Any = None, **options: Any) -> Any:
+        """Plot which chunkservers have which chunks: :func:`distlab.plot.chunk_layout`."""
+        from ... import plot
+
+        return plot.chunk_layout(self, ax, **options)
+
+    def stale_reads(self) -> list[GfsOp]:
+        """Return the reads that got something old.
+
+        Their bytes came from a replica of an old version, or from a chunk that the file did not have any more: it was
+        deleted, or written to after a snapshot.
+
+        Needs a trace of level ``"summary"`` or ``"full"``.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(seed=1).install({"/in": b"text"})
+        >>> gfs.run_until(gfs.client("ann").read("/in", 0, 4)), gfs.stale_reads()
+        (True, [])
+        """
+        return stale_reads(self, self._recorded("versions").rows("note"))
+
+    # -- what happens from outside --------------------------------------------------------------------
+
+    def _at_once(self, node: str, call: Any) -> Any:
+        """Has a node carry out something now, in no time; returns its answer, also if that waits for the disk."""
+        (number,) = call_now(self, [(node, self._setup_call(call))])
+        reply = self._world.op(number)["reply"]
+        return "done" if reply is None else self._unwrapped(reply)  # refusals wait for nothing
+
+    def _is_running(self, node: str) -> bool:
+        return self.up(node) and not self._world.is_paused(node)
+
+    def _relay(self, node: str, call: Any) -> None:
+        """Execute a call now, and then the calls that the replies ask for. All their writes are durable at once."""
+        calls = [(node, call)]
+        while calls := [it for it in calls if self._is_running(it[0])]:
+            numbers = call_now(self, [(name, self._setup_call(it)) for name, it in calls])
+            for name in dict.fromkeys(name for name, _ in calls):
+                self._world.edit(name)  # syncs its disk
+            asked = (number for number, (_, it) in zip(numbers, calls, strict=True) if "store" not in it)
+            replies = (self._unwrapped(self._world.op(number)["reply"]) for number in asked)
+            calls = [it for reply in replies for it in reply.get("forward", ())]
+
+    def _check_size(self, size: int, chunks: int, parameter: str, existing: int = 0) -> None:
+        """Refuse data that would need too many chunks."""
+        most = min(MOST_CHUNKS, MOST_REPLICAS // self._config["replicas"]) - existing
+        if chunks > most:
+            allowed = f"at most {max(most, 0):,} chunks"
+            problem = f"{size:,} bytes in {chunks:,} chunks: use a larger chunk_size than {self._config['chunk_size']}"
+            raise ParameterError(parameter, size, allowed, f"expected {allowed}, got {problem}")
+
+    @journaled
+    def install(self, files: Mapping[str, Any]) -> Gfs:
+        """Put files on the chunkservers at once, in no simulated time. Returns the cluster.
+
+        The files do not pass through the network, and are durable at once. Chunkservers that are down or paused get no
+        replicas.
+
+        Parameters
+        ----------
+        files : mapping of str to bytes
+            The contents by path. :class:`distlab.Generated` takes almost no memory. Missing directories are created.
+
+        Raises
+        ------
+        ParameterError
+            If a path exists, no master is running, or the cluster would have more than 2,000,000 chunks or
+            5,000,000 replicas.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(100).install({"/in": dl.Generated("64GB")})
+        >>> len(gfs.chunks("/in"))
+        954
+        """
+        if not isinstance(files, Mapping):
+            raise ParameterTypeError("files", files, "a mapping of paths to bytes")
+        given = [(checked_path(path, "files"), as_content(it, f"files[{path!r}]")) for path, it in files.items()]
+        up = [name for name in self._servers if self._is_running(name)]
+        master = self._leading()
+        if not self._is_running(master):
+            raise ParameterError("gfs", self, "one whose master is not paused")
+        sizes = [len(content) for _, content in given]
+        chunks = sum(-(-size // self._config["chunk_size"]) for size in sizes)
+        stored = sum(self.status(name)["replicas"] for name in self._servers) // self._config["replicas"]
+        self._check_size(sum(sizes), chunks, "files", stored)
+        if len(up) < self._config["replicas"]:
+            raise ParameterError("gfs", self, f"one with at least {self._config['replicas']} chunkservers that are up")
+        paths = {path for path, _ in given}
+        above = set[str]()
+        for folder in {path.rpartition("/")[0] for path in paths}:
+            parts = folder.split("/")
+            above |= {"/".join(parts[:end]) for end in range(2, len(parts) + 1)}
+        known = self._ask_master({"names": {"names": dict.fromkeys(paths | above, True)}})["names"]["names"]
+        if taken := sorted(paths & {*known, "/"}):
+            raise ParameterError("files", taken, "paths that do not exist yet")
+        if blocked := sorted(above & (paths | {path for path, it in known.items() if it != "folder"})):
+            raise ParameterError("files", blocked, "no files below other files")
+        self._relay(master, {"allocate": {"files": given, "servers": up}})
+        if len(self._config["masters"]) > 1:
+            self._relay(master, "replicate")
+            self._relay(master, "replicate")  # Raft's followers learn of the commit with the next AppendEntries
+        return self
+
+    @journaled
+    def damage(self, path: str, offset: int, node: str | None = None) -> Gfs:
+        """Flip a bit of a file on the disk of one chunkserver, which does not notice. Returns the cluster.
+
+        Parameters
+        ----------
+        path : str
+            The file.
+        offset : int
+            In which byte.
+        node : str, optional
+            The chunkserver; by default the primary of the chunk, or the first that has it.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(3, seed=1).install({"/in": b"text"})
+        >>> bytes(gfs.damage("/in", 0, "c0").replica("c0", "/in")) == b"text"
+        False
+        >>> op = gfs.client("ann").read("/in", 0, 4)  # checksums notice, and another replica answers
+        >>> gfs.run_until(op), op.result
+        (True, b'text')
+        """
+        place, at = divmod(units.count(offset, "offset", least=0), self._config["chunk_size"])
+        found = self.chunks(path)
+        if place >= len(found):
+            raise ParameterError("offset", offset, "the place of a byte in the file")
+        chunk = found[place]
+        if node is None:
+            node = chunk.primary or next(iter(chunk.replicas), None)
+        name = self._chunkserver(node, "node")
+        if not self._is_running(name):
+            raise ParameterError("node", name, "a chunkserver that is up and not paused")
+        if self._at_once(name, {"damage": {"handle": chunk.handle, "at": at}}) != "done":
+            raise ParameterError("offset", offset, f"the place of a byte that {name} has")
+        return self
+
+    @journaled
+    def promote(self, shadow: str) -> Gfs:
+        """Make a shadow the master, as when its name is given to another machine. Returns the cluster.
+
+        Chunkservers obey only the latest master, so the old one can do no harm if it is still up; it becomes a shadow.
+        With ``log="raft"`` the master hands its office over, which takes a few messages, and stays if the shadow does
+        not answer; if it is down, its shadows elect another one by themselves.
+
+        Raises
+        ------
+        ParameterError
+            If the shadow is down, or lacks changes that clients know of; with ``log="raft"``, also if no master is up.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(shadows=1, seed=1)
+        >>> ann = gfs.client("ann")
+        >>> _ = gfs.run_until(ann.create("/log")), gfs.crash("master").promote("shadow0")
+        >>> op = ann.list("/")
+        >>> gfs.run_until(op), op.result, gfs.master
+        (True, ['log'], 'shadow0')
+        """
+        masters = self._config["masters"]
+        if units.text(shadow, "shadow", "the name of a shadow") not in masters:
+            raise UnknownNode(shadow, tuple(masters))
+        if self._config["log"] == "raft":
+            return self._hand_over(shadow)
+        parts = {"disk": self._wrapped({"journal": {"epoch": True, "master": True, "shadows": True}})}
+        logs = [self._unwrapped(self._world.state(name, parts)[1])["journal"] for name in masters]
+        latest = max(logs, key=lambda it: it["epoch"])
+        if not self.up(shadow) or shadow not in latest["shadows"]:
+            raise ParameterError("shadow", shadow, "a shadow that is up and has the whole log")
+        self._at_once(shadow, "promote")
+        return self
+
+    def _hand_over(self, shadow: str) -> Gfs:
+        """Has the master make another one the master."""
+        master = self._leading()
+        if master == shadow:
+            return self
+        if not self.up(shadow):
+            raise ParameterError("shadow", shadow, "a shadow that is up")
+        self._world.call(master, self._wrapped({"hand_over": {"to": shadow}}))
+        return self
+
+    @journaled
+    def workload(
+        self,
+        clients: int | Sequence[str] = 1,
+        *,
+        rate: float | None = None,
+        arrivals: str = "poisson",
+        think: Any = 0.0,
+        start: Duration | None = None,
+        until: Duration | None = None,
+        limit: int | None = None,
+        commands: Sequence[tuple[Any, ...]] | None = None,
+    ) -> Load:
+        """Start a workload.
+
+        Parameters
+        ----------
+        clients : int or list of str
+            How many clients (``user0, user1, ...``), or their names.
+        rate, arrivals, think, start, until, limit
+            As for :class:`distlab.Workload`.
+        commands : sequence of tuples, optional
+            What they do, in turn and then from the first again: ``("read", path, offset, length)``, ``("append", path,
+            text)``, ``("write", path, offset, text)``, ``("snapshot", path, to)``, ... By default they append to
+            ``/load``, and read it.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> gfs = dl.Gfs(seed=1)
+        >>> load = gfs.workload(clients=3, rate=100, limit=200)
+        >>> gfs.run_for("10s").now, load.counts()["ok"]
+        (10.0, 200)
+        """
+        names = units.names(clients, "clients", "user")
+        if len(names) > MOST_SERVERS:
+            raise ParameterError("clients", len(names), f"at most {MOST_SERVERS:,}")
+        self._add_clients(names)
+        if commands is None:
+            if not self._ask_master({"names": {"names": {"/load": True}}})["names"]["names"]:
+                self.install({"/load": b""})
+            texts = (f"record {number};" for number in range(40))
+            commands = [it for text in texts for it in (("append", "/load", text), ("read", "/load", 0, 1_000))]
+        listed = units.listed(commands, "commands", "a list of tuples, such as ('append', path, text)")
+        chosen = [_command(it, f"commands[{place}]") for place, it in enumerate(listed)]
+        begin = self.now if start is None else start
+        mix = {"command": 1.0}
+        options: dict[str, Any] = {"start": begin, "until": until, "limit": limit, "commands": chosen}
+        return self.load(Workload(names, rate, arrivals, think, mix=mix, **options))
+
+    def explore(self, depth: int | None = None, **options: Any) -> Exploration:
+        """Explore as :meth:`distlab.Cluster.explore` does, with clocks that stand still: no lease ends."""
+        return super().explore(depth, **{"clock": "frozen", **options})
+
+
+def _scribble(gfs: Gfs) -> None:
+    """Clients that write over each other, and take snapshots of that."""
+    gfs.install({"/file": b"text", "/load": b""})
+    writes = [("write", "/file", number % 7, str(number) * 9) for number in range(20)]
+    copies = [("snapshot", "/file", f"/copy{number}") for number in range(20)]
+    gfs.workload(
+        4, rate=60, until="9s", commands=[it for pair in zip(writes, copies, writes, strict=True) for it in pair]
+    )
+
+
+def _send_to_sleep(gfs: Gfs) -> None:
+    """A primary sleeps for longer than its lease lasts, perhaps while it is being told that it may lead for longer."""
+    gfs.install({"/file": b"text"})
+    gfs.workload(3, rate=20, until="9s", commands=[("write", "/file", at % 7, str(at) * 9) for at in range(20)])
+
+    def begin(cluster: Any) -> None:
+        if (primary := cluster.chunks("/file")[0].primary) is not None:
+            cluster.pause(primary)
+
+    def end(cluster: Any) -> None:
+        for name in cluster.chunkservers:
+            cluster.resume(name)
+
+    first = 1.5 + gfs.seed % 150 * 0.01
+    gfs.at(first).do(begin).at(first + 5.5).do(end)
+
+
+def _flip_bits(gfs: Gfs) -> None:
+    """A bit of what was written last flips on one disk, again and again."""
+    gfs.workload(3, rate=60, until="9s")
+
+    def damage(cluster: Any) -> None:
+        chunks = cluster.chunks("/load")
+        if chunks and chunks[-1].replicas and cluster.replica(chunks[-1].replicas[0], "/load", len(chunks) - 1):
+            cluster.damage("/load", 64 * (len(chunks) - 1), chunks[-1].replicas[0])
+
+    for number in range(1, 9):
+        gfs.at(number).do(damage)
+
+
+def _name_files(gfs: Gfs) -> None:
+    """Clients make files while the master loses power again and again."""
+    gfs.workload(3, rate=200, until="9s", commands=[("create", f"/file{number}") for number in range(2_000)])
+    for number in range(1, 9):
+        gfs.at(number).crash("master").at(number + 0.1).recover("master")
+
+
+def _depose(gfs: Gfs) -> None:
+    """The master sleeps until there is another one, and then hears from a primary that knows of none."""
+    gfs.install({"/file": b"text"})
+    first = 1 + gfs.seed % 100 * 0.01
+
+    def begin(cluster: Any) -> None:
+        (chunk,) = cluster.chunks("/file")
+        for other in cluster._config["masters"][1:]:
+            cluster.cut("master", other).cut(chunk.primary, other)
+        cluster.pause("master")
+
+    def append(name: str) -> Any:
+        return lambda cluster: cluster.client(name).append("/file", b"+")
+
+    for number in range(30):
+        gfs.at(first - 0.5 + number * 0.1).do(append("ann"))
+        gfs.at(first + 3.6 + number * 0.1).do(append("bob"))
+    gfs.at(first).do(begin).at(first + 2).resume("master")
+
+
+CHANGES = ("create", "mkdir", "delete", "undelete", "rename", "snapshot")
+"""Operations that lock their paths to write."""
+
+LOOKS = ("list", "stat", "read", "write", "append")
+"""Operations that lock their paths to read: where a chunk is does not change a name."""
+
+
+def _racks(racks: Any, servers: Sequence[str]) -> dict[str, int]:
+    """The number of the rack of each node that is in one."""
+    if racks is None:
+        return {}
+    if isinstance(racks, Mapping):
+        names = [units.name(it, "racks", "a mapping of nodes to names of racks") for it in racks.values()]
+        numbers = {name: number for number, name in enumerate(dict.fromkeys(names))}
+        return {units.name(node, "racks"): numbers[name] for node, name in racks.items()}
+    count = units.count(racks, "racks", most=units.MOST_NAMES)
+    return {name: number % count for number, name in enumerate(servers)}
+
+
+def _command(command: Any, parameter: str) -> tuple[Any, ...]:
+    """A command of a workload."""
+    allowed = "the name of a method of a client and its arguments, such as ('append', path, text)"
+    if not isinstance(command, tuple | list) or not command:
+        raise ParameterTypeError(parameter, command, allowed)
+    shapes: dict[Any, tuple[type, ...]] = {"read": (int, int), "append": (str,), "write": (int, str)}
+    shapes |= dict.fromkeys((*CHANGES, "list", "stat"), ()) | dict.fromkeys(("rename", "snapshot"), (str,))
+    verb, *rest = command
+    shape = shapes.get(verb) if isinstance(verb, str) else None
+    if shape is None or len(rest) != len(shape) + 1 or not all(map(isinstance, rest[1:], shape)):
+        raise ParameterError(parameter, command, allowed)
+    if verb in ("rename", "snapshot"):
+        checked_path(rest[1], parameter)
+    return (verb, checked_path(rest[0], parameter), *rest[1:])

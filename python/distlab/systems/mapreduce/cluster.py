@@ -1,0 +1,625 @@
+"""The class ``MapReduce``: a GFS cluster that runs jobs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from functools import lru_cache
+from itertools import zip_longest
+from typing import Any, ClassVar, Unpack
+
+from ... import units
+from ..._core import Content
+from ...cluster.contents import Generated
+from ...cluster.journal import journaled
+from ...cluster.network import Disk, Network
+from ...cluster.provocation import Limit, Provocation
+from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
+from ...errors import ParameterError, ParameterTypeError
+from ...mapreduce import Job
+from ...mapreduce.inputs import FORMATS, File, Split, check_input_size, given_pairs, splits_of
+from ...mapreduce.job import checked_executor, partitions
+from ...mapreduce.memo import recalled
+from ...mapreduce.plan import Plan
+from ...units import Duration
+from ..gfs.client import checked_path
+from ..gfs.cluster import ADMINISTRATION, MOST_SERVERS, NOWHERE, Gfs, GfsOptions
+from .fault_runs import check_jobs, plan_jobs
+from .run import JobOp
+
+__all__ = ["MapReduce"]
+
+KNOWN = 2**16
+"""Texts with fewer letters are remembered with their bytes."""
+
+
+@dataclass
+class Submitted:
+    """A job that was submitted, with its input: the paths of files, pairs, or the number of another job."""
+
+    job: Job
+    data: Any
+    form: str | None
+    plan: Plan | None = None
+
+
+class MapReduce(Gfs):
+    """Machines that keep the files of a Google File System, and run MapReduce jobs on them.
+
+    The nodes are called ``master``, ``m0, m1, ...`` and ``coordinator``. Everything that :class:`distlab.Gfs` offers is
+    here too: clients, files, racks, shadows.
+
+    Parameters
+    ----------
+    machines : int
+        How many machines. Each is a chunkserver, and runs tasks.
+    map_slots, reduce_slots : int
+        How many map tasks and reduce tasks a machine runs at the same time.
+    launch : duration
+        How long it takes to start a task.
+    record : duration
+        How long a function takes for each record.
+    sort, write : int or str, optional
+        How many bytes per second a reduce task sorts, and how many it writes to the file system. None: no limit.
+    startup : duration
+        How long it takes until all machines work on a job: more and more of them begin each second.
+    disk_speed, backbone : int or str, optional
+        How many bytes per second each disk reads or writes, and how many the network transfers in all. None: as
+        ``disk`` and ``network`` say.
+    latency : duration, optional
+        How long each message takes. None: as ``network`` says.
+    slow_disks : int, optional
+        How many machines have a disk that is slow; by default none.
+    slow_speed : int or str, optional
+        How many bytes per second these read or write; needs ``disk_speed`` and ``slow_disks``.
+    heartbeat : duration
+        The time between two heartbeats of a machine. After 5 missing ones it counts as lost.
+    checkpoint : duration, optional
+        How often the coordinator saves its progress. None: if it crashes, its jobs fail.
+    mutant : str, optional
+        A rule that is broken, for mutation tests: one of ``MapReduce.mutants``.
+    **options
+        As for :class:`distlab.Gfs`.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> mr = dl.MapReduce(machines=8, seed=3)
+    >>> _ = mr.install({"/books/a": "to be or not", "/books/b": "to be"})
+    >>> job = mr.submit(dl.Job("word_count"), "/books/*", "/counts")
+    >>> mr.run_until(job), job.output
+    (True, [[('be', 2), ('not', 1), ('or', 1), ('to', 2)]])
+    >>> mr.files
+    ['/books/a', '/books/b', '/counts/part-00000']
+    """
+
+    _protocol = "map_reduce"
+    _limit = Limit(("wipe",))
+    _within = ("map_reduce", "files")
+    _prefix = "m"
+    _others = ("coordinator",)
+    _administration = (*ADMINISTRATION, "submit")
+    _instant = ("set_up",)
+    _kept = ("_setup", "_saved_jobs")
+    mutants = ("keep_finished", "trust_the_dead", "count_again", "final_name", "count_pieces")
+    tolerance = Tolerance(
+        hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"),
+        heals="200s",
+        idle=("lacking", "outstanding", "jobs"),
+        load={"clients": 2, "rate": 5.0},
+    )
+    _provoked: ClassVar[Mapping[str, Provocation]] = {}
+
+    def __init__(
+        self,
+        machines: int = 8,
+        *,
+        map_slots: int = 1,
+        reduce_slots: int = 1,
+        launch: Duration = "1s",
+        record: Duration = "0.1ms",
+        sort: int | str | None = None,
+        write: int | str | None = None,
+        startup: Duration = 0,
+        disk_speed: int | str | None = None,
+        backbone: int | str | None = None,
+        latency: Duration | None = None,
+        slow_disks: int | None = None,
+        slow_speed: int | str | None = None,
+        heartbeat: Duration = "1s",
+        checkpoint: Duration | None = None,
+        mutant: str | None = None,
+        **options: Unpack[GfsOptions],
+    ) -> None:
+        self._jobs: dict[int, Submitted] = {}
+        self._saved_jobs: dict[int, Any] = {}  # what a saved cluster remembers of them
+        count = units.count(machines, "machines", most=MOST_SERVERS)
+        options.setdefault("replicas", min(3, count))
+
+        def rate(value: Any, name: str) -> int | None:
+            return None if value is None else units.size(value, name)
+
+        self._setup: dict[str, Any] = {
+            "coordinator": "coordinator",
+            "first": "m0",
+            "count": count,
+            "beat": units.positive(heartbeat, "heartbeat"),
+            "slots": (
+                units.count(map_slots, "map_slots", most=1_000),
+                units.count(reduce_slots, "reduce_slots", most=1_000),
+            ),
+            "costs": {
+                "startup": _single(startup, "startup"),
+                "launch": _single(launch, "launch"),
+                "record": _single(record, "record"),
+                "sort": rate(sort, "sort"),
+                "write": rate(write, "write"),
+            },
+            "checkpoint": None if checkpoint is None else units.positive(checkpoint, "checkpoint"),
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
+        }
+        speed, slow = rate(disk_speed, "disk_speed"), rate(slow_speed, "slow_speed")
+        for name, values in (("disk", (disk_speed,)), ("network", (backbone, latency))):
+            if any(it is not None for it in values) and options.get(name) is not None:
+                raise ParameterError(name, options.get(name), "nothing, if its speed is given by itself")
+        if speed is not None:
+            options["disk"] = Disk(speed=speed)
+        if latency is not None or backbone is not None:
+            given: dict[str, Any] = {} if latency is None else {"latency": latency}
+            options["network"] = Network(backbone=rate(backbone, "backbone"), **given)
+        if slow is not None and slow_disks is None:
+            raise ParameterError("slow_speed", slow_speed, "None without slow_disks, which says how many are slow")
+        few = 0 if slow_disks is None else units.count(slow_disks, "slow_disks", least=0, most=count)
+        if few and (speed is None or slow is None):
+            raise ParameterError("slow_disks", slow_disks, "given together with disk_speed and slow_speed")
+        super().__init__(count, heartbeat=heartbeat, **options)
+        factor = (speed or 1) / (slow or 1)
+        for place in range(few):
+            self.disk_slow(self._servers[(2 * place + 1) * count // (2 * few)], factor=factor)
+        self._deeds.clear()
+
+    def _restore(self) -> None:
+        super()._restore()
+        self._jobs = {}
+
+    # -- fault runs -----------------------------------------------------------------------------------
+
+    def _recovery_ns(self) -> int:
+        costs = self._setup["costs"]
+        tasks = 60 * (costs["launch"] + 10 * costs["record"])  # all jobs of a fault run, on one machine
+        return int(super()._recovery_ns() + tasks + 2 * costs["startup"])
+
+    def _put_clients(self, start: float, until: float) -> None:
+        super()._put_clients(start, until)
+        plan_jobs(self, start, until)
+
+    def _submit_planned(self, saved: Mapping[str, Any], spec: Any) -> None:
+        """Submit a job of a fault run. The journal does not record it: replaying the fault run submits it again."""
+        if self.up("coordinator"):
+            number = self._world.call("coordinator", {"map_reduce": {"submit": spec}})
+            self._saved_jobs = {**self._saved_jobs, number: {**saved, "planned": True}}
+
+    def _check_results(self) -> None:
+        check_jobs(self)
+
+    # -- who there is ---------------------------------------------------------------------------------
+
+    def _setup_call(self, call: Any) -> Any:
+        return {"map_reduce": {"set_up": {"call": call}}}
+
+    def _server_node(self, rack: int) -> Any:
+        client = {"client": {"config": self._config, "rack": rack}}
+        server = {"server": {"config": self._config}}
+        return {"map_reduce": {"machine": {"config": self._setup, "server": server, "client": client}}}
+
+    def _other_nodes(self) -> dict[str, Any]:
+        racks = [self._rack(name) for name in self._servers]
+        client = {"client": {"config": self._config, "rack": NOWHERE}}
+        return {
+            "coordinator": {"map_reduce": {"coordinator": {"config": self._setup, "racks": racks, "client": client}}}
+        }
+
+    @property
+    def machines(self) -> list[str]:
+        """The names of the machines."""
+        return self.chunkservers
+
+    # -- jobs -----------------------------------------------------------------------------------------
+
+    @journaled
+    def install(self, files: Mapping[str, Any]) -> MapReduce:
+        """Put files on the machines at once, in no simulated time: bytes, or text. Returns the cluster."""
+        if isinstance(files, Mapping):
+            files = {
+                path: _bytes_of(it, f"files[{path!r}]") if isinstance(it, str) else it for path, it in files.items()
+            }
+        super().install(files)
+        return self
+
+    @journaled
+    def submit(
+        self,
+        job: Job,
+        input: Any = None,  # noqa: A002
+        output: str | None = None,
+        *,
+        after: JobOp | None = None,
+        format: str | None = None,  # noqa: A002
+        executor: Any = None,
+    ) -> JobOp:
+        """Submit a job. Its functions are called now, once for each task; the cluster then runs the tasks.
+
+        Parameters
+        ----------
+        job : Job
+            The job.
+        input : str, list of str, list of pairs, or JobOp
+            Paths of files, in which ``*``, ``?`` and ``[ab]`` stand for any part of a name, but not for the dot that
+            hidden ones begin with; pairs (key, value), with a map task for each; or another job, whose output is the
+            input.
+        output : str
+            The directory for the output, which must not exist yet. It gets a file for each reduce task.
+        after : JobOp, optional
+            A job that must be done before. Its output is the input if there is no other one: then a single path is
+            that of the output. If its functions are not deterministic, it must be done already.
+        format : {"lines", "file", "pairs"}, optional
+            What the records of files are, if not as the job says.
+        executor : concurrent.futures.Executor, optional
+            Runs the map functions on other cores.
+
+        Returns
+        -------
+        JobOp
+            The job, which is pending: ``mr.run_until(job)``.
+
+        Raises
+        ------
+        ParameterError
+            If there is no such file, the output exists, keys cannot be ordered, the coordinator is down, ...
+        Exception
+            Whatever a function raises, with a note that says in which task and at which record.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> mr = dl.MapReduce(machines=4, seed=1).install({"/a": "x y x"})
+        >>> counts = mr.submit(dl.Job("word_count"), "/a", "/counts")
+        >>> turned = mr.submit(dl.Job(lambda word, count: [(count, word)]), "/turned", after=counts)
+        >>> mr.run_until(turned), turned.output
+        (True, [[(1, 'y'), (2, 'x')]])
+        """
+        units.instance(job, "job", Job)
+        if isinstance(input, JobOp) and after is None:
+            input, after = None, input  # noqa: A001
+        if after is not None:
+            units.instance(after, "after", JobOp)
+            if after.number not in self._saved_jobs or after._cluster._kin is not self._kin:
+                raise ParameterError("after", after, "a job of this cluster")
+            if output is None and isinstance(input, str):
+                input, output = None, input  # noqa: A001
+        if not self.up("coordinator"):
+            raise ParameterError("job", job, "", "expected a coordinator that is up, to submit a job to")
+        form = None if format is None else units.choice(format, "format", FORMATS)
+        if job.model is not None:
+            for name, it in (("format", format), ("executor", executor)):
+                if it is not None:
+                    raise ParameterError(name, it, "None, for a job without data")
+            return self._submit_model(job, input, output, after)
+        if executor is not None:
+            checked_executor(executor)
+        folder = self._free_folder(output)
+        data = self._output_of(after) if input is None and after is not None else self._given(input)
+        if form not in (None, "pairs") and (isinstance(data, int) or not all(isinstance(it, str) for it in data)):
+            raise ParameterError("format", format, '"pairs", if the input is no files')
+        submitted = self._planned_job(job, data, form, executor)
+        return self._entered(submitted, self._spec_with_output(submitted, folder, after))
+
+    def _planned_job(self, job: Job, data: Any, form: str | None = None, executor: Any = None) -> Submitted:
+        """Return a job with its input and the results of its tasks."""
+        submitted = Submitted(job, data, form)
+        submitted.plan = self._computed(submitted, executor)
+        return submitted
+
+    def _spec_with_output(self, submitted: Submitted, folder: str, after: JobOp | None) -> dict[str, Any]:
+        """Return the description of a job that writes its output to ``folder``."""
+        plan = submitted.plan
+        assert plan is not None
+        return {
+            **self._spec_of(plan, submitted),
+            "fails": plan.fails,
+            "output": {"files": {"folder": folder, "contents": plan.contents}},
+            "after": None if after is None else after.number,
+        }
+
+    def _output_of(self, after: JobOp) -> int:
+        """The number of a job whose output can be the input of another one."""
+        before = self._submitted(after.number).job
+        if before.model is not None:
+            raise ParameterError("after", after, "a job with data, if there is no other input")
+        if before.exact and JobOp(self, after.number).output is None:
+            raise ParameterError("after", after, "a job that is done, if its functions are not deterministic")
+        return after.number
+
+    def _entered(self, submitted: Submitted, spec: Any) -> JobOp:
+        """Gives a job to the coordinator."""
+        saved, spec = self._as_data(submitted, spec)
+        number = self.call("coordinator", {"map_reduce": {"submit": spec}}).number
+        # New dicts: forks have the old ones.
+        self._jobs = {**self._jobs, number: submitted}
+        self._saved_jobs = {**self._saved_jobs, number: saved}
+        return JobOp(self, number)
+
+    @staticmethod
+    def _as_data(submitted: Submitted, spec: Any) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return what a saved cluster keeps of a job, and the coordinator's complete description of it."""
+        job, folder = submitted.job, spec["output"].get("files", {}).get("folder")
+        saved = {"job": job._to_data(), "data": submitted.data, "form": submitted.form, "folder": folder}
+        return saved, {"reduces": job.reduces, "backups": job.backups, "exact": job.exact, **spec}
+
+    def _submit_model(self, job: Job, data: Any, output: Any, after: JobOp | None) -> JobOp:
+        """A job of which only sizes are known: its input is pseudorandom bytes, and its output is not kept."""
+        if data is not None or output is not None:
+            raise ParameterError("input", data or output, "no files, for a job without data")
+        assert job.model is not None
+        count, size, piece, result, delays = job.model
+        files, number = set(self.files), len(self._saved_jobs)
+        while (path := f"/modelled-{number}") in files:
+            number += 1
+        self._check_size(count * size, -(-count * size // self._config["chunk_size"]), "job")
+        self.install({path: Generated(count * size) if count else b""})
+        spec = {
+            "input": {"parts": {"path": path, "count": count, "bytes": size}},
+            "pieces": {"even": piece},
+            "output": {"bytes": result},
+            "after": None if after is None else after.number,
+            "delays": delays,
+        }
+        return self._entered(Submitted(job, None, None), spec)
+
+    @property
+    def jobs(self) -> list[JobOp]:
+        """All jobs that were submitted, in order."""
+        return [JobOp(self, number) for number in self._saved_jobs]
+
+    def _submitted(self, number: int) -> Submitted:
+        """A job by its number. That of a loaded cluster is made again of what was saved."""
+        if number not in self._jobs:
+            saved = self._saved_jobs[number]
+            found = Submitted(Job._from_data(saved["job"]), saved["data"], saved["form"])
+            self._jobs = {**self._jobs, number: found}
+        return self._jobs[number]
+
+    def _plan_of(self, number: int) -> Plan:
+        submitted = self._submitted(number)
+        if submitted.plan is None:
+            plan = self._computed(submitted, None)
+            made = self._world.op(number)["call"]["map_reduce"]["submit"]["output"]["files"]["contents"]
+            sums = [[(it.digest, len(it)) for it in contents] for contents in (made, plan.contents)]
+            if sums[0] != sums[1] and not submitted.job.exact:
+                allowed = "the functions and the input that it had when the cluster was saved"
+                raise ParameterError(
+                    "job", submitted.job, allowed, f"expected {allowed}: now its output is another one"
+                )
+            submitted.plan = plan
+        return submitted.plan
+
+    def _maker(self, path: str) -> Any:
+        """What is remembered of the last job that has a file in its output; None if there is none."""
+        folder, _, name = path.rpartition("/")
+        makers = (it for it in reversed(self._saved_jobs.values()) if it.get("folder") == folder)
+        return next(makers, None) if name.startswith("part-") else None
+
+    def _lacks_input(self, number: int) -> bool:
+        """Whether a job has yet to read a file of which some part is on no machine that is up."""
+        paths = self._saved_jobs[number]["data"]
+        if not isinstance(paths, list) or not paths or not all(isinstance(it, str) for it in paths):
+            return False
+        if self.master is None or not self.up("coordinator") or not self.status("coordinator")["maps left"]:
+            return False
+        known = self._ask_master({"names": {"names": dict.fromkeys(paths, True)}, "places": True})
+        handles = (handle for it in known["names"]["names"].values() for handle in it["file"]["chunks"])
+        places: list[list[str]] = known["places"]
+        return any(handle >= len(places) or not any(map(self.up, places[handle])) for handle in handles)
+
+    def _progress(self, number: int) -> Any:
+        """What the coordinator knows of the attempts of a job that is not over; None if it does not."""
+        if not self.up("coordinator"):
+            return None
+        parts = {"state": {"map_reduce": {"coordinator": {"state": {"jobs": True}}}}}
+        state, _ = self._world.state("coordinator", parts)
+        course = state["map_reduce"]["coordinator"]["state"]["jobs"].get(number)
+        if course is None:
+            return None
+        return {"attempts": course["rows"], "read": course["read"], "moved": course["moved"][0]}
+
+    # -- input and output -----------------------------------------------------------------------------
+
+    def _free_folder(self, output: Any) -> str:
+        """The path of a directory that can be made."""
+        folder = checked_path(output, "output")
+        parent = folder.rpartition("/")[0]
+        names = self._ask_master({"names": {"names": {folder: True, parent: True}}})["names"]["names"]
+        if folder == "/" or folder in names:
+            raise ParameterError("output", output, "the path of a directory that does not exist yet")
+        if parent and names.get(parent) != "folder":
+            raise ParameterError("output", output, f"a path in a directory that exists: {parent} does not")
+        others = [number for number, it in self._saved_jobs.items() if it.get("folder") == folder]
+        if any(JobOp(self, it).status == "pending" for it in others):
+            raise ParameterError("output", output, "the path of a directory that no other job is going to make")
+        return folder
+
+    def _given(self, data: Any) -> Any:
+        """The paths of the files of the input, or its pairs."""
+        if data is None:
+            raise ParameterError("input", data, "paths of files, pairs, or a job")
+        patterns = [data] if isinstance(data, str) else units.listed(data, "input", "paths of files, pairs, or a job")
+        if not patterns or not all(isinstance(it, str) for it in patterns):
+            return [tuple(it) if isinstance(it, list) else it for it in patterns]
+        files, found = dict.fromkeys(self.files), dict[str, None]()
+        for pattern in patterns:
+            checked_path(pattern, "input")
+            fits = [pattern] if pattern in files else [it for it in files if _fits(it, pattern)]
+            if not fits:
+                raise ParameterError("input", pattern, "the path of a file that exists, or of several")
+            found |= dict.fromkeys(fits)
+        for path in found:
+            if (maker := self._maker(path)) is not None and not maker["job"]["options"]["deterministic"]:
+                allowed = (
+                    "the job itself, as after=job: its functions are not deterministic, and no file has its output"
+                )
+                raise ParameterError("input", path, allowed)
+        return list(found)
+
+    def _computed(self, submitted: Submitted, executor: Any) -> Plan:
+        """What the tasks of a job make. It is computed once for the same functions and input, in whatever cluster."""
+        job, data = submitted.job, submitted.data
+        program = job.program
+        functions = (program.map, program.reduce, program.combine, program.partition)
+        settings = (program.reduces, program.sort_values, program.skip, job.attempts, job.deterministic)
+        given: Any
+        output: list[list[Any]] = []
+        if isinstance(data, int):
+            before = self._plan_of(data)
+            output = self._made_by(data)
+            given = (id(before), before, repr(output) if self._submitted(data).job.exact else None)
+        elif all(isinstance(it, str) for it in data):
+            contents = self._contents(data)
+            form = submitted.form or job.format or ("pairs" if all(map(self._maker, data)) else "lines")
+            given = (
+                form,
+                self._config["chunk_size"],
+                tuple((path, it.digest, len(it)) for path, it in contents.items()),
+            )
+        else:
+            given = repr(data)
+
+        def splits() -> list[Split]:
+            if isinstance(data, int):
+                return partitions(output)
+            if isinstance(given, str):
+                return given_pairs(data)
+            check_input_size(contents.values(), "input")
+            files = [File(path, bytes(it)) for path, it in contents.items()]
+            return splits_of(files, form, self._config["chunk_size"])
+
+        if not job.deterministic:
+            return Plan(job, splits(), executor, self.seed)
+        return recalled(functions, (settings, given), lambda: Plan(job, splits(), executor))
+
+    def _made_by(self, number: int) -> list[list[Any]]:
+        """The output of a job: if its functions are not deterministic, that of the attempts that count."""
+        if self._submitted(number).job.exact:
+            return JobOp(self, number).output or []
+        return self._plan_of(number).output
+
+    def _contents(self, paths: Sequence[str]) -> dict[str, Content]:
+        """What files hold, each chunk from the first machine that has it."""
+        known = self._ask_master({"names": {"names": dict.fromkeys(paths, True)}, "places": True})
+        held: dict[str, dict[int, Any]] = {}
+        size, found = self._config["chunk_size"], dict[str, Content]()
+        for path in paths:
+            if path not in known["names"]["names"]:
+                raise ParameterError("input", path, "a file that is still there")
+            handles, whole = known["names"]["names"][path]["file"]["chunks"], Content()
+            for place, handle in enumerate(handles):
+                places = known["places"][handle] if handle < len(known["places"]) else []
+                if not places:
+                    raise ParameterError("input", path, "a file all of whose chunks some machine has")
+                data = held.setdefault(places[0], self._held(places[0]) if places[0] not in held else {})[handle][
+                    "data"
+                ]
+                last = place == len(handles) - 1
+                whole = whole + data if last else whole + data + Content.zeros(size - len(data))
+            found[path] = whole
+        return found
+
+    def _spec_of(self, plan: Plan, submitted: Submitted) -> dict[str, Any]:
+        """The input of the map tasks, and what they make, as the cluster knows it: places and sizes."""
+        if isinstance(submitted.data, int):
+            return {"input": {"splits": self._parts_of(submitted.data)}, "pieces": {"table": plan.sizes}}
+        if plan.known is None:
+            sums = {it.path: Content(b"") for it in plan.splits if it.path is not None}
+            sums = self._contents([path for path in sums if path is not None]) if sums else {}
+            plan.known = [
+                {
+                    "path": it.path,
+                    "offset": it.offset,
+                    "bytes": it.size,
+                    "records": len(it.records),
+                    "sum": None if it.path is None else sums[it.path][it.offset : it.offset + it.size].digest,
+                }
+                for it in plan.splits
+            ]
+        return {"input": {"splits": plan.known}, "pieces": {"table": plan.sizes}}
+
+    def _parts_of(self, number: int) -> list[dict[str, Any]]:
+        """The files that another job writes, as input."""
+        before, folder = (
+            self._plan_of(number),
+            self._world.op(number)["call"]["map_reduce"]["submit"]["output"]["files"]["folder"],
+        )
+        exact, output = self._submitted(number).job.exact, self._made_by(number)
+        return [
+            {
+                "path": f"{folder}/part-{at:05}",
+                "offset": 0,
+                "bytes": max(len(it), 1),
+                "records": len(output[at]),
+                "sum": None if exact else it.digest,
+            }
+            for at, it in enumerate(before.contents)
+        ]
+
+
+def _bytes_of(text: str, parameter: str) -> Content:
+    """The bytes of a text. Of short ones they are made once, for all clusters that are given the same."""
+    try:
+        return _known_bytes_of(text) if len(text) < KNOWN else Content(text.encode())
+    except UnicodeEncodeError:
+        return Content(units.text(text, parameter).encode())  # refuses it by name
+
+
+@lru_cache(maxsize=256)
+def _known_bytes_of(text: str) -> Content:
+    return Content(text.encode())
+
+
+def _single(value: Any, parameter: str) -> int:
+    """A duration in nanoseconds, which is always the same."""
+    if isinstance(value, tuple | list):
+        raise ParameterTypeError(parameter, value, "one duration, not a range")
+    return units.span(value, parameter)["min"]
+
+
+@lru_cache(maxsize=4_096)
+def _fits(path: str, pattern: str) -> bool:
+    """Whether a path fits a pattern, name by name; or is that of a file in the directory that a plain path names."""
+    names, signs = path.split("/"), pattern.split("/")
+    if len(names) != len(signs) and (len(names) != len(signs) + 1 or set(signs[-1]) & set("*?[")):
+        return False
+    if any(it.startswith(".") and not sign.startswith(".") for it, sign in zip_longest(names, signs, fillvalue="")):
+        return False  # hidden
+    return all(it == sign or fnmatchcase(it, sign) for it, sign in zip(names, signs, strict=False))
+
+
+_BOOKS = {f"/in/{number}": f"to be or not to be {number} " * 3 for number in range(14)}
+_HURRIED: Mapping[str, Any] = {
+    "machines": 6,
+    "chunk_size": 64,
+    "record_limit": 32,
+    "block_size": 16,
+    "lease": "3s",
+    "retry": "0.1s",
+    "heartbeat": "0.2s",
+    "launch": "50ms",
+    "record": "10ms",
+}
+
+
+def _count_words(mr: MapReduce) -> None:
+    """A job with many short tasks."""
+    mr.install(_BOOKS).submit(Job("word_count", reduces=4, backups=0.3), "/in/*", "/out")
+
+
+MapReduce._provoked = dict.fromkeys(MapReduce.mutants, Provocation(_HURRIED, begin=_count_words))

@@ -1,0 +1,822 @@
+"""The class ``Raft``: a cluster of Raft servers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Self, Unpack
+
+import numpy as np
+
+from ... import units
+from ...checkers.history import History
+from ...cluster import Cluster, Op
+from ...cluster.journal import journaled
+from ...cluster.network import Disk
+from ...cluster.options import ClusterOptions
+from ...cluster.portrait import LogPortrait, Portrait
+from ...cluster.provocation import Limit
+from ...errors import ParameterError, UnknownNode
+from ...units import Duration
+from .._limits import allow_recovery, narrow
+from ..store import StoreCluster, contents, machine_kind, machine_spec, operation
+from .client import Client
+from .compaction import Compaction, LogSnapshot
+from .membership import Membership
+from .options import (
+    MUTANTS,
+    READ_MODES,
+    client_config,
+    known_sessions,
+    lease_bound,
+    listed,
+    members,
+    timing,
+)
+from .portrait import VERBS, portrait
+from .prefabricated import Entry, edit_disk, follower
+from .promises import CLOSED_LOOP, CONSISTENCY, PROVOKED, SMALL_BATCH, TOLERANCE
+from .session import MARK, retried
+
+__all__ = ["Raft"]
+
+MEMBERSHIP = {"state": {"raft": {"server": {"config": True, "members": True, "applied": True}}}}
+"""The parts of a server's state that contain the membership."""
+
+ADMINISTRATION = ("transfer", "forget_leader", "change_membership", "compact")
+
+
+class Raft(StoreCluster):
+    """A Raft cluster.
+
+    Parameters
+    ----------
+    nodes : int or list of str
+        How many servers, or their names.
+    election_timeout : duration or (duration, duration)
+        How long a server waits for a leader before it starts an election: a new random time from this range each time.
+    heartbeat : duration
+        The time between a leader's heartbeats; below the shortest election timeout.
+    noop : bool
+        Whether a leader begins its term with an empty entry (a no-op), so that it can commit earlier entries at once.
+    machine : {"kv", "counter", "lock", "queue", "list"} or class
+        The replicated state machine: a key-value store, a counter, locks, queues, or lists that only grow; or your own
+        class with ``apply(command)`` and optionally ``query(question)``, ``snapshot()`` and ``restore(state)`` (without
+        these two, its attributes are its state). It must be deterministic, and ``query`` must not change it. An
+        exception in it stops the cluster.
+    compaction : Compaction or int, optional
+        When a server replaces the beginning of its log by a snapshot. A number means after that many entries; None
+        means only when ``compact`` is called.
+    max_entries : int
+        The most entries in one AppendEntries message.
+    max_inflight : int
+        The most AppendEntries messages with entries that are under way to one server.
+    sessions : bool
+        Whether servers recognize a repeated command of a client, and answer it without executing it again. Without
+        sessions every retry is a new log entry: with a short ``retry`` and few ``max_entries``, retries can overload
+        the leader for good.
+    session_limit : int, optional
+        How many sessions servers remember, those used last; by default all. A client has a session for each operation
+        that it has pending at the same time. A command of a forgotten session ends with status "info" and is not
+        executed again.
+    read_mode : {"log", "read_index", "local", "lease", "follower", "session"}
+        How clients read. ``"log"``: through the log. ``"read_index"``: from the leader, after a majority has confirmed
+        that it leads. ``"local"``: from any server, possibly stale. ``"lease"``: from the leader at once while it has a
+        lease (see ``lease_drift``). ``"follower"``: from any server, once it has applied what the leader had committed.
+        ``"session"``: from any server, once it has applied what this client has seen; sequentially consistent, unless
+        the client crashes.
+    retry : duration or (duration, duration)
+        How long a client waits for an answer before it asks another server.
+    prevote : bool
+        Whether a server begins a new term only after a majority has said that it would vote for it.
+    check_quorum : bool
+        Whether a leader steps down if it has not heard from a majority for the shortest election timeout.
+    leader_liveness : bool
+        Whether a server ignores candidates if it has heard from a leader within the shortest election timeout, so that
+        removed servers do not disrupt the cluster.
+    learners : list of str
+        Additional servers that receive the log but do not vote.
+    conf_effective : {"append", "apply"}
+        When a server adopts a configuration from the log: when it appends it, or when it applies it (as in etcd; unsafe
+        here, since a server that restarts has forgotten what is committed).
+    catch_up_rounds : int
+        The most rounds in which a new server must catch up with the log before its vote counts; 0: it counts at once.
+    lease_drift : float, optional
+        The largest error of any clock's rate, as a fraction. If it is given, leaders have leases of
+        ``(1 - lease_drift) / (1 + lease_drift)`` of the shortest election timeout. Needs ``leader_liveness``, and is
+        unsafe if clocks drift by more, or jump.
+    unsafe_skip_sync : bool
+        Whether servers answer before their writes are durable (``Disk(fsync=False)``), to show what goes wrong then.
+    check_invariants : bool or list of str
+        Whether to check the invariants after every step: ElectionSafety, LeaderAppendOnly, LogMatching,
+        LeaderCompleteness, StateMachineSafety, CommittedOnQuorum, Monotonic, VoteOnce, StateOrdering,
+        MaxOneReconfigurationAtATime, ConfigurationInLog, SnapshotSafety.
+    mutant : str, optional
+        A rule that every server breaks, for mutation tests: one of ``Raft.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If there are no nodes, the heartbeat is not below the election timeout, a range is empty, ...
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> raft = dl.Raft(5, seed=7)
+    >>> raft.run_until(raft.has_leader)
+    True
+    >>> op = raft.client("alice").put("x", 1)
+    >>> raft.run_until(op), op.status
+    (True, 'ok')
+    """
+
+    mutants = MUTANTS
+    _protocol = "raft"
+    tolerance = TOLERANCE
+    _roles = ("leader",)
+    _provoked = PROVOKED
+    _limit = Limit(("disk_lies",), within=("crash",))
+    _verbs = VERBS
+    _kept = ("_client_config", "_server_config", "_ticks")
+
+    def __init__(
+        self,
+        nodes: int | Sequence[str] = 5,
+        *,
+        election_timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
+        heartbeat: Duration = "50ms",
+        noop: bool = True,
+        machine: str | type = "kv",
+        compaction: Compaction | int | None = None,
+        max_entries: int = 256,
+        max_inflight: int = 256,
+        sessions: bool = True,
+        session_limit: int | None = None,
+        read_mode: str = "log",
+        retry: Duration | tuple[Duration, Duration] = ("100ms", "200ms"),
+        prevote: bool = False,
+        check_quorum: bool = False,
+        leader_liveness: bool = False,
+        learners: Sequence[str] = (),
+        conf_effective: str = "append",
+        catch_up_rounds: int = 10,
+        lease_drift: float | None = None,
+        unsafe_skip_sync: bool = False,
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        voters, listening = members(nodes, learners)
+        timeout, beat = timing(election_timeout, heartbeat)
+        flags = {"noop": noop, "sessions": sessions, "prevote": prevote}
+        flags |= {"check_quorum": check_quorum, "leader_liveness": leader_liveness}
+        config: dict[str, Any] = {
+            **{name: units.flag(flag, name) for name, flag in flags.items()},
+            "voters": voters,
+            "election_timeout": timeout,
+            "heartbeat": beat,
+            "machine": machine_kind(machine),
+            "compaction": Compaction.of(compaction).to_data(),
+            "max_entries": units.count(max_entries, "max_entries"),
+            "max_inflight": units.count(max_inflight, "max_inflight"),
+            "session_limit": known_sessions(session_limit, sessions),
+            "tell_index": read_mode == "session",
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", MUTANTS),
+            "learners": listening,
+            "conf_effective": units.choice(conf_effective, "conf_effective", ("append", "apply")),
+            "catch_up_rounds": units.count(catch_up_rounds, "catch_up_rounds", least=0),
+            "lease_drift_ppm": lease_bound(lease_drift, leader_liveness, read_mode),
+        }
+        if units.flag(unsafe_skip_sync, "unsafe_skip_sync"):
+            options["disk"] = Disk(sync=(options.get("disk") or Disk(sync="100ms")).sync, fsync=False)
+        self._servers, self._ticks = (servers := voters + listening), _no_ticks()
+        self._server_config: dict[str, Any] = config
+        self._client_config = client_config(servers, retry, read_mode, session_limit is not None)
+        server = {"raft": {"server": {"config": config}}}
+        super().__init__(dict.fromkeys(servers, server), **options)  # the same object: it is read once
+        allow_recovery(self, 30 * (timeout["max"] + self._client_config["retry"]["max"]))
+        if not sessions and max_entries < SMALL_BATCH:
+            # Without a no-op, reads wait for the first write of a term, which a closed loop would never send.
+            narrow(self, load=CLOSED_LOOP if noop else {**CLOSED_LOOP, "reads": 0.0})
+
+    # -- who there is ---------------------------------------------------------------------------------
+
+    @property
+    def leader(self) -> str | None:
+        """The leader, if one is up; None otherwise. If several servers lead, it is the one with the latest term."""
+        leading = [(status["term"], name) for name, status in self._live() if status["role"] == "leader"]
+        return max(leading)[1] if leading else None
+
+    def has_leader(self) -> bool:
+        """Return whether there is a leader in the latest term that any server that is up has seen.
+
+        Later terms of servers that are not voters of the leader's cluster do not count.
+        """
+        live = dict(self._live())
+        leading = [(status["term"], name) for name, status in live.items() if status["role"] == "leader"]
+        if not leading:
+            return False
+        term, leader = max(leading)
+        later = {name for name, status in live.items() if status["term"] > term}
+        return not later or later.isdisjoint(_voters(self.membership(leader)))
+
+    def _live(self) -> list[tuple[str, dict[str, Any]]]:
+        return [(name, self._world.status(name)) for name in self._servers if self._world.is_up(name)]
+
+    def _server(self, node: Any) -> str:
+        if node not in self._servers:
+            raise UnknownNode(node, tuple(self._servers))
+        return str(node)
+
+    @staticmethod
+    def _is_server(cluster: Cluster, name: str) -> bool:
+        return "voted_for" in cluster.status(name)
+
+    @classmethod
+    def _is_saved(cls, cluster: Cluster) -> bool:
+        return any(cls._is_server(cluster, name) for name in cluster.nodes)
+
+    def _restore(self) -> None:
+        names = self._world.names
+        self._servers = [name for name in names if self._is_server(self, name)]
+        self._ticks = getattr(self, "_ticks", _no_ticks())
+        if "_server_config" not in vars(self):  # in a file of version 0.1.0: as a server says that was up
+            states = [state for name in self._servers if (state := self._world.state(name)[0]) is not None]
+            self._server_config = states[0]["raft"]["server"]["config"] if states else {}
+        self._client_config = {**getattr(self, "_client_config", self._guessed_client()), "servers": self._servers}
+
+    def _guessed_client(self) -> dict[str, Any]:
+        """How clients are, of a file of version 0.1.0: as one that is there, or else as servers expect them."""
+        for name in self.clients:
+            state, _ = self._world.state(name)
+            if state is not None and "client" in state.get("raft", {}):
+                return {key: it for key, it in state["raft"]["client"]["config"].items() if key != "max_lanes"}
+        return {
+            "read_mode": "session" if self._server_config.get("tell_index") else "log",
+            "register": self._server_config.get("session_limit") is not None,
+        }
+
+    def fork(self, seed: int | None = None) -> Self:
+        copy = super().fork(seed)
+        copy._servers, copy._ticks = (
+            list(self._servers),
+            {name: (at, dict(it)) for name, (at, it) in self._ticks.items()},
+        )
+        copy._client_config = {**self._client_config, "servers": copy._servers}
+        return copy
+
+    def status(self, node: str) -> dict[str, Any]:
+        """Return a few facts about a server or client: ``role, term, voted_for, leader, commit, ...``."""
+        facts, names = super().status(node), self._world.names
+        return {
+            key: names[it] if key in ("voted_for", "leader") and it is not None else it for key, it in facts.items()
+        }
+
+    def state(self, node: str) -> dict[str, Any]:
+        """Return the whole state of a server.
+
+        Returns
+        -------
+        dict
+            ``role`` ("follower", "pre_candidate", "candidate", "leader", "down"), ``term, voted_for, leader``,
+            ``log`` (a list of :class:`Entry`), ``log_first`` (the index of the first entry), ``commit, applied``,
+            ``next_index`` and ``match_index`` (of a leader: by server), ``progress`` (likewise), ``config``,
+            ``membership`` (the :class:`Membership` that it uses), ``machine`` (the contents of the state machine),
+            ``snapshot`` (the :class:`LogSnapshot` that replaces the beginning of the log, or None), ``incoming`` (of a
+            snapshot that it is receiving, ``index`` and ``bytes`` so far; or None), ``sessions`` (how many it
+            remembers). For the part of the log that is durable, see :meth:`durable_index`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(["a"], seed=1)
+        >>> _ = raft.run_for("1s")
+        >>> raft.state("a")["role"], raft.state("a")["log"]
+        ('leader', [Entry(index=1, term=1, command=None)])
+        """
+        live, disk = self._world.state(self._server(node))
+        disk = disk["raft"]
+        first = disk["log"]["first"]
+        log = [
+            Entry(first + i, entry["term"], *_command(entry["command"]))
+            for i, entry in enumerate(disk["log"]["entries"])
+        ]
+        durable = {"term": disk["term"], "voted_for": disk["voted_for"], "log": log, "log_first": first}
+        durable["snapshot"] = LogSnapshot.of(disk["snapshot"])
+        if live is None:
+            return {"role": "down", "leader": None, "commit": 0, "applied": 0, **durable}
+        server = live["raft"]["server"]
+        role = server["role"]
+        peers = role["leader"]["peers"] if isinstance(role, dict) else []
+        incoming = server["incoming"]
+        return {
+            "role": "leader" if isinstance(role, dict) else role,
+            "leader": server["leader"],
+            "commit": server["commit"],
+            "applied": server["applied"],
+            **durable,
+            "next_index": {peer["id"]: peer["next_index"] for peer in peers},
+            "match_index": {peer["id"]: peer["match_index"] for peer in peers},
+            "progress": {peer["id"]: _progress(peer["progress"]) for peer in peers},
+            "config": server["config"],
+            "membership": _membership(server),
+            "machine": contents(server["replica"]["machine"]),
+            "incoming": incoming and {"index": incoming["last_included_index"], "bytes": len(incoming["data"])},
+            "sessions": len(server["replica"]["sessions"]),
+        }
+
+    def durable_index(self, node: str) -> int:
+        """Return the index of the last log entry that would survive a power failure now.
+
+        Makes a copy of the cluster, in which the server crashes.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(["a"], disk=dl.Disk(sync="10ms"), manual=True).campaign("a")
+        >>> _ = raft.settle(), raft.propose("a", ("put", "x", 1)), raft.deliver(kind="call")
+        >>> raft.state("a")["log"][-1].index, raft.durable_index("a")
+        (2, 1)
+        >>> raft.complete_write("a").durable_index("a")
+        2
+        """
+        fork = self.fork()
+        fork.watch(False)
+        fork._world.apply({"crash": {"node": self._server(node)}})
+        log = fork._world.state(node)[1]["raft"]["log"]
+        return int(log["first"]) + len(log["entries"]) - 1
+
+    def portrait(self, node: str) -> Portrait:
+        """Return what pictures show of a server (its role, term, votes and log) or of a client.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, manual=True).campaign("n0")
+        >>> raft.portrait("n0").votes
+        {'n0': True, 'n1': None, 'n2': None}
+        """
+        return portrait(self, node)
+
+    def _portrait_since(self, node: str, known: LogPortrait) -> Portrait:
+        return portrait(self, node, known)
+
+    def _sketch(self, node: str) -> Any:
+        facts = self._world.status(node)
+        alone = facts.get("role") == "follower"  # of others, votes and how far their peers are change besides
+        return (self._world.is_up(node), *facts.items()) if alone else None
+
+    def config(self) -> dict[str, Any]:
+        """Return the members: ``voters`` and ``learners``, and in a joint configuration the ``outgoing`` voters."""
+        members = self.membership()
+        outgoing = {"outgoing": list(members.outgoing)} if members.is_joint else {}
+        return {"voters": list(members.voters), "learners": list(members.learners), **outgoing}
+
+    def membership(self, node: str | None = None) -> Membership:
+        """Return the membership configuration that a server uses.
+
+        Parameters
+        ----------
+        node : str, optional
+            Which server; by default the leader or, if there is none, the server with the latest term that is up.
+
+        Raises
+        ------
+        ParameterError
+            If the server is down.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> print(dl.Raft(["a", "b"], learners=["c"]).membership("c"))
+        voters=(a b) learners=(c)
+        """
+        if node is None:
+            latest = [(status["term"], name) for name, status in self._live()]
+            node = self.leader or (max(latest)[1] if latest else self._servers[0])
+        live, _ = self._world.state(self._server(node), MEMBERSHIP)
+        if live is None:
+            if not self._live():
+                return Membership(self._server_config["voters"], (), self._server_config["learners"])
+            raise ParameterError("node", node, "a server that is up")
+        return _membership(live["raft"]["server"])
+
+    # -- clients --------------------------------------------------------------------------------------
+
+    @journaled
+    def client(self, name: str) -> Client:
+        """Return the client with this name. The first call with a name adds it to the cluster."""
+        return Client(self, self._client_node(name))
+
+    def _open_session(self, client: str) -> str:
+        """A new node for a session of a client; its name."""
+        number = 1
+        while self._world.has_node(name := f"{client}{MARK}{number}"):
+            number += 1
+        self._join({name: {"raft": {"client": {"config": {**self._client_config, "max_lanes": 1}}}}})
+        return name
+
+    def propose(self, node: str, command: Any) -> Op:
+        """Propose a command to a server directly, without a client: a dict, or a tuple such as ``("put", "x", 5)``.
+
+        A server that is not the leader answers with status ``"fail"`` and the leader that it knows in
+        ``reply["raft"]["not_leader"]["hint"]``. The leader answers once the entry is applied, with its index and term
+        in ``reply["raft"]["done"]``.
+        """
+        with units.called("command", "call.raft.propose.op"):
+            return self.call(self._server(node), {"raft": {"propose": {"op": operation(command)}}})
+
+    def read(self, node: str, mode: str = "log", key: str | None = None, *, query: Any = None) -> Op:
+        """Read from a server directly, without a client: a key, the counter, or a query of another state machine.
+
+        Parameters
+        ----------
+        node : str
+            The server to read from.
+        mode : {"log", "read_index", "local", "lease", "follower", "session"}
+            How to read, as for ``Raft(read_mode=...)``. Without a client there is no session, so ``"session"`` is the
+            same as ``"local"``.
+        key : str, optional
+            The key to read, from a key-value store.
+        query : tuple, optional
+            The query, for other state machines, as for :meth:`Client.query`: ``("holder", "a lock")``.
+
+        Raises
+        ------
+        ParameterError
+            If both a key and a query are given, or the mode is unknown.
+        """
+        if query is not None and key is not None:
+            raise ParameterError("query", query, "None where a key is read")
+        op = operation(query) if query is not None else "read" if key is None else {"get": {"key": key}}
+        mode = units.choice(mode, "mode", READ_MODES)
+        with units.called("query" if key is None else "", f"call.raft.read.op{'' if key is None else '.get'}"):
+            return self.call(self._server(node), {"raft": {"read": {"op": op, "mode": mode}}})
+
+    @property
+    def history(self) -> History:
+        """The history of all operations on the state machine. Changes of leader and members are left out."""
+        raw = self._world.history()
+        about = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
+        chosen = ~about[raw["kind"]]
+        chosen[: self._asked_before] = False
+        sessions = [number for number, name in enumerate(raw["nodes"]) if MARK in name and name not in self._servers]
+        for row in np.flatnonzero(np.isin(raw["node"], sessions)).tolist():
+            chosen[row] = not retried(self._world.op(row)["call"])
+        return self._told(History._of(raw, chosen, self._spec))
+
+    @property
+    def _spec(self) -> str | type | None:
+        return machine_spec(self._server_config.get("machine"))
+
+    def _promised(self) -> str | None:
+        return CONSISTENCY.get(self._client_config["read_mode"]) if self._server_config.get("sessions") else None
+
+    # -- who leads, and who belongs --------------------------------------------------------------------
+
+    @journaled
+    def transfer(self, to: str, node: str | None = None) -> Op:
+        """Transfer leadership to another server (thesis, section 3.10).
+
+        Parameters
+        ----------
+        to : str
+            The server that is to become leader.
+        node : str, optional
+            The server to ask; by default the leader.
+
+        Returns
+        -------
+        Op
+            Its status is "ok" once the old leader hears from the new one; "fail" with
+            ``reply["raft"]["refused"]["reason"]`` if that is impossible, or does not happen within the shortest
+            election timeout.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=1)
+        >>> _ = raft.run_for("2s")
+        >>> to = next(name for name in raft.nodes if name != raft.leader)
+        >>> op = raft.transfer(to)
+        >>> raft.run_until(op), op.status, raft.leader == to
+        (True, 'ok', True)
+        """
+        return self.call(self._asked(node), {"raft": {"transfer": {"to": self._server(to)}}})
+
+    def forget_leader(self, node: str) -> Op:
+        """Let a follower forget its leader, as if it had not heard from it for a long time.
+
+        It may then vote for another candidate at once. Leases rely on that not happening: with ``read_mode="lease"``,
+        later reads may be stale.
+        """
+        return self.call(self._server(node), {"raft": "forget_leader"})
+
+    @journaled
+    def add_server(self, name: str) -> Self:
+        """Start a new server with an empty disk. It becomes a member by :meth:`change_membership`."""
+        if units.name(name, "name", "the name of a server") in self._world.names:
+            raise ParameterError("name", name, "a name that is not taken")
+        if not self._server_config:
+            raise ParameterError("name", name, "a cluster of which a server was up when it was saved")
+        self._join({name: {"raft": {"server": {"config": self._server_config}}}})
+        self._servers.append(name)
+        return self
+
+    @journaled
+    def change_membership(
+        self,
+        voters: Sequence[str],
+        learners: Sequence[str] = (),
+        *,
+        mode: str = "joint",
+        auto_leave: bool = True,
+        node: str | None = None,
+    ) -> Op:
+        """Change the members of the cluster to any voters and learners (thesis, chapter 4).
+
+        New voters receive the log first, in up to ``catch_up_rounds`` rounds.
+
+        Parameters
+        ----------
+        voters : list of str
+            The new voters.
+        learners : list of str
+            Servers that receive the log but do not vote.
+        mode : {"joint", "simple"}
+            Whether to go through a joint configuration, in which majorities of the old and of the new voters decide; or
+            to change at once, which can add or remove only one voter.
+        auto_leave : bool
+            Whether the joint configuration is left as soon as it is committed; otherwise call :meth:`leave_joint`.
+        node : str, optional
+            The server to ask; by default the leader.
+
+        Returns
+        -------
+        Op
+            Its status is "ok" once the last configuration is committed; "fail" with
+            ``reply["raft"]["refused"]["reason"]`` if another change is in progress, new servers do not catch up, ...
+
+        Raises
+        ------
+        UnknownNode
+            If a server does not exist: see :meth:`add_server`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(["a", "b", "c"], seed=1).add_server("d").add_server("e")
+        >>> _ = raft.run_for("1s")
+        >>> op = raft.change_membership(["c", "d", "e"])
+        >>> raft.run_until(op), op.status, str(raft.membership("d"))
+        (True, 'ok', 'voters=(c d e)')
+        """
+        units.choice(mode, "mode", ("joint", "simple"))
+        way = "simple" if mode == "simple" else "auto" if units.flag(auto_leave, "auto_leave") else "joint"
+        members = {
+            "voters": [self._server(it) for it in listed(voters, "voters")],
+            "learners": [self._server(it) for it in listed(learners, "learners")],
+        }
+        return self.call(self._asked(node), {"raft": {"change_membership": {**members, "way": way}}})
+
+    def leave_joint(self, node: str | None = None) -> Op:
+        """Complete a membership change that was begun with ``auto_leave=False``."""
+        return self.call(self._asked(node), {"raft": "leave_joint"})
+
+    def _asked(self, node: str | None) -> str:
+        """Whom to ask: the leader, or, where there is none, somebody who will say so."""
+        if node is not None:
+            return self._server(node)
+        live = [name for name, _ in self._live()]
+        return self.leader or (live or self._servers)[0]
+
+    def compact(self, node: str, index: int | None = None) -> Op:
+        """Let a server replace the applied part of its log by a snapshot.
+
+        Parameters
+        ----------
+        node : str
+            Which server.
+        index : int, optional
+            Take no new snapshot, but delete the entries up to this index that the present snapshot covers and
+            ``Compaction(keep=...)`` has kept.
+
+        Returns
+        -------
+        Op
+            Answered once the snapshot is durable, with the last entry that it covers in ``reply["raft"]["done"]``. Its
+            status is "fail", with ``reply["raft"]["refused"]["reason"]``, if no new entry is applied, or no snapshot
+            covers these entries.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(["a"], seed=1)
+        >>> op = raft.client("alice").put("x", 1)
+        >>> raft.run_until(op), raft.run_until(raft.compact("a"))
+        (True, True)
+        >>> raft.state("a")["snapshot"]
+        LogSnapshot(index=2, term=1, state={'x': 1}, membership=None)
+        """
+        call = "snapshot" if index is None else {"compact": {"index": units.count(index, "index")}}
+        return self.call(self._server(node), {"raft": call})
+
+    # -- by hand --------------------------------------------------------------------------------------
+
+    def campaign(self, node: str) -> Self:
+        """Let a server's election timer expire now, so that it starts an election."""
+        if not self.up(self._server(node)) or self.status(node)["role"] == "leader":
+            raise ParameterError("node", node, "a server that is up and does not lead")
+        if node not in _voters(members := self.membership(node)):
+            raise ParameterError("node", node, f"a server whose vote counts where it is: {members}")
+        return self.fire(self._server(node), {"raft": "election"})
+
+    def tick(self, node: str, count: int = 1) -> Self:
+        """Let ``count`` heartbeat intervals pass for one server, in manual mode.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, manual=True)
+        >>> raft.tick("n1", 6).state("n1")["role"]  # at most 300 ms
+        'candidate'
+        """
+        if not self.manual:
+            raise ParameterError("node", node, "a server of a cluster in manual mode: in this one time passes for all")
+        if not self.up(self._server(node)):
+            raise ParameterError("node", node, "a server that is up")
+        live, _ = self._world.state(node)
+        beat = units.seconds(live["raft"]["server"]["config"]["heartbeat"])
+        for _ in range(units.count(count, "count")):
+            self._see_timers()
+            clock, due = self._ticks[node]
+            clock += beat
+            self._ticks[node] = clock, due
+            for number in sorted((it for it in due if due[it] <= clock + 1e-9), key=due.__getitem__):
+                for timer in self.pending(kind="timer", dst=node):
+                    if timer["armed"] == number:  # and no earlier one has ended it
+                        self.deliver(timer["id"])
+                self._see_timers()  # what was set before time went on, elsewhere too
+        return self
+
+    def _see_timers(self) -> None:
+        """Notes when timers are due by the time of their server: the world's goes on with whichever goes off."""
+        waiting = self.pending(kind="timer")
+        for node in self._servers:
+            clock, due = self._ticks.setdefault(node, (0.0, {}))
+            left = {it["armed"]: it["at"] - self.now for it in waiting if it["dst"] == node}
+            self._ticks[node] = clock, {armed: due.get(armed, clock + after) for armed, after in left.items()}
+
+    def set_timing(
+        self,
+        node: str,
+        *,
+        election_timeout: Duration | tuple[Duration, Duration] | None = None,
+        heartbeat: Duration | None = None,
+    ) -> Self:
+        """Change the timeouts of one server until it restarts.
+
+        A running election timer is set again, to a random time from the new range. A leader's next heartbeat is still
+        sent at its old time.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(["a", "b", "c"], seed=1).set_timing("b", election_timeout="100ms", heartbeat="20ms")
+        >>> raft.run_for("0.2s").leader
+        'b'
+        """
+        live, _ = self._world.state(self._server(node))
+        if live is None or (election_timeout is None and heartbeat is None):
+            allowed = "a server that is up, and an election_timeout or a heartbeat"
+            raise ParameterError("node", node, allowed)
+        config = live["raft"]["server"]["config"]
+        own = config["election_timeout"]
+        timeout = (own["min"] / 1e9, own["max"] / 1e9) if election_timeout is None else election_timeout
+        beat = config["heartbeat"] / 1e9 if heartbeat is None else heartbeat
+        config["election_timeout"], config["heartbeat"] = timing(timeout, beat)
+        self.edit(node, state=live)
+        if election_timeout is not None and self.pending(kind="timer", dst=node, label="election"):
+            self.arm(node, {"raft": "election"}, timeout)
+        return self
+
+    def beat(self, node: str) -> Self:
+        """Let a leader send its heartbeats now."""
+        if not self.up(self._server(node)) or self.status(node)["role"] != "leader":
+            raise ParameterError("node", node, "a server that leads")
+        return self.fire(self._server(node), {"raft": "heartbeat"})
+
+    @journaled
+    def set_state(
+        self,
+        node: str,
+        *,
+        term: int | None = None,
+        voted_for: Any = ...,
+        log: Sequence[Any] | None = None,
+        commit: int | None = None,
+        leader: Any = ...,
+        snapshot: LogSnapshot | None = None,
+    ) -> Self:
+        """Set the state of a server. What is not given stays as it is.
+
+        Parameters
+        ----------
+        node : str
+            Which server; it becomes a follower.
+        term : int
+            Its current term. By default it stays the same, or becomes that of the last entry if that is later.
+        voted_for, leader : str or None
+            The server that it voted for in that term, and the leader that it knows.
+        log : sequence of int or Entry
+            The terms of its entries, or the entries.
+        commit : int
+            Its commit index. The committed entries are applied again.
+        snapshot : LogSnapshot
+            The snapshot that replaces the beginning of its log; ``log`` then begins at the index after it. Without
+            ``log``, later entries stay if the log contains the last entry of the snapshot, as in InstallSnapshot.
+
+        Raises
+        ------
+        ParameterError
+            If such a state is impossible: terms that decrease, entries with a wrong index, entries with a later term
+            than the server's, a commit index beyond the log.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, manual=True)
+        >>> raft.set_state("n0", term=8, log=[1, 1, 1, 4, 4, 5, 5, 6, 6, 6]).state("n0")["term"]
+        8
+        """
+        live, disk = self._world.state(self._server(node))
+        if live is None:
+            raise ParameterError("node", node, "a server that is up")
+        server = live["raft"]["server"]
+        if voted_for not in (None, ...):
+            voted_for = self._server(voted_for)
+        edit_disk(disk["raft"], server["config"]["machine"], term, voted_for, log, snapshot)
+        fresh = follower(server, disk["raft"], commit, leader)
+        with self._explained():
+            self._world.edit(node, {"raft": {"server": fresh}}, disk)
+        if isinstance(server["role"], dict):  # a leader waits for nobody, and a follower must
+            timeout = server["config"]["election_timeout"]
+            self.disarm(node, {"raft": "heartbeat"})
+            self.arm(node, {"raft": "election"}, (timeout["min"] / 1e9, timeout["max"] / 1e9))
+        return self
+
+    # -- experiments ----------------------------------------------------------------------------------
+
+    def timeline(self) -> dict[str, Any]:
+        """Return all changes of roles as columns ``time`` (seconds), ``node``, ``role`` and ``term``, and ``names``."""
+        from ... import plot
+
+        changes: dict[str, Any] = plot.role_changes(self.trace.columns)
+        return changes
+
+    def plot_timeline(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the role of every server over time: :func:`distlab.plot.timeline`."""
+        from ... import plot
+
+        faults = plot.fault_intervals(self.trace.columns, self.now)
+        usual = {"faults": faults, "until": self.now, "seed": self.seed}
+        return plot.timeline(self.timeline(), ax, **{**usual, **options})
+
+
+def _command(command: Any) -> tuple[Any, dict[str, Any] | None]:
+    """What an entry tells the state machine (nothing: a no-op), and the client's name for it."""
+    if command == "noop":
+        return None, None
+    if "register" in command:
+        return command, command["register"]["session"]
+    if "configure" in command:
+        return Membership(**command["configure"]["membership"]), None
+    return command["apply"]["op"], command["apply"]["session"]
+
+
+def _no_ticks() -> dict[str, tuple[float, dict[int, float]]]:
+    """For each server that was ticked how far its time has come, and when by that each of its timers is due."""
+    return {}
+
+
+def _voters(membership: Membership) -> set[str]:
+    """Everybody whose vote counts."""
+    return {*membership.voters, *membership.outgoing}
+
+
+def _progress(progress: Any) -> Any:
+    """How sure a leader is of a server; of a snapshot under way, not its bytes but how many they are."""
+    if "snapshot" not in progress:
+        return progress
+    sent = progress["snapshot"]
+    return {"snapshot": {**sent, "data": len(sent["data"])}}
+
+
+def _membership(server: Mapping[str, Any]) -> Membership:
+    """Return the membership configuration that a server uses."""
+    config = server["config"]
+    applied = config["conf_effective"] == "append" or server["applied"]
+    for adopted in reversed(server["members"]):
+        if applied is True or adopted["index"] <= applied:
+            return Membership(**adopted["membership"])
+    return Membership(config["voters"], (), config["learners"])

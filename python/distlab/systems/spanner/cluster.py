@@ -1,0 +1,717 @@
+"""The class ``Spanner``: a cluster of replica groups in several zones."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+from typing import Any, ClassVar, NamedTuple, Unpack
+
+import numpy as np
+
+from ... import units
+from ..._checked import checked
+from ..._core import nanoseconds
+from ..._saved import savable
+from ...checkers.history import History
+from ...cluster import Cluster, Op
+from ...cluster.journal import journaled
+from ...cluster.network import Network
+from ...cluster.options import ClusterOptions
+from ...cluster.provocation import Limit
+from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Amid, Tolerance
+from ...cluster.workload import YCSB, Keys, Load, Workload
+from ...errors import ParameterError, ParameterTypeError
+from ...units import Duration
+from ..sizes import (
+    KEY_ENTRIES,
+    MOST_CLIENTS,
+    MOST_ENTRIES,
+    check_placement,
+    check_width,
+    client_names,
+    limited_names,
+    new_clients,
+)
+from ..transactions import aborted
+from .client import SpannerClient, name_of
+from .clocks import masters
+from .mutants import MUTANTS, PROVOKED
+
+__all__ = ["HeldLock", "InDoubt", "KeyVersion", "Spanner"]
+
+SKEWED = ("clients", "all", "none")
+MOST_SERVERS = 25
+"""How many servers a zone has at most, unless it is said otherwise."""
+
+MOST_ZONES = 1_000
+"""The most zones."""
+
+MOST_REPLICAS = 100_000
+"""The most replicas of all groups together."""
+
+
+@savable
+class KeyVersion(NamedTuple):
+    """A version of a key: from ``stamp`` on, in seconds, it held ``value``."""
+
+    stamp: float
+    value: Any
+
+
+@savable
+class HeldLock(NamedTuple):
+    """A lock: the transaction that holds it, such as ``"ann.1"``; the key; ``"S"`` (shared) or ``"X"`` (exclusive)."""
+
+    transaction: str
+    key: str
+    mode: str
+
+
+@savable
+class InDoubt(NamedTuple):
+    """A prepared transaction, which waits for the outcome.
+
+    Attributes
+    ----------
+    transaction : str
+        Its name, such as ``"ann.1"``.
+    group, coordinator : str
+        The group in which it is prepared, and the group that decides.
+    seconds : float
+        For how long it has been prepared.
+    keys : list of str
+        The keys that it keeps locked.
+    """
+
+    transaction: str
+    group: str
+    coordinator: str
+    seconds: float
+    keys: list[str]
+
+
+class Spanner(Cluster):
+    """A database of groups of replicas in several zones, with transactions in the order of real time.
+
+    Every key belongs to a group, whose replicas agree by Raft. A transaction locks what it reads, commits in one group
+    or by two-phase commit over several, and gets a timestamp. It is answered when that time has certainly passed
+    everywhere (the commit wait): so a transaction that begins later gets a larger timestamp, and reads at a timestamp
+    need no locks.
+
+    Parameters
+    ----------
+    groups : int or list of str
+        How many groups there are (``g0, g1, ...``), or their names.
+    replicas : int
+        How many replicas each group has, in different zones if there are enough.
+    zones : int or list of str, optional
+        The zones, or how many; by default as many as replicas. Their servers are called ``us.0, us.1, ...``.
+    home : str, optional
+        The zone in which all groups are led at the start; by default every zone leads as many.
+    servers : int, optional
+        How many servers each zone has. By default every server has one replica, but there are at most 25 in a zone.
+    epsilon : duration, optional
+        The error bound of every clock: by default 4 ms.
+    truetime : mapping, optional
+        Instead of ``epsilon``: time masters in every zone, with the options ``gps, atomic, poll, patience,
+        tolerance_ppm, atomic_tolerance_ppm, epsilon`` of :class:`distlab.TrueTime`. They are called ``us.gps0``. Nodes
+        ask those of their own zone, and fewer of others.
+    skewed : {"clients", "all", "none"}, optional
+        Whose clocks are wrong at the start, each by a random time of at most ``epsilon``: by default those of clients.
+    placement : mapping of str to str, optional
+        The group of each range of keys: ``{"A": "g0", "M": "g1"}`` puts keys from A on into g0 and those from M on
+        into g1. Keys before the first range belong to no group. By default keys are placed by a hash.
+    lease : duration
+        How long a leader is sure that there is no other after each round of heartbeats. A new leader is elected when
+        the lease of the last one is over.
+    heartbeat : duration, optional
+        How often leaders send heartbeats; by default every 50 ms, or four times per lease.
+    commit_wait : bool
+        Whether commits and reads wait until a timestamp has certainly passed.
+    keep : duration
+        How long replaced versions are kept.
+    promise : duration, optional
+        How often a leader promises that nothing earlier will be written, so that replicas can answer reads of the past
+        although nobody writes. None: only when a replica asks for it.
+    between : duration
+        The additional latency between zones; ignored if you give a ``network``.
+    attempts : int or None
+        How often a client tries a transaction before it gives up; None: until it commits.
+    check_invariants : bool or list of str
+        Whether to check the invariants after every step: StampsRise, ExternalConsistency, ReadsStand, PreparedLocked,
+        DecidedOnce, and those of :class:`distlab.Raft` for each group.
+    mutant : str, optional
+        A rule that is broken, for mutation tests: one of ``Spanner.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If there are no groups, a range is given to an unknown group, a zone has too few servers for the replicas of one
+        group, or ``epsilon`` or ``skewed`` is given beside ``truetime``; if there are more than 1,000 zones,
+        100,000 replicas in all, or so many servers that their configurations would not fit into memory.
+
+    Notes
+    -----
+    With a message delay d, a disk sync f and equal clocks, a commit takes ``2 d + max(2 d + f, 2 epsilon)`` in one
+    group, and ``2 d + max(5 d + 2 f, 2 epsilon)`` in several, however many they are, unless they share disks.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> bank = dl.Spanner(groups=2, zones=["us", "eu", "asia"], placement={"A": "g0", "B": "g1"}, seed=1)
+    >>> ann, bob = bank.client("ann"), bank.client("bob")
+    >>> pay = ann.transaction([("put", "A", 2), ("put", "B", 5)])
+    >>> bank.run_until(pay), pay.status, pay.groups
+    (True, 'ok', ['g0', 'g1'])
+    >>> txn = ann.begin()
+    >>> a, b = txn.get("A"), txn.get("B")
+    >>> txn.put("A", a + 1), txn.put("B", b * (a + 1)), txn.commit().status
+    (None, None, 'ok')
+    >>> seen, before = bob.read(["A", "B"]), bob.read(["A", "B"], at=pay.stamp)
+    >>> _ = bank.run_for("1s")
+    >>> seen.result, before.result
+    ([3, 15], [2, 5])
+    >>> bank.history.check("strict-serializable").ok
+    True
+    """
+
+    mutants: ClassVar[tuple[str, ...]] = MUTANTS
+    tolerance = Tolerance(
+        hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"),
+        heals="60s",
+        idle=("prepared", "transactions", "reads"),
+        consistent="strict-serializable",
+        load={"clients": 4, "rate": 40.0, "keys": 5, "mix": {"read": 0.4, "update": 0.2, "read_modify_write": 0.4}},
+        amid={"with transactions prepared": Amid("prepared"), "with reads that wait": Amid("reads")},
+    )
+    _protocol = "spanner"
+    _limit = Limit(("clock_jump",))
+    _roles = ("leader",)
+    _provoked = MappingProxyType(PROVOKED)
+    _kept = ("_clocks", "_config", "_groups", "_has_moves", "_places", "_servers", "_skewed")
+    _has_moves = False
+
+    def __init__(
+        self,
+        groups: int | Sequence[str] = 2,
+        *,
+        replicas: int = 3,
+        zones: int | Sequence[str] | None = None,
+        home: str | None = None,
+        servers: int | None = None,
+        epsilon: Duration | None = None,
+        truetime: Mapping[str, Any] | None = None,
+        skewed: str | None = None,
+        placement: Mapping[str, str] | None = None,
+        lease: Duration = "10s",
+        heartbeat: Duration | None = None,
+        commit_wait: bool = True,
+        keep: Duration = "1h",
+        promise: Duration | None = "8s",
+        between: Duration = 0.0,
+        attempts: int | None = None,
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        for parameter, given in (("epsilon", epsilon), ("skewed", skewed)):
+            if given is not None and truetime is not None:
+                raise ParameterError(parameter, given, "None beside truetime: masters say how far clocks are off")
+        self._groups = limited_names(groups, "groups", "g", MOST_CLIENTS)
+        copies = units.count(replicas, "replicas", most=1_000)
+        places = limited_names(copies if zones is None else zones, "zones", "z", MOST_ZONES)
+        first = None if home is None else places.index(units.choice(home, "home", places))
+        layout, by_zone = _layout(len(self._groups), copies, places, servers, first)
+        self._servers = [name for names in by_zone.values() for name in names]
+        term = units.positive(lease, "lease")
+        if term < 2:
+            raise ParameterError("lease", lease, "2 ns or more: leaders send heartbeats more often")
+        beat = min(50_000_000, term // 4 or 1) if heartbeat is None else units.positive(heartbeat, "heartbeat")
+        if beat >= term:
+            raise ParameterError("heartbeat", heartbeat, f"less than the lease, which is {units.seconds(term):g} s")
+        self._config: dict[str, Any] = {
+            "groups": layout,
+            "ranges": self._ranges(placement),
+            "zones": [(name, at) for at, names in enumerate(by_zone.values()) for name in names],
+            "lease": term,
+            "heartbeat": beat,
+            "commit_wait": units.flag(commit_wait, "commit_wait"),
+            "keep": units.positive(keep, "keep"),
+            "promise": None if promise is None else units.positive(promise, "promise"),
+            "attempts": None if attempts is None else units.count(attempts, "attempts", most=2**32 - 1),
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
+        }
+        bound = nanoseconds("4ms" if epsilon is None else epsilon, "epsilon")
+        others: dict[str, Any] = {}
+        self._clocks = [{"bounded": bound} for _ in places]
+        if truetime is not None:
+            others, self._clocks = masters(truetime, places)
+        usual = "clients" if truetime is None else "none"
+        self._skewed = usual if skewed is None else units.choice(skewed, "skewed", SKEWED)
+        self._places = [at for _, at in self._config["zones"]]
+        self._places += [at for at, zone in enumerate(places) for it in others if it.rpartition(".")[0] == zone]
+        way = units.seconds(nanoseconds(between, "between"))
+        if way > 0 and options.get("network") is None:
+            ways = [[0.0 if a == b else way for b in places] for a in places]
+            options["network"] = Network(places=self._places, between=ways)
+        nodes = {
+            name: {"spanner": {"server": {"config": self._config, "clock": self._clocks[at]}}}
+            for name, at in self._config["zones"]
+        }
+        super().__init__({**nodes, **others}, **options)
+
+    def _ranges(self, placement: Mapping[str, str] | None) -> dict[str, int]:
+        if placement is not None and not isinstance(placement, Mapping):
+            raise ParameterTypeError("placement", placement, "a mapping of keys, where ranges begin, to groups")
+        check_placement(placement or {}, len(self._servers))
+        found, numbers = {}, {group: number for number, group in enumerate(self._groups)}
+        for key, group in (placement or {}).items():
+            units.text(key, "placement", "names of keys, where ranges begin")
+            if not isinstance(group, str) or group not in numbers:
+                raise ParameterError(f"placement[{key!r}]", group, "one of " + ", ".join(self._groups))
+            found[key] = numbers[group]
+        return found
+
+    def _join(self, nodes: Mapping[str, Any]) -> None:
+        """Hardware clocks are what they are before anybody looks at them."""
+        self._world.spawn(dict(nodes))
+        bound = self._clocks[0].get("bounded", 0)
+        servers = set(self._servers)
+        for name in nodes:
+            if self._skewed == "all" or (self._skewed == "clients" and name not in servers):
+                ahead = random.Random(f"clock {self.seed} {name}").randint(-bound, bound)
+                self._world.apply({"clock_jump": {"node": name, "by": ahead}})
+        with self._explained():
+            self._world.start_nodes()
+
+    # -- who there is ---------------------------------------------------------------------------------
+
+    @property
+    def nodes(self) -> list[str]:
+        """The names of the servers."""
+        return list(self._servers)
+
+    @property
+    def clients(self) -> list[str]:
+        """The names of the clients."""
+        others = set(self._servers)
+        return [name for name in self._world.names if name not in others and "kind" not in self.status(name)]
+
+    @property
+    def zones(self) -> dict[str, list[str]]:
+        """The servers of each zone.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Spanner(groups=2, zones=["us", "eu", "asia"]).zones["eu"]
+        ['eu.0', 'eu.1']
+        """
+        found: dict[str, list[str]] = {}
+        for name in self._servers:
+            found.setdefault(name.rpartition(".")[0], []).append(name)
+        return found
+
+    @property
+    def groups(self) -> list[str]:
+        """The names of the groups."""
+        return list(self._groups)
+
+    def _group(self, name: Any, parameter: str = "group") -> int:
+        """The number of a group."""
+        if not isinstance(name, str) or name not in self._groups:
+            raise ParameterError(parameter, name, "one of " + ", ".join(self._groups))
+        return self._groups.index(name)
+
+    def _group_of(self, key: Any, parameter: str) -> None:
+        """Refuses a key that belongs to no group."""
+        text = units.text(key, parameter, "the name of a key")
+        ranges = self._config["ranges"]
+        if ranges and text < min(ranges):
+            raise ParameterError(parameter, key, f"a key that belongs to a group: from {min(ranges)!r} on")
+
+    def replicas(self, group: str) -> list[str]:
+        """Return the servers that have a replica of a group."""
+        return list(self._config["groups"][self._group(group)])
+
+    def _leads(self) -> dict[int, tuple[int, str]]:
+        """For each group that somebody leads the latest term, and who."""
+        found: dict[int, tuple[int, str]] = {}
+        for name in self._servers:
+            if self.up(name):
+                for group, term in self.status(name)["leads"]:
+                    found[group] = max(found.get(group, (0, "")), (term, name))
+        return found
+
+    def leader(self, group: str) -> str | None:
+        """Return the server that leads a group and is ready to serve; None if there is none.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Spanner(zones=["us", "eu", "asia"], seed=1).run_for("1s").leader("g0")
+        'us.0'
+        """
+        _, name = self._leads().get(self._group(group), (0, None))
+        return name
+
+    def client(self, name: str) -> SpannerClient:
+        """Return the client with this name. The first call with a name adds it to the cluster."""
+        if not self._world.has_node(units.name(name, "name", "the name of a client")):
+            self._add_client(name)
+        elif name in self._servers or "kind" in self.status(name):
+            raise ParameterError("name", name, "a name that is not a server's")
+        return SpannerClient(self, name)
+
+    @journaled
+    def _add_client(self, name: str) -> None:
+        self._add_clients([name])
+
+    def _add_clients(self, names: Sequence[str]) -> None:
+        """Add clients that do not exist yet."""
+        known = self._leads()
+        leaders = [known.get(group, (0, None)) for group in range(len(self._groups))]
+        shared = {"config": self._config, "leaders": [{"node": node, "term": term} for term, node in leaders]}
+        nodes = {}
+        for index, name in enumerate(names, self._world.node_count):
+            zone = self._places[index % len(self._places)]  # as the network counts
+            nodes[name] = {"spanner": {"client": {**shared, "clock": self._clocks[zone], "zone": zone}}}
+        self._join(nodes)
+
+    def _latest_at(self, node: str) -> int:
+        """``TT.now().latest`` at a node, in nanoseconds."""
+        at = self._world.names.index(node)
+        seen = self._world.clocks()
+        return int(seen["time_ns"][at]) + max(int(seen["within_ns"][at]), 0)
+
+    # -- what is where --------------------------------------------------------------------------------
+
+    def _look(self, group: str, key: str | None = None, node: str | None = None) -> dict[str, Any]:
+        """What a server knows of a group: by default its leader, or else the replica that has come furthest."""
+        number = self._group(group)
+        if node is None:
+            node = self.leader(group)
+        elif node not in self._config["groups"][number]:
+            raise ParameterError("node", node, "one of " + ", ".join(self._config["groups"][number]))
+        elif not self.up(node):
+            raise ParameterError("node", node, "a server that is up")
+        up = [it for it in self._config["groups"][number] if self.up(it)] if node is None else [node]
+        if not up:
+            raise ParameterError("group", group, "a group with a replica that is up")
+        copy = self.fork()  # to ask changes a run
+        copy.watch(False)  # one that has broken an invariant stands still
+        found = [copy._ask_at_once(name, {"look": {"group": number, "key": key}})["looked"] for name in up]
+        best: dict[str, Any] = max(found, key=lambda it: it["safe"])
+        return best
+
+    def _ask_at_once(self, node: str, call: Any) -> Any:
+        """Has a server answer before all that waits for it, also if it is paused or busy. For forks only."""
+        world = self.resume(node)._world
+        number = world.call(node, {"spanner": call})
+        while (reply := world.op(number)["reply"]) is None:
+            world.deliver(max(it["id"] for it in world.pending(False)))  # the call, and then its turn to be served
+        return reply["spanner"]
+
+    def locks(self, group: str) -> list[HeldLock]:
+        """Return the locks that the leader of a group has given. A group without a leader has none.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Spanner(groups=1, seed=1).run_for("1s")
+        >>> txn = bank.client("ann").begin()
+        >>> txn.get("x"), bank.locks("g0")
+        (None, [HeldLock(transaction='ann.1', key='x', mode='S')])
+        """
+        if self.leader(group) is None:
+            return []
+        letters = {"shared": "S", "exclusive": "X"}
+        return [HeldLock(name_of(txn), key, letters[mode]) for txn, key, mode in self._look(group)["locks"]]
+
+    def versions(self, key: str) -> list[KeyVersion]:
+        """Return the versions of a key that are kept, the oldest first.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Spanner(seed=1)
+        >>> for value in (1, 2):
+        ...     _ = bank.run_until(bank.client("ann").transaction([("put", "x", value)]))
+        >>> [version.value for version in bank.versions("x")]
+        [1, 2]
+        """
+        self._group_of(key, "key")
+        found = self._look(self.group_of(key), key)["versions"]
+        return [KeyVersion(units.seconds(it["stamp"]), it["value"]) for it in found]
+
+    @property
+    def directory(self) -> dict[str, str]:
+        """The group of each range of keys, by the key with which it begins. Clients keep copies, and correct them.
+
+        Without ``placement`` there are no ranges.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Spanner(placement={"A": "g0", "M": "g1"}, seed=1).run_for("1s")
+        >>> _ = bank.run_until(bank.split("G")), bank.run_until(bank.move("G", to="g1"))
+        >>> bank.directory
+        {'A': 'g0', 'G': 'g1', 'M': 'g1'}
+        """
+        moves = self._moves()
+        edges = {*self._config["ranges"], *(it["first"] for it in moves), *(it["end"] for it in moves)} - {None}
+        return {key: self._groups[self._whose(key, moves)] for key in sorted(edges)}
+
+    def _moves(self) -> list[Any]:
+        """The ranges that were moved or split, in order."""
+        found: dict[tuple[int, int], Any] = {}
+        for group in self._groups if self._has_moves else ():
+            if any(map(self.up, self.replicas(group))):
+                found.update(((it["stamp"], it["from"]), it) for it in self._look(group)["moves"])
+        return [found[it] for it in sorted(found)]
+
+    def _whose(self, key: str, moves: Sequence[Any]) -> int:
+        """The number of the group that a key of some range belongs to."""
+        for it in reversed(moves):
+            if it["first"] <= key and (it["end"] is None or key < it["end"]):
+                return int(it["to"])
+        ranges = self._config["ranges"]
+        return int(ranges[max(it for it in ranges if it <= key)])
+
+    def split(self, at: str) -> Op:
+        """Split a range of keys in two. The second one begins with this key, and can be moved by itself."""
+        return self._give(at, "at", None)
+
+    def move(self, key: str, to: str) -> Op:
+        """Move the range of keys that a key is in to another group, with all its versions.
+
+        Transactions that have locks there are aborted and repeated; those that are prepared are waited for. Who asks
+        the old group is told where the range is now.
+
+        Parameters
+        ----------
+        key : str
+            Any key of the range; :attr:`directory` lists them.
+        to : str
+            The group.
+
+        Returns
+        -------
+        Op
+            It is answered when the other group has the range. If it fails because the leader has changed, the next one
+            may go on with it.
+        """
+        return self._give(key, "key", to)
+
+    @journaled
+    def _give(self, key: str, parameter: str, to: str | None) -> Op:
+        self._group_of(key, parameter)
+        if not self._config["ranges"]:
+            raise ParameterError("placement", None, "ranges of keys: without them, keys are placed by a hash")
+        group = self.group_of(key)
+        if to is not None and self._group(to, "to") == self._group(group):
+            raise ParameterError("to", to, "another group than that of the key")
+        leader = self.leader(group)
+        if leader is None:
+            raise ParameterError(parameter, key, f"a key of a group with a leader: {group} has none")
+        self._has_moves = True
+        told = {"group": self._group(group), "key": key, "to": self._group(group if to is None else to)}
+        return self.call(leader, {"spanner": {"move": told}})
+
+    def group_of(self, key: str) -> str:
+        """Return the group that a key belongs to."""
+        self._group_of(key, "key")
+        if self._config["ranges"]:
+            return self._groups[self._whose(key, self._moves())]
+        mixed = 0x811C9DC5
+        for byte in key.encode():
+            mixed = (mixed ^ byte) * 0x01000193 & 0xFFFFFFFF
+        return self._groups[mixed % len(self._groups)]
+
+    def safe_time(self, group: str, node: str | None = None) -> float:
+        """Return the safe time of a replica, in seconds: it answers reads up to then without asking anybody.
+
+        Parameters
+        ----------
+        group : str
+            The group.
+        node : str, optional
+            The server; by default the leader.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Spanner(seed=1).run_for("20s")     # nobody writes, but the leader makes promises
+        >>> bank.now - bank.safe_time("g0") < 8.1
+        True
+        """
+        return units.seconds(self._look(group, node=node)["safe"])
+
+    def prepared(self) -> list[InDoubt]:
+        """Return the transactions that are prepared, and for how long: they hold up locks and safe times.
+
+        Examples
+        --------
+        The coordinator dies before it has decided:
+
+        >>> import distlab as dl
+        >>> bank = dl.Spanner(placement={"A": "g0", "B": "g1"}, network=dl.Network(latency="1ms"), seed=1).run_for("1s")
+        >>> pay = bank.client("ann").transaction([("put", "A", 2), ("put", "B", 5)])
+        >>> doubt = bank.run_for("3.5ms").crash(bank.leader("g1")).run_for("2s").prepared()[0]
+        >>> doubt.transaction, doubt.group, doubt.coordinator, round(doubt.seconds), doubt.keys
+        ('ann.1', 'g0', 'g1', 2, ['A'])
+        """
+        found = []
+        for group in self._groups:
+            if any(map(self.up, self.replicas(group))):
+                for it in self._look(group)["prepared"]:
+                    seconds, coordinator = units.seconds(it["since"]), self._groups[it["coordinator"]]
+                    keys = list(dict.fromkeys(it["keys"]))  # some are both read and written
+                    found.append(InDoubt(name_of(it["txn"]), group, coordinator, seconds, keys))
+        return found
+
+    @journaled
+    def hand_over(self, group: str, to: str) -> Op:
+        """Let the leader of a group hand its office over to another server, once its last timestamp has passed.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Spanner(zones=["us", "eu", "asia"], seed=1).run_for("1s")
+        >>> bank.leader("g0"), bank.replicas("g0")
+        ('us.0', ['us.0', 'eu.0', 'asia.0'])
+        >>> _ = bank.hand_over("g0", to="eu.0")
+        >>> bank.run_for("1s").leader("g0")
+        'eu.0'
+        """
+        if to not in self.replicas(group):
+            raise ParameterError("to", to, "one of " + ", ".join(self.replicas(group)))
+        leader = self.leader(group)
+        if leader is None:
+            raise ParameterError("group", group, "a group with a leader")
+        return self.call(leader, {"spanner": {"hand_over": {"group": self._group(group), "to": to}}})
+
+    # -- what came of it ------------------------------------------------------------------------------
+
+    @property
+    def history(self) -> History:
+        """The history of all transactions and reads.
+
+        Reads of the past have a process of their own (``ann.past1``). Everything is serializable;
+        ``strict-serializable`` is about real time, and is checked without reads of the past.
+        """
+        raw: dict[str, Any] = {**self._world.history()}
+        kinds, names = list(raw["kinds"]), list(raw["nodes"])
+        of_kind = np.array([kind in ("txn", "snapshot") for kind in kinds], dtype=bool)
+        is_past = np.array([kind == "snapshot" for kind in kinds], dtype=bool)
+        chosen = of_kind[raw["kind"]] if len(raw["kind"]) else np.zeros(0, dtype=bool)
+        chosen[: self._asked_before] = False
+        past = np.flatnonzero(chosen & is_past[raw["kind"]]) if len(raw["kind"]) else np.zeros(0, dtype=int)
+        nodes, counts = raw["node"].copy(), dict.fromkeys(names, 0)
+        for row in past.tolist():
+            name = names[nodes[row]]
+            counts[name] += 1
+            nodes[row] = len(names)
+            names.append(f"{name}.past{counts[name]}")
+        raw.update(kinds=["txn" if kind == "snapshot" else kind for kind in kinds], nodes=names, node=nodes)
+        history = History._of(raw, chosen)
+        history._past = is_past[raw["kind"]][chosen] if len(past) else None
+        history._stamps = raw["stamp"][chosen]
+        return self._told(history)
+
+    def _promised(self) -> str | None:
+        return self.tolerance.consistent if self._config["commit_wait"] else "serializable"
+
+    def aborts(self) -> dict[str, int]:
+        """Count the aborted attempts, by ``reason``."""
+        return aborted(self.metrics["notes"])
+
+    @journaled
+    @checked
+    def workload(
+        self,
+        clients: int | Sequence[str] = 1,
+        *,
+        rate: float | None = None,
+        arrivals: str = "poisson",
+        think: Any = 0.0,
+        keys: Keys | int | None = None,
+        width: int | tuple[int, int] = 2,
+        reads: float = 0.5,
+        mix: str | Mapping[str, float] | None = None,
+        start: Duration | None = None,
+        until: Duration | None = None,
+        limit: int | None = None,
+    ) -> Load:
+        """Start a workload. Reads need no locks; everything else is a read-write transaction.
+
+        Parameters
+        ----------
+        clients : int or list of str
+            How many clients (``c0, c1, ...``), or their names.
+        rate, arrivals, think, keys, width, reads, until, limit
+            As for :class:`distlab.Workload`.
+        mix : str or mapping, optional
+            ``"bank"`` (90 % transfers between keys, 10 % reads), or as for :class:`distlab.Workload`.
+        start : duration, optional
+            The time of the first request; now by default.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> bank = dl.Spanner(seed=2)
+        >>> load = bank.workload(clients=4, mix="bank", keys=10, limit=200)
+        >>> _ = bank.run_for("60s")
+        >>> load.counts()["ok"], bank.history.check("strict-serializable").ok
+        (200, True)
+        """
+        check_width(width)
+        entries = _entries(len(self._groups), len(self._config["groups"][0]), len(self._servers))
+        names = client_names(clients, entries + KEY_ENTRIES * len(self._config["ranges"]))
+        servers = self._world.names[: len(self._places)]  # servers and time masters come first
+        if new := new_clients(names, servers, self._world):
+            self._add_clients(new)
+        begin = self.now if start is None else start
+        earlier = len(self._world.outcomes()["called_ns"])
+        if isinstance(mix, str):
+            units.choice(mix, "mix", ("bank", *YCSB))
+        chosen = {"transfer": 0.9, "read": 0.1} if mix == "bank" else mix
+        options = {"keys": keys, "width": width, "reads": reads, "mix": chosen, "until": until, "limit": limit}
+        return self.load(
+            Workload(names, rate, arrivals, think, start=begin, first_value=earlier + 1, **options)  # type: ignore[arg-type]
+        )
+
+    def __repr__(self) -> str:
+        wait = "" if self._config["commit_wait"] else ", no commit wait"
+        return f"{super().__repr__()[:-1]}, {len(self._groups)} groups{wait}>"
+
+
+def _entries(groups: int, replicas: int, servers: int) -> int:
+    """Return the memory of one node's configuration, as a multiple of that of an entry in a list of nodes."""
+    return groups * (replicas + 8) + 4 * servers
+
+
+def _layout(
+    groups: int, replicas: int, zones: Sequence[str], servers: int | None, home: int | None
+) -> tuple[list[list[str]], dict[str, list[str]]]:
+    """The servers of each group, and of each zone."""
+    in_one = -(-replicas // len(zones))  # replicas of one group in one zone, at most
+    most = max(min(groups * in_one, MOST_SERVERS), in_one)
+    count = most if servers is None else units.count(servers, "servers", most=100_000)
+    if count < in_one:
+        raise ParameterError("servers", servers, f"at least {in_one}: so many replicas of a group are in one zone")
+    if groups * replicas > (limit := min(MOST_REPLICAS, MOST_ENTRIES // (100 * replicas))):
+        raise ParameterError("groups", groups, f"at most {limit // replicas:,}, with {replicas:,} replicas each")
+    total = count * len(zones)
+    if total * _entries(groups, replicas, total) > MOST_ENTRIES:
+        allowed = f"fewer servers or groups: each of {total:,} servers has a list of all servers and replicas"
+        raise ParameterError("servers", count, allowed)
+    by_zone = {zone: [f"{zone}.{i}" for i in range(count)] for zone in zones}
+
+    def place(group: int, replica: int) -> str:
+        zone = zones[((group if home is None else home) + replica) % len(zones)]
+        return by_zone[zone][(group * in_one + replica // len(zones)) % count]
+
+    return [[place(group, replica) for replica in range(replicas)] for group in range(groups)], by_zone

@@ -1,0 +1,134 @@
+"""The base class of the clock synchronization protocols, and the checks of their options."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Unpack
+
+from ... import units
+from ..._core import nanoseconds
+from ...cluster import Cluster
+from ...cluster.options import ClusterOptions
+from ...cluster.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
+from ...errors import ParameterError, ParameterTypeError, UnknownNode
+from ...units import Duration
+from .._limits import MOST_NODES
+from .accuracy import ClockReading
+
+__all__ = ["ClockCluster"]
+
+MOST_LINKS = 1_000_000
+"""The most pairs of a node and a time source that it polls."""
+
+
+class ClockOptions(ClusterOptions, total=False):
+    """The options of every cluster that synchronizes clocks."""
+
+    offsets: Mapping[str, Duration] | None
+    drift_ppm: Mapping[str, float] | None
+
+
+class ClockCluster(Cluster):
+    """The base class of clusters that synchronize clocks, such as :class:`distlab.Ntp`.
+
+    Parameters
+    ----------
+    nodes : mapping of str to node
+        As for :class:`distlab.Cluster`.
+    offsets : mapping of str to duration, optional
+        How far hardware clocks are ahead at the start, by node; may be negative. By default they are right.
+    drift_ppm : mapping of str to float, optional
+        How fast hardware clocks run, by node, in parts per million; negative is slow. By default they do not drift.
+    **options
+        As for :class:`distlab.Cluster`.
+    """
+
+    tolerance = Tolerance(hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"), most_down=ALL)
+
+    def __init__(
+        self,
+        nodes: Mapping[str, Any],
+        *,
+        offsets: Mapping[str, Duration] | None = None,
+        drift_ppm: Mapping[str, float] | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        # Hardware clocks are what they are before anybody looks at them.
+        self._skews: list[tuple[str, dict[str, Any]]] = []
+        for parameter, given in (("offset", offsets), ("drift_ppm", drift_ppm)):
+            name = "offsets" if parameter == "offset" else parameter
+            if given is None:
+                continue
+            if not isinstance(given, Mapping):
+                raise ParameterTypeError(name, given, "a mapping of nodes")
+            for node, value in given.items():
+                if node not in nodes:
+                    raise UnknownNode(node, tuple(nodes))
+                self._skews.append((node, {parameter: value}))
+        super().__init__(nodes, **options)
+
+    def _join(self, nodes: Mapping[str, Any]) -> None:
+        self._world.spawn(dict(nodes))
+        for node, skew in self._skews:
+            self.skew(node, **skew)
+        self._skews = []
+        with self._explained():
+            self._world.start_nodes()
+
+    def _restore(self) -> None:
+        self._skews = []
+        super()._restore()
+
+    def _live(self, node: str) -> dict[str, Any] | None:
+        """A node's live state; None while it is down."""
+        state, _ = self._world.state(self._known(node))
+        return None if state is None else dict(state[self._protocol])
+
+    def clock(self, node: str) -> ClockReading:
+        """Return the reading of a node's clock, with its error from true time.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> cluster = dl.Ntp((1, 1), network=dl.Network(latency="5ms"), offsets={"s1n0": "2s"})
+        >>> cluster.run_for("1s").clock("s1n0")
+        ClockReading(hardware=3.0, time=1.0, bound=0.005017, error=0.0)
+        """
+        at = self._world.names.index(self._known(node))
+        seen = self._world.clocks()
+        hardware, time, within = (int(seen[name][at]) for name in ("hardware_ns", "time_ns", "within_ns"))
+        bound = float("nan") if within < 0 else units.seconds(within)
+        return ClockReading(units.seconds(hardware), units.seconds(time), bound, units.seconds(time - self._world.now))
+
+
+def check_size(parameter: str, value: Any, nodes: int, links: int) -> None:
+    """Refuse a topology that would not fit into memory. A link is a pair of a node and a time source that it polls."""
+    if nodes > MOST_NODES or links > MOST_LINKS:
+        allowed = f"at most {MOST_NODES:,} nodes that poll {MOST_LINKS:,} sources in all, not {nodes:,} and {links:,}"
+        raise ParameterError(parameter, value, allowed)
+
+
+def discipline(slew_ppm: float, step: Duration) -> dict[str, int]:
+    """Return how a clock is corrected, as data for the simulator."""
+    allowed = "parts per million, above 0 and below 1e6"
+    slew = round(units.number(slew_ppm, "slew_ppm", allowed) * 1_000)
+    if not 0 < slew < units.SECOND:
+        raise ParameterError("slew_ppm", slew_ppm, allowed)
+    return {"slew_ppb": slew, "step": nanoseconds(step, "step")}
+
+
+def tolerance(drift: float, parameter: str) -> int:
+    """Convert an assumed limit on drift from parts per million to parts per billion."""
+    allowed = "parts per million, from 0 to below 1e6"
+    found = round(units.number(drift, parameter, allowed, least=0) * 1_000)
+    if found >= units.SECOND:
+        raise ParameterError(parameter, drift, allowed)
+    return found
+
+
+def interval(value: Duration | tuple[Duration, Duration], parameter: str) -> dict[str, int]:
+    """Return a range of durations above 0."""
+    span = units.span(value, parameter)
+    if span["min"] == 0:
+        raise ParameterError(parameter, value, "durations above 0")
+    return span
