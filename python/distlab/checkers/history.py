@@ -16,7 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core, units
-from .._checked import checked
+from .._expect import FLAG, LIST, NONE, PATH, expect
 from .._saved import Savable, savable, written
 from ..errors import HistoryError, ParameterTypeError
 from ..frames import Columns
@@ -432,7 +432,6 @@ class History(Savable):
         return cls._wrap(_core.History.from_transactions(given, initial))._beginning(initial)
 
     @classmethod
-    @checked
     def from_edn(
         cls, source: str | bytes | Path, initial: Any = None, *, nil: Nil = "nothing", keyed: bool | None = None
     ) -> History:
@@ -471,11 +470,11 @@ class History(Savable):
         >>> h[0].kind, h[0].argument
         ('write', 1)
         """
+        expect(FLAG, NONE, keyed=keyed)
         text = texts.text(source, "{[(;#:^")
         return cls._wrap(_core.History.from_edn(text, initial, _is_unknown(nil), keyed))._beginning(initial)
 
     @classmethod
-    @checked
     def from_events(cls, events: Iterable[Any], initial: Any = None) -> History:
         """Create a history from a list of calls and returns in the order in which they happened, as Porcupine does.
 
@@ -495,6 +494,7 @@ class History(Savable):
         >>> h.check().ok
         True
         """
+        expect(LIST, events=events)
         rows: list[dict[str, Any]] = []
         of: dict[Any, dict[str, Any]] = {}
         for place, event in enumerate(events):
@@ -516,7 +516,6 @@ class History(Savable):
         return cls._from_rows(rows, initial)
 
     @classmethod
-    @checked
     def from_jsonl(
         cls, source: str | bytes | Path, initial: Any = None, *, nil: Nil = "nothing", keyed: bool | None = None
     ) -> History:
@@ -538,6 +537,7 @@ class History(Savable):
         >>> h[0].kind, h[0].argument
         ('write', 1)
         """
+        expect(FLAG, NONE, keyed=keyed)
         text = texts.text(source, "{[")
         found = texts.objects(text)
         first = next(found, None)
@@ -734,7 +734,6 @@ class History(Savable):
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part
 
-    @checked
     def to_jsonl(self, path: str | Path | None = None) -> str | None:
         """Write JSON, one operation per line, with the fields of :class:`Operation`.
 
@@ -746,6 +745,7 @@ class History(Savable):
         path : str or Path, optional
             The file to write. By default nothing is written, and the text is returned.
         """
+        expect(PATH, NONE, path=path)
         out = io.StringIO()
         column = self.columns
         more = {
@@ -757,7 +757,6 @@ class History(Savable):
             out.write(json.dumps(row, ensure_ascii=False) + "\n")
         return written(out.getvalue(), path)
 
-    @checked
     def to_edn(self, path: str | Path | None = None) -> str | None:
         """Write the history as a Jepsen log in EDN, for other checkers.
 
@@ -780,6 +779,7 @@ class History(Savable):
         """
         from .edn import log
 
+        expect(PATH, NONE, path=path)
         return written(log(self), path)
 
     # --- judging ------------------------------------------------------------------------------------------

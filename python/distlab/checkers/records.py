@@ -13,8 +13,8 @@ from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import LIST, NONE, PATH, expect
 from .._saved import Savable, written
 from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns
@@ -326,30 +326,30 @@ class Trace(Savable):
             picked[at] = [names.get(it) if name in ("node", "peer") else words[name][it] for it in picked[at]]
         return [dict(zip(order, row, strict=True)) for row in zip(*picked, strict=True)]
 
-    @checked
     def to_jsonl(self, path: str | Path | None = None) -> str | None:
         """Write JSON, one event per line. Without a path the text is returned."""
+        expect(PATH, NONE, path=path)
         return written("".join(json.dumps(row) + "\n" for row in self.rows()), path)
 
-    @checked
     def to_shiviz(self, path: str | Path | None = None) -> str | None:
         """Write a log for ShiViz, with vector clocks. Without a path the text is returned."""
         from .exports import shiviz
 
+        expect(PATH, NONE, path=path)
         return shiviz(self, path)
 
-    @checked
     def to_perfetto(self, path: str | Path | None = None) -> str | None:
         """Write a trace for Perfetto. Without a path the text is returned."""
         from .exports import perfetto
 
+        expect(PATH, NONE, path=path)
         return perfetto(self, path)
 
-    @checked
     def plot(self, window: tuple[units.Duration, units.Duration] | None = None, ax: Any = None, **options: Any) -> Any:
         """Plot the space-time diagram of a time window (default: the whole trace): :func:`distlab.plot.spacetime`."""
         from .. import plot
 
+        expect(LIST, NONE, window=window)
         bounds = None
         if window is not None:
             begin, end = (units.seconds(nanoseconds(it, "window")) for it in window)

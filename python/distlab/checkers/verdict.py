@@ -11,8 +11,8 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from .. import units
-from .._checked import checked
 from .._core import state_machine
+from .._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly, warn_vacuous
@@ -221,7 +221,6 @@ def _picture(verdict: Any) -> str:
     return svg[svg.index("<svg") :]
 
 
-@checked
 def check(
     history: History,
     model: str = "linearizable",
@@ -334,10 +333,13 @@ def check(
     >>> dl.check(bank, initial={"alice": 10}).ok
     True
     """
+    expect(instance_of(History), history=history)
+    expect(TEXT, model=model)
+    expect(MAPPING, NONE, versions=versions)
+    expect(INTEGER, NONE, states=states)
+    expect(INTEGER, TEXT, memory=memory)
+    expect(FLAG, shrink=shrink)
     limit, states, bytes_ = _budget(time_limit, states, memory)
-    units.flag(shrink, "shrink")
-    if not isinstance(history, History):
-        raise ParameterTypeError("history", history, "a distlab.History")
     if history._lacks:
         raise ParameterError("history", history, "one of all that has happened", f"it lacks {history._lacks}")
     if _name(model).lower().replace("_", "-").replace(" ", "-") in _STRICT:
@@ -580,7 +582,6 @@ class Classification(Savable, Mapping[str, Verdict]):
         return table(["model", "", "why"], rows, html.unescape(repr(self)))
 
 
-@checked
 def classify(history: History, spec: Any = None, *, shrink: bool = False, **options: Any) -> Classification:
     """Check a history against every consistency model that applies to it.
 
@@ -606,6 +607,8 @@ def classify(history: History, spec: Any = None, *, shrink: bool = False, **opti
     >>> dl.classify(dl.History.parse("[R(x,0) W(x,1)] | [R(x,0) W(x,2)]")).weakest
     ('snapshot-isolation',)
     """
+    expect(instance_of(History), history=history)
+    expect(FLAG, shrink=shrink)
     models, implies = history.native.ladder()
     verdicts, siblings = {}, _has_siblings(spec, history)
     for model in _OF_SIBLINGS if siblings else models:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .. import units
-from .._checked import checked
+from .._expect import NUMBER, expect
 from .._saved import Savable
 from ..errors import ClockError, ParameterTypeError
 from ._common import Relation
@@ -56,9 +56,9 @@ class Interval(Savable):
             raise ClockError(f"an interval from {self.earliest} to {self.latest}: it ends before it begins")
 
     @classmethod
-    @checked
     def around(cls, reading: float, epsilon: float) -> Interval:
         """Return the interval for a clock that shows ``reading`` and is wrong by at most ``epsilon``."""
+        expect(NUMBER, reading=reading, epsilon=epsilon)
         return cls(reading - epsilon, reading + epsilon)
 
     @property
@@ -71,14 +71,14 @@ class Interval(Savable):
         """How long a commit with timestamp ``latest`` waits until it has passed on every clock: 2 epsilon."""
         return self.latest - self.earliest
 
-    @checked
     def after(self, time: float) -> bool:
         """Return whether ``time`` has certainly passed."""
+        expect(NUMBER, time=time)
         return self.earliest > time
 
-    @checked
     def before(self, time: float) -> bool:
         """Return whether ``time`` has certainly not come yet."""
+        expect(NUMBER, time=time)
         return self.latest < time
 
     def __contains__(self, time: float) -> bool:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any, Literal, NamedTuple, Self, cast
 
 from .. import units
-from .._checked import checked
 from .._core import (
     lamport_next,
     lamport_relations,
 )
+from .._expect import INTEGER, TEXT, expect
 from .._saved import savable
 from ..errors import ParameterTypeError
 from ._common import Relation, checked_count
@@ -60,8 +60,9 @@ class Lamport(_Stamp):
 
     __slots__ = ()
 
-    @checked
     def __new__(cls, counter: int = 0, process: str | int = 0) -> Self:
+        expect(INTEGER, counter=counter)
+        expect(TEXT, INTEGER, process=process)
         return super().__new__(cls, checked_count(counter, "counter"), process)
 
     def tick(self) -> Lamport:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from .._checked import checked
 from .._core import (
     nanoseconds,
     round_trip,
 )
+from .._expect import LIST, expect
 from .._saved import Savable
 from ..errors import ParameterError
 from ..units import Duration, seconds
@@ -41,8 +41,8 @@ class RoundTrips(Savable):
 
     __slots__ = ("_known", "_timeout", "smoothed", "variation")
 
-    @checked
     def __init__(self, samples: Iterable[Duration] = ()) -> None:
+        expect(LIST, samples=samples)
         self._known: tuple[int, int] | None = None
         self._timeout: int | None = None
         self.smoothed = self.variation = 0.0

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, TypeVar, overload
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds, paired_faults, smallest_plan
+from .._expect import CALLABLE, FLAG, PATH, expect
 from .._saved import Savable, write_whole
 from ..checkers.records import table
 from ..errors import DistlabError, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
@@ -238,16 +238,15 @@ class Plan(Savable, list[tuple[float, Any]]):
             raise UnknownNode(missing[0] if len(missing) == 1 else tuple(missing), tuple(known))
         return [(_ns(at), to_core(fault, known, cluster._roles)) for at, fault in self]
 
-    @checked
     def save(self, path: str | os.PathLike[str]) -> Path:
         """Write the plan to a JSON file, one fault per line, which you may edit. Returns the path."""
+        expect(PATH, path=path)
         lines = ",\n".join(f"  {json.dumps([at, brief(fault)], ensure_ascii=False)}" for at, fault in self)
         where = Path(path)
         write_whole(where, f'{{\n "format": "{FORMAT}",\n "faults": [\n{lines}\n ]\n}}\n'.encode())
         return where
 
     @classmethod
-    @checked
     def load(cls, path: str | os.PathLike[str]) -> Plan:
         """Read a plan from a file, written by :meth:`save` or by hand.
 
@@ -264,6 +263,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         ...     dl.Plan.load(plan.save(pathlib.Path(folder) / "bad.json")).apply(dl.Raft(3)).now
         0.0
         """
+        expect(PATH, path=path)
         try:
             saved = json.loads(Path(path).read_bytes(), parse_constant=_refuse_constant)
             if not isinstance(saved, dict):
@@ -281,7 +281,6 @@ class Plan(Savable, list[tuple[float, Any]]):
             raise SaveFileError(f"{path}: not a saved plan: {error}") from error
         return plan
 
-    @checked
     def shrink(self, fails: Callable[[Plan], object], *, weaken: bool = False) -> Plan:
         """Return the smallest part of the plan for which ``fails(plan)`` is still true.
 
@@ -308,8 +307,8 @@ class Plan(Savable, list[tuple[float, Any]]):
         >>> len(plan) > 30, len(plan.shrink(lambda it: culprit in it))
         (True, 2)
         """
-        if not callable(fails):
-            raise ParameterTypeError("fails", fails, "a callable that is given a plan")
+        expect(CALLABLE, fails=fails)
+        expect(FLAG, weaken=weaken)
         whole = Plan(self)  # ordered by time, even after append()
         known: dict[str, Any] = {}  # the entries as they are, by what the core makes of them: it adds what is usual
 

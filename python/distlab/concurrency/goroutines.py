@@ -8,8 +8,8 @@ import os
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Literal, NamedTuple, Self
 
-from .._checked import checked
 from .._core import Go, GoRun, nanoseconds
+from .._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
 from .._saved import savable, sealed, unsealed, write_whole
 from ..errors import BudgetExceeded, ConcurrencyError, ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
@@ -286,7 +286,6 @@ class Goroutines:
         """A hash of which goroutine ran when and of the output: equal for equal runs."""
         return self._run.fingerprint
 
-    @checked
     def raise_if_bad(self, *, races: bool = True) -> Self:
         """Return the run, or raise an error if something is wrong with it.
 
@@ -296,6 +295,7 @@ class Goroutines:
             If the program ended other than by returning from its main function, if goroutines are blocked for ever, or
             (with ``races``) if there was a data race.
         """
+        expect(FLAG, races=races)
         bad = [self.message] if self.ended not in (None, "exit") or self.message else []
         found = (self.deadlocks, self.leaks, self.races if races else [])
         bad += [str(problem) for problems in found for problem in problems]
@@ -356,7 +356,6 @@ class Goroutines:
 
     # -- all orders -----------------------------------------------------------------------------------
 
-    @checked
     def explore(
         self,
         *,
@@ -422,6 +421,9 @@ class Goroutines:
         >>> sorted(found.outcomes)
         [('a\n', 'exit'), ('a\nb\n', 'exit'), ('b\n', 'exit'), ('b\na\n', 'exit')]
         """
+        expect(INTEGER, NONE, preemptions=preemptions, max_depth=max_depth, max_states=max_states, threads=threads)
+        expect(INTEGER, TEXT, memory=memory)
+        expect(CALLABLE, NONE, progress=progress)
         synchronous = choice(timing, "timing", _TIMINGS) == "synchronous"
         base = self.fork()
         options = {

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
-from .._checked import checked
 from .._core import nanoseconds, schedule_tasks
+from .._expect import INTEGER, LIST, MAPPING, NONE, TEXT, expect
 from .._saved import Savable, savable
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, choice, count, listed, seconds, whole
@@ -78,7 +78,6 @@ class Threads(Savable):
     2.0
     """
 
-    @checked
     def __init__(
         self,
         tasks: Mapping[str, Sequence[tuple[str, Duration]]],
@@ -90,8 +89,10 @@ class Threads(Savable):
         order: str | Sequence[str] | None = None,
         switch: Duration = 0,
     ) -> None:
-        if not isinstance(tasks, Mapping):
-            raise ParameterTypeError("tasks", tasks, f"a mapping of names to {_BURSTS}")
+        expect(MAPPING, tasks=tasks)
+        expect(INTEGER, cores=cores)
+        expect(MAPPING, NONE, after=after, on=on)
+        expect(TEXT, LIST, NONE, order=order)
         if not tasks:
             raise ParameterError("tasks", tasks, "at least one task")
         cores = count(cores, "cores", most=10_000)

@@ -9,8 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import FLAG, INTEGER, expect
 from .._room import fits
 from ..cluster.network import Disk, Exponential, Network
 from ..systems.raft import Raft
@@ -19,7 +19,6 @@ from ..units import Duration
 __all__ = ["election_times"]
 
 
-@checked
 def election_times(
     timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
     count: int = 1_000,
@@ -73,6 +72,8 @@ def election_times(
     >>> bool(0.1 < np.median(times) < 0.3)
     True
     """
+    expect(INTEGER, count=count, servers=servers, seed=seed)
+    expect(FLAG, unequal_logs=unequal_logs)
     fits(200 * units.count(count, "count"), "count", count)
     begun = _Begun.of(timeout, servers, latency, sync, heartbeat, unequal_logs, units.seed(seed))
     first = seed * count

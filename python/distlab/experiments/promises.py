@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 import distlab
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import FLAG, INTEGER, expect
 from .._lazy import homes
 from .._saved import Savable, savable
 from ..checkers.records import table
@@ -108,7 +108,6 @@ def _words(promise: Promise) -> tuple[str, str]:
     return (promise.failure.broken, ", ".join(faults) or "none")
 
 
-@checked
 def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", progress: bool = False) -> Promises:
     """Try what systems promise to survive, and what is one too many for them.
 
@@ -131,6 +130,8 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
     >>> found.broken, [(it.survives, it.beyond, it.failure.broken) for it in found.promises]
     ([], [('crashes', 'partition', 'Agreement'), ('delays, wrong clocks', 'crash', 'serves again')])
     """
+    expect(INTEGER, runs=runs)
+    expect(FLAG, progress=progress)
     for system in systems:
         if not isinstance(system, type) or not issubclass(system, Cluster) or system._limit is None:
             raise ParameterTypeError("systems", system, "classes of systems, such as distlab.Raft")

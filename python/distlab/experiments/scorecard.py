@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import FLAG, INTEGER, LIST, NONE, expect
 from .._saved import Savable, savable
 from ..checkers.records import table
 from ..cluster import Cluster
@@ -86,7 +86,6 @@ def _outcome(score: Score) -> str:
     return f"not found in {seeds}" if score.found is None else f"{score.found}, after {seeds}"
 
 
-@checked
 def scorecard(
     protocol: type[Cluster] | Callable[..., Cluster],
     *,
@@ -122,6 +121,9 @@ def scorecard(
     Raft: 1 of 1 mutants found
       vote_twice  VoteOnce, after 1 seed
     """
+    expect(INTEGER, runs=runs)
+    expect(LIST, NONE, mutants=mutants)
+    expect(FLAG, progress=progress)
     chosen, most, healed = _chosen(protocol, mutants), units.count(runs, "runs"), nanoseconds(until, "until")
     card = Scorecard(getattr(protocol, "__name__", "protocol"), [], None if chosen else "no mutant was tried")
     with progress_bar(progress, len(chosen), "mutant") as done:

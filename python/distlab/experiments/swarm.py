@@ -14,8 +14,8 @@ from threading import Event
 from typing import Any
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
 from .._saved import Savable
 from .._watchdog import was_stopped
 from ..checkers.records import table
@@ -115,7 +115,6 @@ class Swarm(Savable):
         return table(["situation", "times"], rows, repr(self))
 
 
-@checked
 def swarm(
     make: Make,
     runs: int = 100,
@@ -177,7 +176,14 @@ def swarm(
     >>> found.ok, found.runs, "candidate" in found.coverage
     (True, 10, True)
     """
-    first, wanted = units.count(seed, "seed", least=0), _wanted(sometimes)
+    expect(INTEGER, runs=runs, seed=seed)
+    expect(LIST, NONE, within=within)
+    expect(LIST, beyond=beyond)
+    expect(LIST, MAPPING, sometimes=sometimes)
+    expect(CALLABLE, NONE, check=check)
+    expect(INTEGER, NONE, enough=enough)
+    expect(FLAG, progress=progress)
+    first, wanted = units.count(units.seed(seed), "seed", least=0), _wanted(sometimes)
     if not callable(make):
         raise ParameterTypeError("make", make, "a callable that is given a seed and returns a cluster")
     most = None if enough is None else units.count(enough, "enough")

@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._checked import checked
+from .._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
 from .._room import collected, fits
 from ..checkers.records import table
 from ..errors import ParameterError, ParameterTypeError
@@ -127,7 +127,6 @@ class Sweep(Columns):
         return table(list(self), [[str(it[row]) for it in self.values()] for row in shown], repr(self))
 
 
-@checked
 def sweep(
     experiment: Experiment,
     grid: Mapping[str, Iterable[Any]] | None = None,
@@ -183,6 +182,10 @@ def sweep(
     >>> bool(fast < slow)
     True
     """
+    expect(MAPPING, NONE, grid=grid)
+    expect(LIST, INTEGER, seeds=seeds)
+    expect(PATH, NONE, keep=keep)
+    expect(FLAG, progress=progress)
     if not callable(experiment):
         raise ParameterTypeError("experiment", experiment, "a callable")
     varied, chosen = _grid(grid or {}), _seeds(seeds)

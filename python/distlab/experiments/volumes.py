@@ -9,8 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds, volumes_throughput, volumes_unavailable
+from .._expect import INTEGER, LIST, NONE, TEXT, expect
 from .._room import fits
 from .._saved import savable
 from ..errors import ParameterError
@@ -23,7 +23,6 @@ PLACEMENTS = ("ring", "random", "random_sequential")
 MOST_SERVERS, MOST_VOLUMES = 10_000, 10_000_000
 
 
-@checked
 def unavailability_times(
     servers: int = 24,
     replicas: int = 3,
@@ -82,6 +81,9 @@ def unavailability_times(
     >>> [round(dl.unavailability_times(24, replicas, count=20).mean() / 3_600) for replicas in (1, 2, 3)]
     [1, 13, 173]
     """
+    expect(INTEGER, servers=servers, replicas=replicas, count=count, seed=seed)
+    expect(TEXT, placement=placement)
+    expect(INTEGER, NONE, volumes=volumes)
     setup = _setup(servers, replicas, volumes, placement, copy, reboot)
     first = units.seed(seed) * units.count(count, "count")
     fits(100 * count, "count", count)
@@ -110,7 +112,6 @@ class Throughput(NamedTuple):
     incomplete: NDArray[np.uint64]
 
 
-@checked
 def chain_throughput(
     servers: int = 24,
     updates: Sequence[float] = (0.0,) * 10 + (1.0,),
@@ -179,6 +180,9 @@ def chain_throughput(
     >>> bool(found.updates[1] < found.updates[0] < found.updates[2])  # some chains are shorter until all is copied
     True
     """
+    expect(INTEGER, servers=servers, volumes=volumes, replicas=replicas, seed=seed)
+    expect(LIST, updates=updates, losses=losses)
+    expect(TEXT, placement=placement)
     setup = _setup(servers, replicas, volumes, placement, copy, reboot)
     shares = [
         units.probability(it, "updates") for it in units.listed(updates, "updates", "a list of shares, one a client")

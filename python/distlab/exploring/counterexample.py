@@ -16,8 +16,8 @@ from typing import Any
 import numpy as np
 
 from .. import units
-from .._checked import checked
 from .._core import decode, load_data, save_data
+from .._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from .._saved import sealed, unsealed, write_whole
 from ..checkers.records import table
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, StepImpossible
@@ -209,7 +209,6 @@ class Counterexample:
 
     # -- to see again ---------------------------------------------------------------------------------
 
-    @checked
     def replay(self, steps: int | None = None) -> Any:
         """Repeat the steps, on a copy of the cluster or on the specification.
 
@@ -229,6 +228,7 @@ class Counterexample:
         StepImpossible
             If a step is no longer possible, because the code of the system has changed.
         """
+        expect(INTEGER, NONE, steps=steps)
         actions = self.actions[:steps]
         if self._is_cluster:
             return self._replay(len(actions))
@@ -259,12 +259,12 @@ class Counterexample:
 
     # -- to keep --------------------------------------------------------------------------------------
 
-    @checked
     def save(self, path: str | os.PathLike[str]) -> Path:
         """Write the counterexample to a file. It contains data only, no code.
 
         The file contains the cluster, but not a specification, which must be passed to :meth:`load` again.
         """
+        expect(PATH, path=path)
         where = Path(path)
         write_whole(where, save_data(_KIND, self._data()))
         return where
@@ -276,7 +276,6 @@ class Counterexample:
         return {**{name: getattr(self, name) for name in names}, "cluster": cluster}
 
     @classmethod
-    @checked
     def load(
         cls, path: str | os.PathLike[str], spec: Spec | BuiltIn | None = None, nodes: Sequence[type] = ()
     ) -> Counterexample:
@@ -296,11 +295,12 @@ class Counterexample:
         SaveFileError
             If the file is damaged, or not a counterexample.
         """
+        expect(PATH, path=path)
+        expect(LIST, nodes=nodes)
         if spec is not None and not isinstance(spec, Spec | BuiltIn):
             raise ParameterTypeError("spec", spec, "the specification that was explored")
         return _opened(Path(path).read_bytes(), spec, nodes)
 
-    @checked
     def to_pytest(self, name: str | None = None) -> str:
         """Return the source code of a pytest test that fails as long as the bug exists.
 
@@ -316,6 +316,7 @@ class Counterexample:
         name : str, optional
             The name of the test function; by default made from the name of the property.
         """
+        expect(TEXT, NONE, name=name)
         words = "".join(it if it.isalnum() else "_" for it in self.property).strip("_").lower()
         name = name or f"test_{words or 'property'}_holds"
         if not name.isidentifier():

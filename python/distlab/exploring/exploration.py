@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core, units
-from .._checked import checked
+from .._expect import CALLABLE, LIST, expect
 from .._extras import optional
 from .._saved import Savable, savable
 from ..checkers.records import table
@@ -132,12 +132,12 @@ class StateGraph(Savable):
         graph.add_edges_from((a, b, {"action": action, "kind": self.kinds[kind]}) for a, b, action, kind in edges)
         return graph
 
-    @checked
     def reaching(self, goal: Callable[[Any], object] | Iterable[int]) -> NDArray[np.bool_]:
         """Return for each state whether it can reach a goal state. Goals are given by a predicate or by their indexes.
 
         Time and memory are linear in the size of the graph.
         """
+        expect(CALLABLE, LIST, goal=goal)
         can = np.zeros(len(self.states), dtype=bool)
         can[[i for i, it in enumerate(self.states) if goal(it)] if callable(goal) else list(goal)] = True
         order = np.argsort(self.target, kind="stable")

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from functools import partial
 from typing import Any, ClassVar, TypeVar
 
-from .._checked import checked
+from .._expect import FLAG, LIST, TEXT, expect
 from .._set_warnings import look_at
 from .._sorted_sets import sorted_elements
 from ..errors import ParameterError, ParameterTypeError, SpecError, StepImpossible
@@ -124,7 +124,6 @@ class Spec:
             raise SpecError(type(self).__name__, "init(self) returned no state to begin with")
         return given
 
-    @checked
     def follow(self, actions: Iterable[Any], start: Any = None, *, strict: bool = True) -> list[Any]:
         """Return the states along a path of actions.
 
@@ -147,6 +146,8 @@ class Spec:
         StepImpossible
             If an action is not possible in its state, and ``strict`` is True.
         """
+        expect(LIST, actions=actions)
+        expect(FLAG, strict=strict)
         path = list(actions)
         starts = self.initial() if start is None else [start]
         longest: list[Any] = []
@@ -205,9 +206,9 @@ class Spec:
         for name in answer:
             yield str(name), "always", partial(_one_of, check, name)
 
-    @checked
     def holds(self, name: str, state: Any) -> bool:
         """Return whether the property with this name holds in a state."""
+        expect(TEXT, name=name)
         for known, _, predicate in self.claims():
             if known == name:
                 return bool(predicate(state))

@@ -7,27 +7,41 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
+from .. import units
+from .._expect import INTEGER, NONE, Kind, expect
 from ..errors import ParameterTypeError
-from ..units import text
 from . import _style as style
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 
-def axes(ax: Any, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
-    """``ax``, if it is one, or the axes of a new figure."""
-    style.pyplot()
+def _is_axes(value: Any) -> bool:
+    style.pyplot()  # names the extra to install if matplotlib is missing
     from matplotlib.axes import Axes
 
-    if ax is not None and not isinstance(ax, Axes):
+    return isinstance(value, Axes)
+
+
+def check_common(ax: Any, seed: Any = None) -> None:
+    """Check the axes and the seed for the caption, which most plots take, before a figure is created."""
+    if ax is not None:
+        expect(Kind(_is_axes, "axes of matplotlib's"), NONE, ax=ax)
+    expect(INTEGER, NONE, seed=seed)
+    if seed is not None:
+        units.seed(seed)
+
+
+def axes(ax: Any, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
+    """``ax``, if it is one, or the axes of a new figure."""
+    if ax is not None and not _is_axes(ax):
         raise ParameterTypeError("ax", ax, "axes of matplotlib's, or None")
     return style.axes(ax, size)
 
 
 def words(value: Any, parameter: str) -> str | None:
     """Text, or None."""
-    return None if value is None else text(value, parameter, "text, or None")
+    return None if value is None else units.text(value, parameter, "text, or None")
 
 
 def numbers(values: Any, parameter: str, allowed: str) -> NDArray[np.float64]:

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._checked import checked
+from .._expect import LIST, expect
 from ..errors import ParameterError
+from . import _arguments as given
 from . import _style as style
 from ._text import literal_text
 
@@ -28,7 +29,6 @@ MOST = 200
 
 
 @literal_text
-@checked
 def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot TCP segments between two hosts. Time runs down, and lost segments end in a cross.
 
@@ -53,10 +53,12 @@ def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | Non
     >>> import distlab as dl
     >>> ax = dl.plot.segments(dl.Tcp().run().segments)
     """
+    expect(LIST, segments=segments)
+    given.check_common(ax, seed)
     hosts = sorted({name for it in segments for name in (it.src, it.dst)})
     if len(hosts) != 2 or len(segments) > MOST:
-        given = f"{len(segments)} between {len(hosts)} hosts"
-        raise ParameterError("segments", given, f"1 to {MOST} segments between two hosts")
+        found = f"{len(segments)} between {len(hosts)} hosts"
+        raise ParameterError("segments", found, f"1 to {MOST} segments between two hosts")
     places = _places(segments)
     ax = style.axes(ax, (6.4, 0.6 + 0.34 * max(places.values()) / STEP))
     took = [it.arrived - it.time for it in segments if it.arrived == it.arrived]
@@ -116,7 +118,6 @@ def _places(segments: Sequence[Any]) -> dict[float, float]:
 
 
 @literal_text
-@checked
 def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot the layers that a remote procedure call passes through, over time.
 
@@ -141,6 +142,8 @@ def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
     >>> ax = dl.plot.call_stack(rpc.run().client("ann") and call.stack)
     """
+    expect(LIST, stack=stack)
+    given.check_common(ax, seed)
     ax = style.axes(ax, (6.4, 3.2))
     colours = {"client": style.BLUE, "server": style.ORANGE}
     for place, it in enumerate(stack):

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from .._checked import checked
+from .._expect import FLAG, NONE, TEXT, expect
 from ..errors import ParameterError, ParameterTypeError
 from ..systems.timekeeping import ClockErrors
+from . import _arguments as given
 from . import _style as style
 from ._records import Floats
 from ._text import literal_text
@@ -22,7 +23,6 @@ Scale = Literal["log", "linear"]
 
 
 @literal_text
-@checked
 def clock_error(
     runs: ClockErrors | Mapping[str, ClockErrors],
     ax: Axes | None = None,
@@ -73,6 +73,8 @@ def clock_error(
     >>> ax.get_ylabel(), ax.get_yscale()
     ('largest |C - t|', 'log')
     """
+    expect(FLAG, hardware=hardware, bounds=bounds)
+    given.check_common(ax, seed)
     named = runs if isinstance(runs, Mapping) else {"": runs}
     if not named:
         raise ParameterError("runs", runs, "at least one run")
@@ -98,7 +100,6 @@ def clock_error(
 
 
 @literal_text
-@checked
 def truetime(errors: ClockErrors, ax: Axes | None = None, *, node: str | None = None, seed: int | None = None) -> Axes:
     """Plot the error bound of a TrueTime clock, which is a sawtooth, and its actual error, in milliseconds.
 
@@ -133,6 +134,8 @@ def truetime(errors: ClockErrors, ax: Axes | None = None, *, node: str | None = 
     >>> ax.get_ylabel()
     'ms'
     """
+    expect(TEXT, NONE, node=node)
+    given.check_common(ax, seed)
     if not isinstance(errors, ClockErrors):
         raise ParameterTypeError("errors", errors, "samples from clock_errors")
     name = errors.nodes[-1] if node is None else node

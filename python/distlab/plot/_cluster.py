@@ -7,9 +7,8 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
 
 from .. import units
-from .._checked import checked
+from .._expect import FLAG, MAPPING, NONE, expect, instance_of
 from ..cluster.portrait import LogPortrait, Portrait
-from ..errors import ParameterTypeError
 from . import _arguments as given
 from . import _style as style
 from ._arrows import colours_of
@@ -33,7 +32,6 @@ MOST_NODES = 60
 
 
 @literal_text
-@checked
 def cluster_ring(
     cluster: Cluster, ax: Axes | None = None, *, sent: Mapping[int, float] | None = None, logs: bool = True
 ) -> Axes:
@@ -65,8 +63,12 @@ def cluster_ring(
     >>> _ = raft.run_until(raft.has_leader)
     >>> ax = dl.plot.cluster_ring(raft)
     """
-    if not callable(getattr(cluster, "portrait", None)):
-        raise ParameterTypeError("cluster", cluster, "a cluster")
+    from ..cluster import Cluster  # only this plot needs the simulator
+
+    expect(instance_of(Cluster), cluster=cluster)
+    expect(MAPPING, NONE, sent=sent)
+    expect(FLAG, logs=logs)
+    given.check_common(ax)
     names = cluster._world.names
     faces = {name: cluster.portrait(name) for name in names}
     with_logs = [name for name in cluster.nodes if faces[name].log is not None] if logs else []

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Literal
 import numpy as np
 from numpy.typing import ArrayLike
 
-from .._checked import checked
+from .._expect import MAPPING, NONE, expect
 from ..errors import ParameterError
+from . import _arguments as given
 from . import _style as style
 from ._records import Floats
 from ._text import literal_text
@@ -36,7 +37,6 @@ RAFT_FIGURE_16_TIMEOUT: Mapping[str, Mapping[float, float]] = {
 
 
 @literal_text
-@checked
 def election_figure(
     curves: Mapping[str, ArrayLike],
     ax: Axes | None = None,
@@ -78,6 +78,9 @@ def election_figure(
     >>> ax.get_ylabel()
     'trials with a new leader (%)'
     """
+    expect(MAPPING, curves=curves)
+    expect(MAPPING, NONE, published=published)
+    given.check_common(ax, seed)
     if scale not in ("log", "linear"):
         raise ParameterError("scale", scale, "'log' or 'linear'")
     ax = style.axes(ax, (6.4, 3.6))

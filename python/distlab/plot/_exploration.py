@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._checked import checked
+from .._expect import CALLABLE, INTEGER, NONE, TEXT, expect
 from ..errors import DistlabError, ParameterTypeError
+from . import _arguments as given
 from . import _style as style
 from ._text import literal_text
 
@@ -47,7 +48,6 @@ class TooManyStates(DistlabError, ValueError):
 
 
 @literal_text
-@checked
 def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None) -> Axes:
     """Plot how many new states an exploration found at each depth.
 
@@ -72,6 +72,8 @@ def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None)
     >>> ax.get_xlabel()
     'depth (states)'
     """
+    expect(TEXT, NONE, label=label)
+    given.check_common(ax)
     _made("found", found, "level_distinct", "an Exploration")
     alone = ax is None
     ax = style.axes(ax)
@@ -99,7 +101,6 @@ def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None)
 
 
 @literal_text
-@checked
 def state_graph(
     graph: Any,
     ax: Axes | None = None,
@@ -133,6 +134,9 @@ def state_graph(
     TooManyStates
         If there are more than ``limit`` states.
     """
+    expect(CALLABLE, NONE, text=text, colour=colour)
+    expect(INTEGER, limit=limit)
+    given.check_common(ax)
     _made("graph", graph, "kinds", "a StateGraph: the attribute graph of an Exploration")
     count = len(graph.states)
     if count > limit:
@@ -227,7 +231,6 @@ def _arrows(ax: Axes, place: Any, source: Any, target: Any, colour: str, name: s
 
 
 @literal_text
-@checked
 def behavior(found: Any, ax: Axes | None = None) -> Axes:
     """Plot a behavior (a sequence of states) as a table: a row for each variable, a column for each state.
 
@@ -245,6 +248,7 @@ def behavior(found: Any, ax: Axes | None = None) -> Axes:
     matplotlib.axes.Axes
         ``ax``, or the new one.
     """
+    given.check_common(ax)
     _made("found", found, "lasso", "a Counterexample")
     columns = [_parts(it) for it in found.states]
     names = list(dict.fromkeys(name for column in columns for name in column))

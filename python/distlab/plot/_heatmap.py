@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .._checked import checked
+from .._expect import CALLABLE, LIST, NONE, NUMBER, TEXT, expect
 from ..errors import ParameterError, ParameterTypeError
 from ..units import text
 from . import _arguments as given
@@ -23,7 +23,6 @@ WRITTEN = 200
 
 
 @literal_text
-@checked
 def heatmap(
     x: Sequence[Any],
     y: Sequence[Any],
@@ -80,12 +79,15 @@ def heatmap(
     >>> [it.get_text() for it in ax.texts]
     ['0.99', '0.97', '0.95']
     """
+    expect(LIST, x=x, y=y)
+    expect(TEXT, xlabel=xlabel, ylabel=ylabel, label=label)
+    expect(CALLABLE, NONE, words=words)
+    expect(NUMBER, NONE, low=low, high=high)
+    given.check_common(ax, seed)
     grid = given.numbers(values, "values", "an array of numbers")
     columns, rows = _settings(x, "x"), _settings(y, "y")
     for name, it in (("xlabel", xlabel), ("ylabel", ylabel), ("label", label)):
         text(it, name, "text")
-    if words is not None and not callable(words):
-        raise ParameterTypeError("words", words, "a callable, or None")
     if grid.shape != (len(rows), len(columns)):
         raise ParameterError("values", grid.shape, f"the shape ({len(rows)}, {len(columns)}) of y and x")
     known = grid[np.isfinite(grid)]

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._checked import checked
+from .._expect import LIST, MAPPING, NONE, expect, instance_of
+from ..checkers.history import History, Operation
+from ..checkers.verdict import Classification, Verdict
 from ..errors import ParameterError
+from . import _arguments as given
 from . import _style as style
 from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.text import Text
-
-    from ..checkers.history import History, Operation
-    from ..checkers.verdict import Classification, Verdict
 
 LIMIT = 400
 """How many operations a picture shows before it asks for a window."""
@@ -45,7 +45,6 @@ _EDGE = {
 
 
 @literal_text
-@checked
 def history_intervals(
     history: History,
     ax: Axes | None = None,
@@ -95,6 +94,11 @@ def history_intervals(
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['C1', 'C2']
     """
+    expect(instance_of(History), history=history)
+    expect(MAPPING, NONE, points=points, numbers=numbers, names=names)
+    expect(LIST, stuck=stuck)
+    expect(LIST, NONE, window=window)
+    given.check_common(ax)
     column = history.columns
     begin = np.asarray(column["invoked"], dtype=np.float64)
     end = np.asarray(column["completed"], dtype=np.float64)
@@ -208,7 +212,6 @@ def _label(ax: Axes, text: str, lane: int, span: tuple[float, float], stuck: boo
 
 
 @literal_text
-@checked
 def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     """Plot the evidence for a verdict.
 
@@ -235,6 +238,8 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     >>> ax.get_title(loc="left")
     'linearizable holds'
     """
+    expect(instance_of(Verdict), verdict=verdict)
+    given.check_common(ax)
     if verdict.edges and any(verdict.history[a].kind == "txn" for a, *_ in verdict.edges):
         return transaction_cycle(verdict, ax)
     if verdict.ok is False:
@@ -315,7 +320,6 @@ def _points(history: History, order: Sequence[int]) -> dict[int, float]:
 
 
 @literal_text
-@checked
 def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     """Plot the cycle of transactions that a verdict found: which must come before which, and why.
 
@@ -344,6 +348,8 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     >>> len(verdict.cycle)
     2
     """
+    expect(instance_of(Verdict), verdict=verdict)
+    given.check_common(ax)
     if not verdict.edges:
         raise ParameterError("verdict", verdict, "a verdict with a cycle")
     shown, rows = _evidence(verdict)
@@ -423,7 +429,6 @@ _PLACES = {
 
 
 @literal_text
-@checked
 def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
     """Plot which consistency models hold (green) and which fail (red). Each is below the models that imply it.
 
@@ -446,6 +451,8 @@ def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
     >>> import distlab as dl
     >>> ax = dl.History.parse("C1: W(x,1) | C2: R(x,1)").classify().plot()
     """
+    expect(instance_of(Classification), classification=classification)
+    given.check_common(ax)
     rows = max((_PLACES[model][1] for model in classification), default=1)
     ax = style.axes(ax, (7.2, 0.9 + 0.55 * rows))
     for model, weaker in classification.implies.items():

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._checked import checked
+from .._expect import MAPPING, NONE, expect
 from ..errors import ParameterError, ParameterTypeError
+from . import _arguments as given
 from . import _style as style
 from ._text import literal_text
 
@@ -23,7 +24,6 @@ PANELS = ("input", "shuffle", "output")
 
 
 @literal_text
-@checked
 def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot which machine ran which tasks of a MapReduce job when.
 
@@ -54,6 +54,7 @@ def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) ->
     >>> ax.get_xlabel()
     'simulated time (s)'
     """
+    given.check_common(ax, seed)
     found = getattr(tasks, "tasks", tasks)
     if not isinstance(found, Mapping) or "node" not in found:
         raise ParameterTypeError("tasks", tasks, "the tasks of a job")
@@ -117,7 +118,6 @@ def _running(ax: Axes, tasks: Mapping[str, Any], ends: Any) -> None:
 
 
 @literal_text
-@checked
 def job_rates(
     rates: Any,
     ax: Axes | None = None,
@@ -152,6 +152,8 @@ def job_rates(
     True
     >>> ax = dl.plot.job_rates(job)
     """
+    expect(MAPPING, NONE, beside=beside)
+    given.check_common(ax, seed)
     found = rates.rates() if callable(getattr(rates, "rates", None)) else rates
     if not isinstance(found, Mapping) or "shuffle" not in found:
         raise ParameterTypeError("rates", rates, "the rates of a job")

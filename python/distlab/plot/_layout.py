@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from .._checked import checked
+from .._expect import LIST, NONE, expect
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
@@ -22,7 +22,6 @@ CROWD = 180
 
 
 @literal_text
-@checked
 def chunk_layout(
     gfs: Any,
     ax: Axes | None = None,
@@ -60,6 +59,8 @@ def chunk_layout(
     >>> [it.get_text() for it in ax.get_yticklabels()]
     ['/in 0', '/in 1', '/in 2', '/in 3']
     """
+    expect(LIST, NONE, paths=paths)
+    given.check_common(ax, seed)
     if not callable(getattr(gfs, "chunks", None)):
         raise ParameterTypeError("gfs", gfs, "a distlab.Gfs")
     files = gfs.files if paths is None else list(paths)

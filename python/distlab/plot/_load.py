@@ -10,9 +10,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._checked import checked
+from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
 from ..checkers.records import Latency
-from ..errors import ParameterError, ParameterTypeError
+from ..errors import ParameterError
 from . import _arguments as given
 from . import _style as style
 from ._records import FAIL, INFO, OK, FaultInterval, Floats, Load
@@ -31,7 +31,6 @@ MOST_BINS = 1_000_000
 
 
 @literal_text
-@checked
 def latency_cdf(
     load: Any,
     ax: Axes | None = None,
@@ -75,6 +74,8 @@ def latency_cdf(
     >>> ax.get_xlabel()
     'latency'
     """
+    expect(LIST, quantiles=quantiles)
+    given.check_common(ax, seed)
     columns = Load.of(load)
     units.choice(scale, "scale", ("linear", "logit"))
     if by not in (None, "kind"):
@@ -123,7 +124,6 @@ def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequen
 
 
 @literal_text
-@checked
 def latency_steps(
     groups: Mapping[str, Any],
     ax: Axes | None = None,
@@ -164,8 +164,9 @@ def latency_steps(
     >>> [it.get_text() for it in ax.get_legend().get_texts()]
     ['3 servers: p50 11 ms', '5 servers: p50 13.5 ms, 1 without answer']
     """
-    if not isinstance(groups, Mapping):
-        raise ParameterTypeError("groups", groups, "a mapping of names to latencies")
+    expect(MAPPING, groups=groups)
+    expect(NUMBER, NONE, quantile=quantile)
+    given.check_common(ax, seed)
     if not groups:
         raise ParameterError("groups", groups, "at least one group")
     if quantile is not None:
@@ -213,7 +214,6 @@ def _thin(count: int) -> NDArray[np.int64]:
 
 
 @literal_text
-@checked
 def latency_series(
     load: Any,
     ax: Axes | None = None,
@@ -256,6 +256,8 @@ def latency_series(
     >>> ax.get_ylabel()
     'latency'
     """
+    expect(INTEGER, bins=bins)
+    given.check_common(ax, seed)
     columns = Load.of(load)
     if draw not in ("auto", "points", "quantiles"):
         raise ParameterError("draw", draw, "'auto', 'points' or 'quantiles'")
@@ -312,7 +314,6 @@ def _without_success(ax: Axes, load: Load) -> None:
 
 
 @literal_text
-@checked
 def throughput(
     load: Any,
     ax: Axes | None = None,
@@ -350,6 +351,8 @@ def throughput(
     >>> dl.plot.throughput(load, bin_width=0.5).get_ylabel()
     'operations / s'
     """
+    expect(NUMBER, NONE, bin_width=bin_width)
+    given.check_common(ax, seed)
     columns = Load.of(load)
     if bin_width is not None and not (math.isfinite(bin_width) and bin_width > 0):
         raise ParameterError("bin_width", bin_width, "a positive number of seconds")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .. import units
-from .._checked import checked
+from .._expect import FLAG, INTEGER, NONE, expect
 from ..cluster.portrait import LogPortrait
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
@@ -24,7 +24,6 @@ MOST = 400
 
 
 @literal_text
-@checked
 def logs(
     source: Any,
     ax: Axes | None = None,
@@ -72,6 +71,9 @@ def logs(
     >>> [it.get_text() for it in ax.get_yticklabels()]
     ['leader', '(a)']
     """
+    expect(INTEGER, NONE, first=first, last=last)
+    expect(FLAG, words=words)
+    given.check_common(ax, seed)
     found = _logs_of(source)
     end = max(it.last for it in found.values()) if last is None else units.count(last, "last")
     begin = max(1, end - MOST + 1) if first is None else units.count(first, "first")

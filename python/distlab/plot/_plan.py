@@ -6,10 +6,11 @@ import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import LIST, expect
 from ..cluster.plan import Plan, named
 from ..units import Duration, seconds
+from . import _arguments as given
 from . import _style as style
 from ._text import literal_text
 
@@ -29,7 +30,6 @@ COLOURS = {
 
 
 @literal_text
-@checked
 def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | None = None) -> Axes:
     """Plot a fault plan over time: a lane for each node, and one for faults that affect several nodes.
 
@@ -55,6 +55,8 @@ def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | Non
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['n0', 'n1', 'n2', 'network']
     """
+    expect(LIST, faults=faults)
+    given.check_common(ax)
     strikes = Plan(faults).strikes
     last = max((at for begin, end, _ in strikes for at in (begin, end) if math.isfinite(at)), default=1.0)
     end = 1.03 * last if until is None else seconds(nanoseconds(until, "until"))

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._checked import checked
+from .._expect import LIST, NUMBER, expect
 from .._saved import savable
 from ..checkers.records import Latency
 from ..errors import ParameterError, ParameterTypeError
@@ -169,7 +169,6 @@ _BEGINS = ("partition", "isolate", "cut")
 _ENDS = ("heal", "mend")
 
 
-@checked
 def fault_intervals(trace: Any, until: float = math.inf) -> list[FaultInterval]:
     """List the faults in a trace, and when each began and ended.
 
@@ -193,6 +192,7 @@ def fault_intervals(trace: Any, until: float = math.inf) -> list[FaultInterval]:
     >>> dl.plot.fault_intervals(rows)
     [FaultInterval(start=1.0, end=3.0, label='n0 crashed')]
     """
+    expect(NUMBER, until=until)
     rows = Trace.of(trace)
     of_nodes: list[tuple[float, float, str, str]] = []
     of_all: list[FaultInterval] = []
@@ -245,7 +245,6 @@ LEADERSHIP = ("follower", "candidate", "leader")
 """The roles of Raft."""
 
 
-@checked
 def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any]:
     """List when each node changed its role, from a trace.
 
@@ -272,6 +271,7 @@ def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any
     >>> dl.plot.role_changes(rows)["role"].tolist()
     ['leader', 'down']
     """
+    expect(LIST, roles=roles)
     rows, known = Trace.of(trace), tuple(roles)
     times: list[float] = []
     nodes: list[int] = []

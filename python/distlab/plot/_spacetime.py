@@ -11,9 +11,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._checked import checked
+from .._expect import INTEGER, LIST, NONE, TEXT, expect
 from ..checkers import records
 from ..errors import DistlabError, ParameterError, ParameterTypeError
+from . import _arguments as given
 from . import _style as style
 from ._arrows import DENSE, Messages, colours_of, draw_messages, lines_of, messages_of
 from ._causality import chain_of, cuts_of, event_of, order_of
@@ -72,7 +73,6 @@ class TooManyArrows(DistlabError, ValueError):
 
 
 @literal_text
-@checked
 def spacetime(
     trace: Any,
     window: tuple[float, float] | None = None,
@@ -158,6 +158,12 @@ def spacetime(
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['a', 'b']
     """
+    expect(LIST, NONE, window=window, nodes=nodes, labels=labels, notes=notes)
+    expect(LIST, kinds=kinds)
+    expect(TEXT, axis=axis)
+    expect(INTEGER, NONE, cone=cone)
+    expect(INTEGER, limit=limit)
+    given.check_common(ax, seed)
     rows, order = Trace.of(trace), None
     limit = _limit(limit)
     units.choice(axis, "axis", ("time", "order"))
@@ -168,9 +174,9 @@ def spacetime(
     begin, end = _window(rows, window)
     lanes = _lanes(rows, nodes)
     _check_names("kinds", kinds, MARKS)
-    for parameter, given in (("labels", labels), ("notes", notes)):
-        if given is not None:
-            _check_names(parameter, given, sorted(set(rows.label.tolist())))
+    for parameter, chosen in (("labels", labels), ("notes", notes)):
+        if chosen is not None:
+            _check_names(parameter, chosen, sorted(set(rows.label.tolist())))
     messages = messages_of(rows, begin, end, lanes, labels)
     if len(messages.sent) > limit:
         raise TooManyArrows(len(messages.sent), limit)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from .._checked import checked
+from .._expect import MAPPING, NONE, TEXT, expect
 from ..errors import ParameterTypeError
 from . import _arguments as given
 from . import _style as style
@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
 
 @literal_text
-@checked
 def speed_up(
     found: Any,
     ax: Axes | None = None,
@@ -52,6 +51,9 @@ def speed_up(
     >>> dl.plot.speed_up(found).get_ylabel()
     'times as fast as on one machine'
     """
+    expect(TEXT, NONE, label=label)
+    expect(MAPPING, NONE, published=published)
+    given.check_common(ax, seed)
     if not hasattr(found, "speed_ups"):
         raise ParameterTypeError("found", found, "what distlab.dsm.speed_up returned")
     is_new = ax is None or not ax.lines

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .._checked import checked
+from .._expect import NONE, TEXT, expect, instance_of
 from ..errors import ParameterError
+from . import _arguments as given
 from . import _style as style
 from ._heatmap import heatmap
 from ._text import legend, literal_text
@@ -23,7 +24,6 @@ SPREAD = (10, 90)
 
 
 @literal_text
-@checked
 def sweep(
     found: Sweep,
     x: str,
@@ -72,6 +72,12 @@ def sweep(
     >>> ax = found.plot(x="servers", by="timeout")
     >>> ax = found.plot(x="timeout", y="servers")
     """
+    from ..experiments import Sweep  # only this plot needs the experiments
+
+    expect(instance_of(Sweep), found=found)
+    expect(TEXT, x=x)
+    expect(TEXT, NONE, y=y, by=by, value=value)
+    given.check_common(ax)
     _one_of(x, "x", found.grid)
     if y is not None and y in found.grid:
         return _surface(found, x, y, _one_of(value or found.results[0], "value", found.results), ax, options)

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .._checked import checked
+from .._expect import LIST, NONE, NUMBER, expect
 from ..errors import ParameterError
+from . import _arguments as given
 from . import _style as style
 from ._records import LEADERSHIP, FaultInterval, column, columns_of, role_changes
 from ._text import legend, literal_text
@@ -35,7 +36,6 @@ THINNEST = 1.0
 
 
 @literal_text
-@checked
 def timeline(
     columns: Any,
     ax: Axes | None = None,
@@ -77,6 +77,9 @@ def timeline(
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['n0', 'n1']
     """
+    expect(LIST, faults=faults)
+    expect(NUMBER, NONE, until=until)
+    given.check_common(ax, seed)
     now = getattr(columns, "now", None)
     columns = columns_of(_changes(columns), "columns")
     time = np.asarray(column(columns, "time"), dtype=np.float64)

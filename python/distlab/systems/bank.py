@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Unpack
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import INTEGER, NONE, NUMBER, TEXT, expect
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
@@ -115,7 +115,6 @@ class Bank(Cluster):
         call = {"bank": {"transfer": {"to": self._known(dst), "amount": amount}}}
         return self.call(self._known(src), call)
 
-    @checked
     def workload(
         self,
         *,
@@ -144,6 +143,9 @@ class Bank(Cluster):
         >>> bank.run().total, load.counts()["ok"]
         (300, 50)
         """
+        expect(NUMBER, NONE, rate=rate)
+        expect(TEXT, arrivals=arrivals)
+        expect(INTEGER, NONE, limit=limit)
         names, begin = self.nodes, self.now if start is None else start
         wait, keys = pause(think, rate, limit), 10 * len(names)
         return self.load(Workload(names, rate, arrivals, wait, keys, start=begin, until=until, limit=limit))

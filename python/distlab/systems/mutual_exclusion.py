@@ -8,8 +8,8 @@ from typing import Any, ClassVar, Literal, Unpack
 import numpy as np
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import INTEGER, LIST, NONE, NUMBER, TEXT, expect
 from ..clocks import Lamport
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
@@ -161,7 +161,6 @@ class MutualExclusion(Cluster):
         """The nodes inside the critical section: at most one, if the algorithm is correct."""
         return [name for name, phase in self.phases().items() if phase == "inside"]
 
-    @checked
     def workload(
         self,
         nodes: Sequence[str] | None = None,
@@ -192,6 +191,10 @@ class MutualExclusion(Cluster):
         >>> cluster.run_for("10s").metrics["sent"], load.counts()["ok"]
         (600, 100)
         """
+        expect(LIST, NONE, nodes=nodes)
+        expect(NUMBER, NONE, rate=rate)
+        expect(TEXT, arrivals=arrivals)
+        expect(INTEGER, NONE, limit=limit)
         names = self.nodes if nodes is None else [self._known(name) for name in nodes]
         begin = self.now if start is None else start
         with units.called("nodes", "clients"):

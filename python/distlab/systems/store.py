@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .. import units
-from .._checked import checked
 from .._core import decode, machine_class, state_machine
+from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
 from ..cluster.workload import Commands, Keys, Load, Workload, for_machine
@@ -165,7 +165,6 @@ class ClientCluster(Cluster):
         return {"config": self._client_config}
 
     @journaled
-    @checked
     def workload(
         self,
         clients: int | Sequence[str] = 1,
@@ -220,6 +219,12 @@ class ClientCluster(Cluster):
         >>> load.counts()
         {'ok': 1000, 'fail': 0, 'info': 0}
         """
+        expect(INTEGER, LIST, clients=clients)
+        expect(NUMBER, NONE, rate=rate)
+        expect(TEXT, arrivals=arrivals)
+        expect(NUMBER, reads=reads)
+        expect(TEXT, MAPPING, NONE, mix=mix)
+        expect(INTEGER, NONE, limit=limit)
         most = min(MOST_NODES, MOST_PAIRS // max(len(self._servers), 1))
         names = self._client_nodes(limited_names(clients, "clients", most, "c"))
         begin = self.now if start is None else start

@@ -11,8 +11,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._checked import checked
 from .._core import nanoseconds
+from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
 from .._saved import savable
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
@@ -371,7 +371,6 @@ class Transactions(Cluster):
             self._join(dict.fromkeys(new, client))
 
     @journaled
-    @checked
     def workload(
         self,
         clients: int | Sequence[str] = 1,
@@ -410,6 +409,12 @@ class Transactions(Cluster):
         >>> load.counts()["ok"], sum(bank.values().values())
         (200, 0)
         """
+        expect(INTEGER, LIST, clients=clients, width=width)
+        expect(NUMBER, NONE, rate=rate)
+        expect(TEXT, arrivals=arrivals)
+        expect(NUMBER, reads=reads)
+        expect(TEXT, MAPPING, NONE, mix=mix)
+        expect(INTEGER, NONE, limit=limit)
         check_width(width)
         names = client_names(clients, len(self._servers) + KEY_ENTRIES * len(self._config["placement"]))
         self._add_clients(names)

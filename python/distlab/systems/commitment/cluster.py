@@ -9,8 +9,8 @@ from typing import Any, ClassVar, Unpack
 import numpy as np
 
 from ... import units
-from ..._checked import checked
 from ..._core import nanoseconds
+from ..._expect import INTEGER, LIST, expect
 from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
 from ...cluster.network import Disk, Network
@@ -498,7 +498,6 @@ class AtomicCommit(Cluster):
         return float(protocol / ended) if ended else float("nan")
 
     @classmethod
-    @checked
     def blocking_windows(
         cls,
         down: Iterable[Duration],
@@ -539,6 +538,8 @@ class AtomicCommit(Cluster):
         >>> dl.ThreePhaseCommit.blocking_windows(["1s", "5s", "20s"])["window"].round(3).tolist()
         [0.405, 0.405, 0.405]
         """
+        expect(LIST, down=down)
+        expect(INTEGER, participants=participants)
         times = [nanoseconds(it, "down") for it in down]
         delay = units.seconds(units.positive(latency, "latency"))
         facade: Any = cls

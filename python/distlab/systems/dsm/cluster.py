@@ -15,8 +15,8 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from ... import units
-from ..._checked import checked
 from ..._core import Content, World, nanoseconds
+from ..._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.journal import journaled
@@ -467,7 +467,6 @@ class Dsm(Cluster):
         return None
 
     @journaled
-    @checked
     def workload(
         self,
         machines: Sequence[str] | None = None,
@@ -511,6 +510,12 @@ class Dsm(Cluster):
         >>> load.counts()["ok"], dsm.history.check("linearizable").ok
         (200, True)
         """
+        expect(LIST, NONE, machines=machines, variables=variables)
+        expect(NUMBER, NONE, rate=rate)
+        expect(TEXT, arrivals=arrivals)
+        expect(NUMBER, reads=reads)
+        expect(INTEGER, NONE, limit=limit)
+        expect(FLAG, locked=locked)
         names = self.nodes if machines is None else [self._known(name) for name in machines]
         chosen = [*self._places] if variables is None else [self._variable(it) for it in variables]
         if not chosen and not (locked and variables is None):
@@ -781,7 +786,6 @@ def _placed(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
     return list(pages), {name: at for at, name in names.items()}
 
 
-@checked
 def speed_up(
     program: str | Callable[..., Any],
     *arguments: Any,
@@ -817,6 +821,9 @@ def speed_up(
     >>> 3.5 < found[4] < 4
     True
     """
+    expect(TEXT, CALLABLE, program=program)
+    expect(LIST, machines=machines)
+    expect(MAPPING, NONE, sizes=sizes)
     options = {"costs": costs, **options}
     return speed.measure(Dsm, program, arguments, machines, timeout, sizes or {}, options)
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from ... import _core, units
-from ..._checked import checked
+from ..._expect import FLAG, LIST, MAPPING, expect
 from ..._saved import Savable
 from ...errors import ParameterError, ParameterTypeError
 
@@ -216,7 +216,6 @@ class Membership(Savable):
         """Return the result of an election, as :func:`vote_result` does."""
         return vote_result(self.voters, votes, self.outgoing)
 
-    @checked
     def simple(self, changes: Mapping[Any, str] | Iterable[tuple[Any, str]]) -> Membership:
         """Return the configuration after changes that add or remove at most one voter.
 
@@ -236,9 +235,9 @@ class Membership(Savable):
         >>> print(dl.Membership(["a", "b"]).simple({"c": "voter"}))
         voters=(a b c)
         """
+        expect(MAPPING, LIST, changes=changes)
         return self._changed("simple", changes)
 
-    @checked
     def enter_joint(
         self, changes: Mapping[Any, str] | Iterable[tuple[Any, str]], *, auto_leave: bool = False
     ) -> Membership:
@@ -262,6 +261,8 @@ class Membership(Savable):
         >>> print(dl.Membership([1, 2]).enter_joint({3: "voter", 1: "learner"}, auto_leave=True))
         voters=(2 3)&&(1 2) learners_next=(1) autoleave
         """
+        expect(MAPPING, LIST, changes=changes)
+        expect(FLAG, auto_leave=auto_leave)
         auto = units.flag(auto_leave, "auto_leave")
         return self._changed("enter_joint_auto" if auto else "enter_joint", changes)
 

@@ -10,8 +10,8 @@ from typing import Any, ClassVar, NamedTuple, Unpack
 import numpy as np
 
 from ... import units
-from ..._checked import checked
 from ..._core import nanoseconds
+from ..._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
 from ..._saved import savable
 from ...checkers.history import History
 from ...cluster import Cluster, Op
@@ -629,7 +629,6 @@ class Spanner(Cluster):
         return aborted(self.metrics["notes"])
 
     @journaled
-    @checked
     def workload(
         self,
         clients: int | Sequence[str] = 1,
@@ -667,6 +666,12 @@ class Spanner(Cluster):
         >>> load.counts()["ok"], bank.history.check("strict-serializable").ok
         (200, True)
         """
+        expect(INTEGER, LIST, clients=clients, width=width)
+        expect(NUMBER, NONE, rate=rate)
+        expect(TEXT, arrivals=arrivals)
+        expect(NUMBER, reads=reads)
+        expect(TEXT, MAPPING, NONE, mix=mix)
+        expect(INTEGER, NONE, limit=limit)
         check_width(width)
         entries = _entries(len(self._groups), len(self._config["groups"][0]), len(self._servers))
         names = client_names(clients, entries + KEY_ENTRIES * len(self._config["ranges"]))

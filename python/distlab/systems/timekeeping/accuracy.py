@@ -10,8 +10,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._checked import checked
 from ..._core import nanoseconds
+from ..._expect import FLAG, LIST, NONE, expect, instance_of
 from ..._saved import Savable, savable
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
@@ -142,9 +142,9 @@ class ClockErrors(Savable):
         columns = {name: getattr(self, name)[:, at] for name in ("error", "hardware", "bound", "up")}
         return {"time": self.time, **columns}
 
-    @checked
     def spread(self, *, hardware: bool = False) -> Floats:
         """Return for each sample the largest difference ``|Ci - Cj|`` between nodes that are up; nan if none is."""
+        expect(FLAG, hardware=hardware)
         clocks = np.where(self.up, self.hardware if hardware else self.error, np.nan)
         known = self.up.any(axis=1)
         spread = np.full(len(self.time), np.nan)
@@ -160,7 +160,6 @@ class ClockErrors(Savable):
         return f"<ClockErrors of {len(self.nodes)} clocks, {len(self.time)} samples {span}>"
 
 
-@checked
 def clock_errors(
     cluster: Cluster, duration: Duration, every: Duration, nodes: Sequence[str] | None = None
 ) -> ClockErrors:
@@ -199,8 +198,8 @@ def clock_errors(
     >>> dl.clock_errors(cluster, "100s", every="50s").error[:, 0].tolist()
     [0.0, 0.0025, 0.005]
     """
-    if not isinstance(cluster, Cluster):
-        raise ParameterTypeError("cluster", cluster, "a Cluster")
+    expect(instance_of(Cluster), cluster=cluster)
+    expect(LIST, NONE, nodes=nodes)
     step, length = units.positive(every, "every"), nanoseconds(duration, "duration")
     chosen = cluster._world.names if nodes is None else [cluster._known(node) for node in nodes]
     if not chosen:

@@ -7,8 +7,8 @@ from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from ... import units
-from ..._checked import checked
 from ..._core import nanoseconds
+from ..._expect import INTEGER, LIST, NONE, NUMBER, TEXT, expect
 from ...clocks import Interval
 from ...cluster import Op
 from ...cluster.network import Network
@@ -236,7 +236,6 @@ class TrueTime(ClockCluster):
         """
         return WaitOp(self, self.call(self._known(node), {"truetime": "commit"}).number)
 
-    @checked
     def workload(
         self,
         nodes: Sequence[str] | None = None,
@@ -268,6 +267,10 @@ class TrueTime(ClockCluster):
         >>> tt.run_for("5s").now, load.counts()["ok"]
         (7.0, 100)
         """
+        expect(LIST, NONE, nodes=nodes)
+        expect(NUMBER, NONE, rate=rate)
+        expect(TEXT, arrivals=arrivals)
+        expect(INTEGER, NONE, limit=limit)
         names = self.daemons if nodes is None else [self._known(name) for name in nodes]
         begin = self.now if start is None else start
         think = pause(think, rate, limit)
