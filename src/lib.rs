@@ -1,22 +1,41 @@
-//! A laboratory for distributed systems: every protocol runs on one deterministic simulator, can be
-//! broken on purpose, checked, drawn and measured.
+//! A laboratory for distributed systems: every protocol runs on one deterministic simulator, with fault
+//! injection, consistency checking and model checking.
 //!
-//! Floors, lowest first; a module may `use` only the floors below it:
+//! This crate re-exports the crates of the workspace. Each depends only on earlier ones in this list:
 //!
-//! 1. [`sim`]: what a protocol is, and the world that runs it;
-//!    [`machines`]: values and machines that need no world (state machines of replicated stores, …);
-//! 2. [`protocols`]: one folder each, and the registry that makes them one union;
-//!    [`check`]: what judges a run (histories against consistency models) and all runs (exploration);
-//! 3. `py` (feature `python`): Python's view; nothing imports it.
-pub mod check;
-#[cfg(feature = "python")]
-mod py;
-
-pub use distlab_machines as machines;
+//! - [`data`]: the format of saved files, and fast-compiling derives of serde's traits;
+//! - [`sim`]: the protocol interface and the simulator;
+//! - [`components`]: stores, locks, clocks and other parts that protocols share;
+//! - [`memory`], [`hashing`], [`go`]: virtual memory, consistent hashing, and goroutines;
+//! - [`protocols`]: the built-in protocols and their union;
+//! - [`check`]: consistency checking, model checking, causality and fault plans.
+//!
+//! With the feature `python` it is also the native module of the Python package.
+pub use distlab_check as check;
+pub use distlab_components as components;
+pub use distlab_data as data;
+pub use distlab_go as go;
+pub use distlab_hashing as hashing;
+pub use distlab_memory as memory;
 pub use distlab_protocols as protocols;
 pub use distlab_sim as sim;
 
-/// The examples of the manual are tests.
+/// The earlier path of [`components`], [`hashing`] and [`memory`].
+pub mod machines {
+    pub use distlab_components::*;
+    pub use distlab_hashing as hashing;
+    pub use distlab_memory as memory;
+}
+
+#[cfg(feature = "python")]
+#[pyo3::pymodule(name = "_core")]
+fn core_module(module: &pyo3::Bound<'_, pyo3::types::PyModule>) -> pyo3::PyResult<()> {
+    distlab_py_convert::register(module)?;
+    distlab_py_tools::register(module)?;
+    distlab_py_cluster::register(module)
+}
+
+/// Runs the examples of the manual as tests.
 #[cfg(doctest)]
 #[doc = include_str!("../docs/protocols.md")]
 pub struct Manual;

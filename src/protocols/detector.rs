@@ -30,11 +30,10 @@
 //! ```
 use std::collections::VecDeque;
 
+use distlab_components::arrivals::Arrivals;
+use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::arrivals::Arrivals;
-use crate::machines::configuration::Member;
-use crate::sim::{Cx, NodeId, Protocol, Reading, SortedMap, SortedSet, Span, Time};
+use distlab_sim::{Cx, NodeId, Protocol, Reading, SortedMap, SortedSet, Span, Time};
 
 /// How many beats may wait for an answer: older ones would give no lease any more.
 const MOST_BEATS: usize = 16;

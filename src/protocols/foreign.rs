@@ -5,8 +5,7 @@
 use std::sync::{Arc, OnceLock};
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{NodeId, Time, Value};
+use distlab_sim::{NodeId, Time, Value};
 
 /// Where a program runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

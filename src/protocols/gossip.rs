@@ -18,8 +18,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Cx, Data, NodeId, Protocol, SortedMap, SortedSet, Span, Time};
+use distlab_sim::{Cx, Data, NodeId, Protocol, SortedMap, SortedSet, Span, Time};
 
 /// What is known, by topic.
 pub type Facts<K, V> = Arc<SortedMap<K, V>>;
@@ -255,8 +254,9 @@ impl<K: Data, V: Data> Protocol for Node<K, V> {
 
 #[cfg(test)]
 mod tests {
+    use distlab_sim::{Config, Distribution, Network, World};
+
     use super::*;
-    use crate::sim::{Config, Distribution, Network, World};
 
     const SECOND: Time = 1_000_000_000;
 

@@ -137,8 +137,9 @@ impl<T: Clone + Serialize> Serialize for Chunked<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     proptest! {
         /// Whatever is done to it, it is the list that `Vec` would be, and equal lists are equal.

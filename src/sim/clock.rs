@@ -123,9 +123,10 @@ impl Wander {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::super::rng::{Purpose, Rng};
     use super::*;
-    use proptest::prelude::*;
 
     #[test]
     fn a_walk_stays_within_its_range_and_finds_back_into_it() {

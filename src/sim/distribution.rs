@@ -252,7 +252,7 @@ mod tests {
 
     use super::Distribution::*;
     use super::*;
-    use crate::sim::rng::{Purpose, Rng};
+    use crate::rng::{Purpose, Rng};
 
     const MS: Time = 1_000_000;
     const DRAWS: usize = 40_000;

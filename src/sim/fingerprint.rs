@@ -115,8 +115,9 @@ impl Hasher for Both {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::collections::BTreeSet;
+
+    use super::*;
 
     #[test]
     fn is_the_same_everywhere() {

@@ -148,8 +148,9 @@ impl ser::SerializeTuple for Namer {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde::Serialize;
+
+    use super::*;
 
     #[derive(Serialize)]
     struct Body(u8, u8);

@@ -10,7 +10,7 @@ use super::pairs::{Marks, Pairs};
 use super::passing::{Passing, takes};
 use super::protocol::{NodeId, Time};
 use super::rng::{Probability, Purpose, Rng};
-use crate::sim::SortedMap;
+use crate::SortedMap;
 
 /// What becomes of one message, if somebody says so beforehand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -302,7 +302,7 @@ impl Links {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::Distribution;
+    use crate::Distribution;
 
     fn links(network: Network) -> Links {
         Links::new(network, 7)

@@ -157,9 +157,11 @@ impl Marks {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use proptest::prelude::*;
     use std::collections::{BTreeMap, BTreeSet};
+
+    use proptest::prelude::*;
+
+    use super::*;
 
     proptest! {
         /// Against the obvious: an ordered map and an ordered set.

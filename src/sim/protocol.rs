@@ -190,7 +190,7 @@ pub trait Protocol: Data {
     /// [`Cx::boots`] counts them.
     fn on_down(&mut self, _cx: &mut Cx<'_, Self>, _node: NodeId, _incarnation: u32) {}
 
-    /// State or disk was changed from outside ([`World::edit`](crate::sim::World::edit)): what follows from them is to
+    /// State or disk was changed from outside ([`World::edit`](crate::World::edit)): what follows from them is to
     /// be made so.
     fn edited(&mut self, _disk: &Self::Disk) {}
 

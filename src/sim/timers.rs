@@ -258,8 +258,9 @@ impl<T> Slot<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     #[test]
     fn pushing_a_timer_back_needs_no_new_entry() {
@@ -286,7 +287,7 @@ mod tests {
         #[test]
         fn fires_what_a_plain_map_would(names in 1u8..60, script in prop::collection::vec((0u8..60, prop::option::of(0u64..20)), 1..300)) {
             use std::collections::BTreeMap;
-            let (mut timers, mut queue, mut plain) = (Timers::default(), crate::sim::queue::Queue::default(), BTreeMap::new());
+            let (mut timers, mut queue, mut plain) = (Timers::default(), crate::queue::Queue::default(), BTreeMap::new());
             for (now, (name, ahead)) in (0u64..).zip(script) {
                 let name = name % names;
                 while queue.next_at().is_some_and(|at| at <= now) {

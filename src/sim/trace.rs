@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::{Label, NodeId, Time};
-use crate::sim::SortedMap;
+use crate::SortedMap;
 
 /// How much to keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

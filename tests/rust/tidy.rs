@@ -7,17 +7,17 @@ use std::path::Path;
 const LONGEST_FILE: usize = 1_000;
 const LONGEST_FUNCTION: usize = 70;
 
-/// The crates of the house, a floor a line, lowest first. A crate knows only those of lower floors; tests may know all.
-const FLOORS: [&[&str]; 9] = [
+/// The layers of crates, lowest first. A crate depends only on lower layers; its tests may depend on any.
+const LAYERS: [&[&str]; 9] = [
     &["derive"],
     &["data"],
     &["sim"],
-    &["machines", "scheduler"],
-    &["protocols", "golang", "causality", "consistency", "explore", "plans"],
-    &["interleavings"],
-    &["py-border"],
+    &["components", "hashing", "go"],
+    &["memory", "protocols", "check"],
+    &["py-convert"],
     &["py-tools", "py-cluster"],
-    &["distlab", "union-tests"],
+    &["distlab"],
+    &["union-tests"],
 ];
 
 /// The modules and folders of the Python package by the same rule; in one folder all may know each other.
@@ -89,7 +89,7 @@ fn floors(file: &File) -> Vec<String> {
     let own = name.split('"').next().unwrap_or_default();
     let floor = |name: &str| {
         let short = name.strip_prefix("distlab-").unwrap_or(name);
-        FLOORS.iter().position(|floor| floor.contains(&short))
+        LAYERS.iter().position(|floor| floor.contains(&short))
     };
     let Some(own_floor) = floor(own) else { return vec![file.complaint(0, "a crate on no floor")] };
     let mut section = "";
@@ -509,7 +509,7 @@ fn protocols(files: &[File]) -> Vec<String> {
     let inside = files.iter().filter_map(|file| file.path.strip_prefix("src/protocols/"));
     let mut names: Vec<String> =
         inside.filter_map(|path| path.split(['/', '.']).next()).map(str::to_owned).collect();
-    names.retain(|name| name != "mod" && name != "Cargo");
+    names.retain(|name| name != "lib" && name != "Cargo");
     names.dedup();
     names
 }
@@ -522,7 +522,7 @@ fn the_repository_is_tidy() {
     assert!(files.iter().any(|file| file.path == "tests/rust/tidy.rs"), "the rules look in the wrong place");
     let mut complaints: Vec<String> =
         files.iter().flat_map(|file| RULES.iter().flat_map(|rule| rule(file))).collect();
-    let registry = files.iter().find(|file| file.path == "src/protocols/mod.rs").expect("a registry");
+    let registry = files.iter().find(|file| file.path == "src/protocols/lib.rs").expect("a registry");
     complaints.extend(unregistered(&registry.text, &protocols(&files)));
     complaints.extend(circles(&files));
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
@@ -543,10 +543,10 @@ fn floors_bite() {
         let (bad, good) = (manifest(name, "dependencies", bad), manifest(name, "dependencies", good));
         check(floors, "src/a/Cargo.toml", &bad, &good);
     };
-    check("distlab-sim", "distlab-machines", "distlab-data");
-    check("distlab-explore", "distlab-protocols", "distlab-sim");
-    check("distlab-protocols", "distlab-py-border", "serde");
-    let tests = manifest("distlab-explore", "dev-dependencies", "distlab-protocols");
+    check("distlab-sim", "distlab-components", "distlab-data");
+    check("distlab-check", "distlab-protocols", "distlab-sim");
+    check("distlab-protocols", "distlab-py-convert", "serde");
+    let tests = manifest("distlab-check", "dev-dependencies", "distlab-protocols");
     assert_eq!(floors(&File::new("src/a/Cargo.toml", &tests)), Vec::<String>::new());
 }
 
@@ -587,7 +587,7 @@ fn registration_bites() {
     assert_eq!(unregistered("protocols! { echo => Echo, raft => Raft }", &folders), Vec::<String>::new());
     assert_eq!(unregistered("protocols! { echo => Echo, raft_like => R } // raft", &folders).len(), 1);
     let files =
-        ["src/protocols/mod.rs", "src/protocols/echo.rs", "src/protocols/raft/log.rs", "src/sim/mod.rs"];
+        ["src/protocols/lib.rs", "src/protocols/echo.rs", "src/protocols/raft/log.rs", "src/sim/lib.rs"];
     assert_eq!(protocols(&files.map(|path| File::new(path, ""))), folders);
 }
 
@@ -595,14 +595,14 @@ fn registration_bites() {
 fn bans_bite() {
     check(
         python_only_in_py,
-        "src/sim/mod.rs",
+        "src/sim/lib.rs",
         "use pyo3::Python;",
         "//! pyo3 lives elsewhere\nfn pyo3_less() {}",
     );
     check(python_only_in_py, "benches/engine.rs", "use numpy::PyArray;", "let s = r#\"numpy \" numpy\"#;");
     check(
         ordered_collections,
-        "src/check/mod.rs",
+        "src/check/lib.rs",
         "type A = HashMap<u8, u8>;",
         "type A<'a> = FxHashMap<&'a u8, u8>;",
     );

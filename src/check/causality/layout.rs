@@ -1,8 +1,8 @@
 //! The events of an execution in their chains, and which send each delivery belongs to.
+use distlab_sim::RowKind;
 use rustc_hash::FxBuildHasher;
 
 use super::Error;
-use crate::sim::RowKind;
 
 /// No row, no delivery, no node.
 pub const NONE: u32 = u32::MAX;

@@ -9,8 +9,6 @@
 //! - the vectors of deliveries are cut into windows. What is kept of each is what is alive where it begins: a vector
 //!   for each node, and one for each message under way; the rest is worked out again when somebody asks, and kept
 //!   as long as it fits into a budget (`vectors.rs`).
-use distlab_machines as machines;
-use distlab_sim as sim;
 
 mod cut;
 mod layout;
@@ -18,9 +16,8 @@ mod path;
 mod vectors;
 
 pub use cut::{Cut, Gap};
+use distlab_components::clocks::Relation;
 pub use layout::{Columns, Delivery, Layout, NONE};
-
-use crate::machines::clocks::Relation;
 use vectors::Vectors;
 
 /// How much memory the vectors may take, where nothing else is said: 512 MiB.
@@ -64,8 +61,8 @@ pub enum Error {
 /// The happens-before order of an execution.
 ///
 /// ```
-/// use distlab_causality::{Causality, Columns};
-/// use distlab_machines::clocks::Relation;
+/// use distlab_check::causality::{Causality, Columns};
+/// use distlab_components::clocks::Relation;
 /// use distlab_sim::RowKind;
 /// // Node 0 sends message 7 and then does something else; node 1 receives it.
 /// let kinds = [RowKind::Send as u8, RowKind::Timer as u8, RowKind::Deliver as u8];

@@ -1,7 +1,8 @@
 //! Random executions, against the transitive closure of the definition.
+use distlab_sim::{Purpose, Rng, RowKind};
+
 use super::vectors::Vectors;
 use super::*;
-use crate::sim::{Purpose, Rng, RowKind};
 
 /// An execution as columns that it owns.
 #[derive(Default)]

@@ -1,6 +1,7 @@
 //! Every specification at every model that takes one, against the definition; and that no object hides another.
 use std::cell::Cell;
 
+use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
@@ -8,7 +9,6 @@ use super::arbitrary::{Chance, Shape};
 use super::history::{Builder, Kind, NULL};
 use super::spec::{Broken, naive};
 use super::*;
-use crate::sim::{Outcome, Value};
 
 const MODELS: [Model; 2] = [Model::Linearizable, Model::Sequential];
 

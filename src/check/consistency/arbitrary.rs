@@ -1,9 +1,9 @@
 //! Random small histories for the tests of the judges.
+use distlab_sim::{Outcome, Value};
 use rand_pcg::Pcg64Mcg;
 use rand_pcg::rand_core::Rng as _;
 
 use super::history::{Builder, History, Kind, NULL};
-use crate::sim::{Outcome, Value};
 
 /// What histories to make.
 #[derive(Clone, Copy, Debug)]

@@ -1,11 +1,11 @@
 //! What a judge cannot judge.
 use std::sync::Arc;
 
+use distlab_sim::Value;
 use thiserror::Error;
 
 use super::history::number;
 use super::model::Model;
-use crate::sim::Value;
 
 /// Why a history cannot be held against a model. (A history that merely breaks it gets a verdict.)
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

@@ -6,11 +6,12 @@
 //! (or may have read) its value, nothing can be demanded of its key; if nobody did, it is left out of account. In
 //! a linearizable history all reads that begin after the last write agree, so linearizability implies this.
 //! O(n log n), for the matching of reads with writes.
+use distlab_sim::Outcome;
+
 use super::history::NULL;
 use super::reads_from::build::group;
 use super::reads_from::{INITIAL, NONE, Reads, Run};
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
-use crate::sim::Outcome;
 
 #[cfg(test)]
 mod tests;

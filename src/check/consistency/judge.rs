@@ -1,4 +1,6 @@
 //! One door to all judges: any history against any model.
+use distlab_sim::Outcome;
+
 use super::budget::Budget;
 use super::error::Error;
 use super::history::{History, Kind};
@@ -9,7 +11,6 @@ use super::verdict::{Flaw, Verdict};
 use super::{
     causal, eventual, linearizable, release, sequential, sessions, siblings, touching, transactions, views,
 };
-use crate::sim::Outcome;
 
 /// What the objects of a history are.
 pub enum Objects<'a> {

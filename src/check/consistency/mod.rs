@@ -10,13 +10,7 @@
 //! - [`transactions`]: from read committed to strict serializable.
 //!
 //! [`shrink`] makes counterexamples small.
-use distlab_machines as machines;
-use distlab_sim as sim;
 
-/// The floor, as seen from here.
-mod check {
-    pub(crate) use crate as consistency;
-}
 #[cfg(test)]
 mod agreement;
 #[cfg(test)]

@@ -196,8 +196,9 @@ impl<M: Model> Path<M> {
 
 #[cfg(test)]
 mod tests {
+    use distlab_sim::Fingerprint;
+
     use super::*;
-    use crate::sim::Fingerprint;
 
     #[test]
     fn finds_the_way_to_each_of_many_states() {

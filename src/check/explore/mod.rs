@@ -5,12 +5,7 @@
 //! and specifications written down as a model directly. An exploration visits every state that can be reached,
 //! checks [properties](Property) in each, and answers with a [`Report`]: what was covered, and for a property that
 //! does not hold the shortest way there.
-use distlab_sim as sim;
 
-/// The floor, as seen from here.
-mod check {
-    pub(crate) use crate as explore;
-}
 mod ancestry;
 mod breadth;
 mod course;
@@ -33,13 +28,12 @@ mod visited;
 mod walks;
 pub mod world;
 
-pub use model::{Claim, Model, Property};
-pub use options::{Limits, Options, Strategy};
-pub use report::{Counterexample, Failed, Graph, Level, Outcome, Progress, Report, Stopped};
-
 use breadth::Batch;
 use course::Course;
+pub use model::{Claim, Model, Property};
+pub use options::{Limits, Options, Strategy};
 use pulse::{Meter, Pulse};
+pub use report::{Counterexample, Failed, Graph, Level, Outcome, Progress, Report, Stopped};
 
 /// Explores `model`.
 ///
@@ -47,7 +41,7 @@ use pulse::{Meter, Pulse};
 /// says no, the exploration ends with what it has.
 ///
 /// ```
-/// use distlab_explore::{Model, Options, Outcome, Property, explore};
+/// use distlab_check::explore::{Model, Options, Outcome, Property, explore};
 /// use distlab_sim::Fingerprint;
 ///
 /// /// Two jugs of 3 and 5 liters: fill one, empty one, or pour one into the other.

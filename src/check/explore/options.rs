@@ -1,5 +1,5 @@
 //! How to explore, and how far.
-use crate::sim::Invalid;
+use distlab_sim::Invalid;
 
 /// How to explore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

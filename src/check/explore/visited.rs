@@ -260,8 +260,9 @@ impl TableSize {
 mod tests {
     use std::collections::BTreeSet;
 
+    use distlab_sim::Fingerprint;
+
     use super::*;
-    use crate::sim::Fingerprint;
 
     fn agrees_with_a_set<K: Key + Ord>(keys: impl Iterator<Item = K>) {
         let (mut table, mut set) = (Visited::new(), BTreeSet::new());

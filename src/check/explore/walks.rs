@@ -4,6 +4,8 @@
 //! what counts is the walk with the lowest number that finds something, and all before it. A walk remembers nothing
 //! but itself. Where it ends because nothing may happen, it ends for ever: an `eventually` that it has not come to
 //! does not hold.
+use distlab_sim::Fingerprint;
+
 use super::ancestry::{Path, list};
 use super::course::{Course, Verdict, counterexample};
 use super::finish::Found;
@@ -13,7 +15,6 @@ use super::pulse::{Meter, Pulse};
 use super::report::{Counterexample, Failed, Level, Progress, Report, Stopped};
 use super::tally::Tally;
 use super::threads;
-use crate::sim::Fingerprint;
 
 /// The length of a walk where no limit of depth is given, in states.
 const LENGTH: u32 = 100;

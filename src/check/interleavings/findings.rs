@@ -1,8 +1,9 @@
 //! What was found on the way, each with the shortest way to it.
 
-use super::way::Way;
-use crate::scheduler::{Deadlock, End, Found, Leak, Manner, Program, Race, State, Step};
+use distlab_go::runtime::{Deadlock, End, Found, Leak, Manner, Program, Race, State, Step};
 use distlab_sim::SortedMap;
+
+use super::way::Way;
 
 /// What a program has printed, and how it has ended.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

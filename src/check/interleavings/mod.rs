@@ -1,10 +1,8 @@
 //! Every order in which goroutines can make their steps, and what comes of each: all that a program can print, all ways in
 //! which it can end, its races, deadlocks and leaks, and the shortest way to each of them.
 //!
-//! [`explore()`] visits all states with [`distlab_explore`], [`sample`] tries some orders by lot where there are too many,
+//! [`explore()`] visits all states with [`crate::explore`], [`sample`] tries some orders by lot where there are too many,
 //! and [`simplify`] leaves of an order what matters: where one goroutine has to stop for another one.
-use distlab_explore as explorer;
-use distlab_scheduler as scheduler;
 
 mod findings;
 mod model;

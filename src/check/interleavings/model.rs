@@ -1,10 +1,11 @@
 //! A program as something that can be explored.
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use distlab_go::runtime::{Error, Found, Host, Nobody, Program, State, Step};
+
 use super::findings::{Findings, Outcome, Shown};
 use super::way::Way;
-use crate::explorer::{self, Model, Options, Progress, Property, Stopped};
-use crate::scheduler::{Error, Found, Host, Nobody, Program, State, Step};
+use crate::explore::{Model, Options, Progress, Property, Stopped};
 
 /// The most outcomes that are told apart.
 const MOST_OUTCOMES: usize = 1_000_000;
@@ -69,7 +70,7 @@ pub fn explore<'a>(
 ) -> Result<Explored, Failure> {
     let model =
         Goroutines { program, start, host: host.map(Mutex::new), interruptions, found: Mutex::default() };
-    match explorer::explore(&model, options, watch) {
+    match crate::explore::explore(&model, options, watch) {
         Ok(report) => Ok(Explored {
             shown: model.found.into_inner().unwrap_or_else(PoisonError::into_inner).show(),
             distinct: report.distinct,

@@ -3,10 +3,11 @@
 //! An order is told by where it departs from the simplest one, in which whoever runs goes on for as long as he can, and
 //! then the first one that can. Departures without which the same comes out are left out, until none can be.
 
+use distlab_go::runtime::{Error, Host, Program, State, Step};
+use distlab_sim::SortedMap;
+
 use super::findings::Outcome;
 use super::model::outcome_of;
-use crate::scheduler::{Error, Host, Program, State, Step};
-use distlab_sim::SortedMap;
 
 /// Behind which step of whom somebody else goes on, or the same one in another way than the first.
 type Departures = SortedMap<(u32, u32), Step>;

@@ -4,10 +4,11 @@
 //! on for as long as it can, and a few times it loses it: so each fault that takes `d` steps in an order is found with a
 //! chance that does not vanish (Burckhardt, Kothari, Musuvathi and Nagarakatte 2010).
 
+use distlab_go::runtime::{Error, Host, Program, State, Step};
+use distlab_sim::{Fingerprint, SortedMap};
+
 use super::findings::{Findings, Outcome, Shown};
 use super::way::Way;
-use crate::scheduler::{Error, Host, Program, State, Step};
-use distlab_sim::{Fingerprint, SortedMap};
 
 /// How steps are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,14 +2,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use distlab_go::runtime::{Nobody, Program, Run, Settings, State};
 use serde_json::Value;
 
-use super::explorer::Options;
 use super::{Explored, Lots, Outcome, explore, sample, simplify};
-use crate::scheduler::{Nobody, Program, Run, Settings, State};
+use crate::explore::Options;
 
 fn run_of(text: &str, settings: Settings) -> Run {
-    let program = distlab_golang::compile(text, &distlab_golang::Options::default()).unwrap().program;
+    let program =
+        distlab_go::compiler::compile(text, &distlab_go::compiler::Options::default()).unwrap().program;
     Run::new(Arc::new(program), settings).unwrap()
 }
 
@@ -63,7 +64,7 @@ fn whoever_does_not_look_for_races_finds_the_same_outcomes_among_fewer_states() 
 }
 
 /// Follows an order to its end.
-fn follow(program: &Program, start: &State, steps: &[super::scheduler::Step]) -> Outcome {
+fn follow(program: &Program, start: &State, steps: &[distlab_go::runtime::Step]) -> Outcome {
     let mut state = start.clone();
     for step in steps {
         assert!(state.steps(program).unwrap().contains(step));

@@ -2,7 +2,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use crate::scheduler::Step;
+use distlab_go::runtime::Step;
 
 /// A list that grows at its end.
 #[derive(Clone, Debug, Default)]

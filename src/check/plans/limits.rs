@@ -4,8 +4,9 @@
 //! those limits too, whatever they were.
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::sim::{Fault, How, NodeId, Time};
-use crate::strikes::{repair_key, strikes};
+use distlab_sim::{Fault, How, NodeId, Time};
+
+use crate::plans::strikes::{repair_key, strikes};
 
 /// The limits that every candidate of a shrink must respect.
 pub(crate) struct Limits {

@@ -4,10 +4,10 @@
 use std::fmt;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Error, Fault, Node, NodeId, Protocol, SortedMap, Time, Value, World, label};
 
-use crate::Plan;
-use crate::sim::{Error, Fault, Node, NodeId, Protocol, SortedMap, Time, Value, World, label};
-use crate::strikes::{Strike, strikes};
+use crate::plans::Plan;
+use crate::plans::strikes::{Strike, strikes};
 
 /// What is asked of a run besides its invariants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

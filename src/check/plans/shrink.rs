@@ -10,11 +10,12 @@
 //!
 //! Every candidate stays within the fault model of the original plan (`limits.rs`). One that does not is never run.
 
-use crate::Plan;
-use crate::limits::Limits;
-use crate::sim::{Fault, Purpose, Rng, SortedMap, Time};
-use crate::strikes::{Strike, plan, strikes};
-use crate::weaker::weaker;
+use distlab_sim::{Fault, Purpose, Rng, SortedMap, Time};
+
+use crate::plans::Plan;
+use crate::plans::limits::Limits;
+use crate::plans::strikes::{Strike, plan, strikes};
+use crate::plans::weaker::weaker;
 
 /// What is tried to make a plan smaller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +41,7 @@ pub struct Smallest {
 /// not have, with a fault that has lost its repair, or with an entry before the first or after the last of `whole`.
 ///
 /// ```
-/// use distlab_plans::{Effort, smallest};
+/// use distlab_check::plans::{Effort, smallest};
 /// use distlab_sim::{Fault, NodeId};
 /// let [a, b] = [NodeId(0), NodeId(1)].map(Fault::crash);
 /// let plan = [(1, a), (2, b.clone()), (3, Fault::Heal)];
@@ -297,8 +298,9 @@ fn moved(strike: &Strike, at: Time) -> Strike {
 
 #[cfg(test)]
 mod tests {
+    use distlab_sim::NodeId;
+
     use super::*;
-    use crate::sim::NodeId;
 
     const MS: Time = 1_000_000;
 

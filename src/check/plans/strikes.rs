@@ -1,8 +1,9 @@
 //! Which repair belongs to which fault.
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::Plan;
-use crate::sim::{Fault, How, Probability, Time};
+use distlab_sim::{Fault, How, Probability, Time};
+
+use crate::plans::Plan;
 
 /// A fault with its repair: the two come and go together.
 #[derive(Clone, Debug, PartialEq)]
@@ -106,8 +107,9 @@ pub(crate) fn plan<'a>(strikes: impl IntoIterator<Item = &'a Strike>) -> Plan {
 
 #[cfg(test)]
 mod tests {
+    use distlab_sim::{Distribution, Hazard, Nemesis, NodeId, Probability, Scope, Strike as Kind, Weather};
+
     use super::*;
-    use crate::sim::{Distribution, Hazard, Nemesis, NodeId, Probability, Scope, Strike as Kind, Weather};
 
     const SECOND: Time = 1_000_000_000;
 

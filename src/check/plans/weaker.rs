@@ -1,6 +1,7 @@
 //! What does a little less than a fault.
-use crate::sim::{Fault, NodeId, Probability, Time, Weather};
-use crate::strikes::Strike;
+use distlab_sim::{Fault, NodeId, Probability, Time, Weather};
+
+use crate::plans::strikes::Strike;
 
 /// Strikes that do a little less than this one, the weakest first; none where it cannot be less without being nothing.
 pub fn weaker(strike: &Strike) -> Vec<Strike> {
@@ -143,7 +144,7 @@ fn faster(factor: f64, extra: Time) -> Vec<(f64, Time)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strikes::strikes;
+    use crate::plans::strikes::strikes;
 
     /// Weakening comes to an end, and never makes nothing of a fault.
     #[test]
@@ -154,7 +155,7 @@ mod tests {
             loss: p(0.9),
             duplicate: p(1.0),
             corrupt: p(0.1),
-            delay: Some(crate::sim::Distribution::Constant(9)),
+            delay: Some(distlab_sim::Distribution::Constant(9)),
         };
         let groups = vec![vec![NodeId(0), NodeId(1), NodeId(2)], vec![NodeId(3), NodeId(4)]];
         let cases = [
@@ -177,7 +178,7 @@ mod tests {
             for steps in 0.. {
                 assert!(steps < 100, "{strike:?}");
                 let (at, repair) = strike.repair.clone().unwrap();
-                assert!(at == 2 && crate::ends(&repair, &strike.fault), "{strike:?}");
+                assert!(at == 2 && crate::plans::ends(&repair, &strike.fault), "{strike:?}");
                 match weaker(&strike).pop() {
                     Some(next) => strike = next,
                     None => break,

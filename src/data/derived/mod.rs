@@ -31,7 +31,6 @@ mod tests;
 
 use std::fmt::{self, Display};
 use std::marker::PhantomData;
-
 pub use std::option::Option::None;
 pub use std::result::Result::{self, Err, Ok};
 

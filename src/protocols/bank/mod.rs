@@ -15,8 +15,7 @@
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{
+use distlab_sim::{
     Cx, Fingerprint, NodeId, OpId, Operation, Outcome, Protocol, Request, Span, Status, Time, Value,
 };
 

@@ -19,11 +19,10 @@
 //! - The master does not change; while it is down, clocks drift apart.
 use std::sync::Arc;
 
+use distlab_components::clocks::{Discipline, Exchange, Progress, Software};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::{Discipline, Exchange, Progress, Software};
-use crate::sim::{
-    self, Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, View,
+use distlab_sim::{
+    Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, View,
 };
 
 const MILLISECOND: Time = 1_000_000;
@@ -229,7 +228,7 @@ pub const INVARIANTS: &[&str] = &["SlewRate"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor(Progress);
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

@@ -12,10 +12,9 @@
 //! ```
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Protocol, SortedMap, Span, Status, Time, Whole, Work};
+use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, Span, Status, Time, Whole, Work};
 
 /// What a message weighs beside its content, in bytes.
 const HEADER: u64 = 64;

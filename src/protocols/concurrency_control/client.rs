@@ -16,15 +16,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::program::{Need, Next, Op, Reason, Run, Style};
+use distlab_components::retransmission;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, SortedMap, Span, Status};
 
 use super::Node;
 use super::config::{Config, Control, Deadlock, Mutant};
 use super::disk::Write;
 use super::message::{Body, Call, End, Item, Msg, Reply, Timer, TxnId};
-use crate::machines::program::{Need, Next, Op, Reason, Run, Style};
-use crate::machines::retransmission;
-use crate::sim::{Cx, NodeId, OpId, SortedMap, Span, Status};
 
 /// A client. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -264,7 +264,7 @@ impl Client {
                 Phase::Running(server, _) => Some(*server),
                 _ => None,
             };
-            let servers: crate::sim::SortedSet<_> = work.epochs.keys().copied().chain(asked).collect();
+            let servers: distlab_sim::SortedSet<_> = work.epochs.keys().copied().chain(asked).collect();
             servers.into_iter().for_each(|server| cx.send(server, Msg::Release { txn: work.txn }));
         }
         if !reason.may_pass() || config.attempts.is_some_and(|most| work.txn.attempt >= most) {

@@ -2,11 +2,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use distlab_components::locks::{Prevention, Victim};
+use distlab_components::serial::Policy;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::locks::{Prevention, Victim};
-use crate::machines::serial::Policy;
-use crate::sim::{NodeId, Span, Time};
+use distlab_sim::{NodeId, Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 

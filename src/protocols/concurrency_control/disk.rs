@@ -2,11 +2,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use distlab_components::program::Version;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Storage};
 
 use super::message::{End, Item, Serial, Share, TxnId};
-use crate::machines::program::Version;
-use crate::sim::{NodeId, Storage};
 
 /// A node's persistent state. A client keeps only how often it has come up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

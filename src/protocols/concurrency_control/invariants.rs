@@ -10,15 +10,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use distlab_components::locks::{Mode, Recent, WaitGraph};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, View};
 
 use super::Node;
 use super::config::{Config, Control, Deadlock};
 use super::disk::{Disk, Prepared, Write};
 use super::message::TxnId;
 use super::server::Server;
-use crate::machines::locks::{Mode, Recent, WaitGraph};
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub struct Monitor {
     outcomes: SortedMap<TxnId, bool>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = &[
         "DecidedOnce",
         "CommitDecided",

@@ -1,11 +1,10 @@
 //! What the nodes say, and what a client can be asked.
 use std::sync::Arc;
 
+use distlab_components::program::{Need, Op, Reason, Version};
+use distlab_components::serial::{Footprint, Policy, Verdict};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::program::{Need, Op, Reason, Version};
-use crate::machines::serial::{Footprint, Policy, Verdict};
-use crate::sim::{Label, NodeId, Value};
+use distlab_sim::{Label, NodeId, Value};
 
 /// A transaction: one attempt of one. The order is by seniority; every attempt keeps the age of the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

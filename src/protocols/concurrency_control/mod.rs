@@ -33,7 +33,7 @@
 //! The states of a transaction stand in `client.rs`, `server/mod.rs` and `coordinator/mod.rs`.
 //!
 //! # Deviations
-//! - The notes abort all members of a cycle; only one has to go: [`Policy`](crate::machines::serial::Policy).
+//! - The notes abort all members of a cycle; only one has to go: [`Policy`](distlab_components::serial::Policy).
 //! - The graph of a batch holds only what is validated together. Against what committed before, a transaction
 //!   must have read the latest of everything. A graph over all transactions would let some commit in the past
 //!   of others that were answered before they began: serializable, but not strictly.
@@ -47,15 +47,13 @@ mod invariants;
 mod message;
 mod server;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Cx, OpId, Operation, Outcome, Protocol, Request, Status, Value, by_role};
-
-pub use crate::machines::program::{Need, Next, Op, Reason, Run, Style, Version};
 pub use client::Client;
 pub use config::{Config, Control, Deadlock, Mutant};
 pub use coordinator::{Coordinator, Round};
 pub use disk::{Decided, Disk, Ended, Prepared, Write};
+pub use distlab_components::program::{Need, Next, Op, Reason, Run, Style, Version};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request, Status, Value, by_role};
 pub use invariants::Monitor;
 pub use message::{Body, Call, End, Item, Msg, Reply, Report, Serial, Share, Timer, TxnId};
 pub use server::Server;

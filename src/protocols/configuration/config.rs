@@ -1,9 +1,9 @@
 //! How a configuration service is set up.
+use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Span, Time};
 
 use crate::detector::Detector;
-use crate::machines::configuration::Member;
-use crate::sim::{NodeId, Span, Time};
 
 /// How the members of a service hang together: this decides what is to be done when one is lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! What the service keeps.
 use std::sync::Arc;
 
+use distlab_components::configuration::{Member, Register};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, SortedSet, Storage};
 
-use crate::machines::configuration::{Member, Register};
 use crate::raft;
-use crate::sim::{NodeId, SortedSet, Storage};
 
 /// What survives a crash of the service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -6,15 +6,15 @@
 //!                                                   proposes [keep]   committed [on_reply]
 //! ```
 //! Everybody hears everything that members and clients say, and knows of crashes itself; so a new speaker has little to ask.
+use distlab_components::configuration::Register;
+use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, Effect, NodeId, OpId, Protocol, Time, Value};
 
 use super::Service;
 use super::disk::{Disk, Write};
 use super::message::{Msg, Timer};
-use crate::machines::configuration::Register;
-use crate::machines::store::{Answer, Op};
 use crate::raft;
-use crate::sim::{Cx, Effect, NodeId, OpId, Protocol, Time, Value};
 
 /// Under which key it is kept.
 const KEY: &str = "configuration";

@@ -1,12 +1,12 @@
 //! What the service, its members and its clients say to each other.
 use std::sync::Arc;
 
+use distlab_components::configuration::Configuration;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Label, NodeId, OpId};
 
 use crate::detector;
-use crate::machines::configuration::Configuration;
 use crate::raft;
-use crate::sim::{Label, NodeId, OpId};
 
 /// A message. Who sent it stands on the envelope.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

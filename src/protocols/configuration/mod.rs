@@ -3,8 +3,8 @@
 //! Notes, section 2.2, definitions 2.5 and 2.6; van Renesse and Schneider, *Chain Replication* (2004), section 3, where it is
 //! called the master; Lin et al., *PacificA* (2008), for a service that only keeps configurations.
 //!
-//! It is a node of its own, and a part of whatever protocol needs it ([`Cx::lift`](crate::sim::Cx::lift)): replicas of any
-//! kind, or the masters of a file system. Its state is a value, [`machines::configuration`].
+//! It is a node of its own, and a part of whatever protocol needs it ([`Cx::lift`](distlab_sim::Cx::lift)): replicas of any
+//! kind, or the masters of a file system. Its state is a value, [`distlab_components::configuration`].
 //!
 //! # What it promises
 //! 1. An epoch has one configuration, and whoever asks for one by test-and-set gets it alone.

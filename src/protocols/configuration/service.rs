@@ -5,16 +5,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::configuration::{Configuration, Member, Register};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Part, Protocol, SortedMap, SortedSet, Status};
 
 use super::config::{Arbiter, Config, Mutant, Scheme};
 use super::disk::{Disk, Write};
 use super::keeper::{Keeper, Kept};
 use super::message::{Call, Msg, Reply, Timer, Told};
 use crate::detector::{self, Standing};
-use crate::machines::configuration::{Configuration, Member, Register};
 use crate::raft;
-use crate::sim::{Cx, NodeId, OpId, Part, Protocol, SortedMap, SortedSet, Status};
 
 /// The service. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -21,12 +21,9 @@
 //! - A rejected answer is asked for again without a limit on how often.
 use std::sync::Arc;
 
+use distlab_components::clocks::{Discipline, Exchange, Progress, Software, within_bound};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::{Discipline, Exchange, Progress, Software, within_bound};
-use crate::sim::{
-    self, Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View,
-};
+use distlab_sim::{Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View};
 
 const SECOND: Time = 1_000_000_000;
 
@@ -224,7 +221,7 @@ pub const INVARIANTS: &[&str] = &["ErrorBound", "SlewRate"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor(Progress);
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

@@ -7,7 +7,10 @@
 //! ```
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::versions::{Context, Dot, Siblings, distinct};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Cx, NodeId, OpId, Span, Status, Value};
 use smallvec::{SmallVec, smallvec};
 
 use super::Node;
@@ -18,9 +21,6 @@ use super::message::{Answer, Ask, Call, Manner, Msg, Reply, Timer, What};
 use super::reach::Silent;
 use super::ring::Place;
 use super::shelves::Shelves;
-use crate::machines::answered::Session;
-use crate::machines::versions::{Context, Dot, Siblings, distinct};
-use crate::sim::{Aside, Cx, NodeId, OpId, Span, Status, Value};
 
 /// How much longer than servers for each other a client waits for a server, which may have to wait for others itself.
 pub(super) const PATIENCE: u64 = 3;

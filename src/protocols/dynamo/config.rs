@@ -1,11 +1,11 @@
 //! How servers and clients are set up, and the ways to set them up wrong on purpose.
 use std::sync::Arc;
 
+use distlab_components::versions::Rule;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Time;
 
 use super::ring::Ring;
-use crate::machines::versions::Rule;
-use crate::sim::Time;
 
 /// How a node is set up; all nodes of a cluster alike.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,14 +1,14 @@
 //! What survives a crash.
 use std::sync::Arc;
 
+use distlab_components::versions::{Actor, Change, Dot, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, SortedMap, Storage};
 use smallvec::smallvec;
 
 use super::members::Facts;
 use super::ring::Place;
 use super::shelves::Shelves;
-use crate::machines::versions::{Actor, Change, Dot, Siblings, Version};
-use crate::sim::{NodeId, SortedMap, Storage};
 
 /// A node's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -173,8 +173,9 @@ impl Storage for Disk {
 
 #[cfg(test)]
 mod tests {
+    use distlab_components::versions::{Context, Rule};
+
     use super::*;
-    use crate::machines::versions::{Context, Rule};
 
     fn record(count: i64) -> Record {
         let actor = Actor::new(NodeId(0));

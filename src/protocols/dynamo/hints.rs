@@ -6,8 +6,9 @@
 //! | [`Hints::Next`] | C for A, D for B |
 //! | [`Hints::All`] | G H C D E for both |
 //! | [`Hints::Coordinator`] | G for both |
+use distlab_sim::NodeId;
+
 use super::config::Hints;
-use crate::sim::NodeId;
 
 /// Pairs of who keeps a hint, and for whom. `order` has the `n` owners first, and then all others.
 pub(super) fn stand_ins(

@@ -13,14 +13,14 @@
 //! A step is looked at by what it has written: that is little, however many keys there are.
 use std::sync::Arc;
 
+use distlab_components::versions::{Actor, Dot, Seen, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, Value, View};
 
 use super::disk::{Disk, Hint, Record, Write};
 use super::message::What;
 use super::server::Request;
 use super::{Node, Place, Ring, Server};
-use crate::machines::versions::{Actor, Dot, Seen, Siblings, Version};
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, Value, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -48,7 +48,7 @@ pub struct Monitor {
 /// Says that an invariant does not hold for a key.
 type Say<'a> = &'a mut dyn FnMut(&'static str, &Place, String);
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = &[
         "OnlyCoveredGo",
         "HintsKept",
@@ -261,8 +261,9 @@ impl Monitor {
     fn check_told(&self, view: &View<'_, Node>, first: Option<&Ring>, place: &Place, say: Say<'_>) {
         let Some((dot, count)) = self.told.get(place) else { return };
         let dropped = |id: NodeId| self.dropped.get(&(place.clone(), id)).is_some_and(|it| it.has_seen(*dot));
-        let has =
-            |(id, node): &(NodeId, sim::NodeView<'_, Node>)| has_seen(node.disk, place, *dot) || dropped(*id);
+        let has = |(id, node): &(NodeId, distlab_sim::NodeView<'_, Node>)| {
+            has_seen(node.disk, place, *dot) || dropped(*id)
+        };
         // The owners are looked at first, so that the cost does not depend on the size of the cluster.
         let owners = first.map_or(&[][..], |ring| ring.owners(ring.part(place.hash)));
         let owners = owners.iter().filter_map(|id| Some((*id, (view.get)(*id)?)));

@@ -16,10 +16,10 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, SortedMap, SortedSet};
 
 use super::ring::{Member, Ring, Step};
 use crate::gossip::Facts as Gossiped;
-use crate::sim::{NodeId, SortedMap, SortedSet};
 
 /// What is known, by topic.
 pub type Facts = Gossiped<Topic, Fact>;

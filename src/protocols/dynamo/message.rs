@@ -3,16 +3,16 @@ use std::borrow::Cow;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::versions::{Actor, Context, Dot, Seen, Siblings, Stamp, Version};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Hashed, Label, NodeId, Value};
 use smallvec::SmallVec;
 
 use super::config::Quorum;
 use super::members::{Change, Fact, Facts, Topic};
 use super::ring::Place;
 use crate::gossip;
-use crate::machines::answered::Session;
-use crate::machines::versions::{Actor, Context, Dot, Seen, Siblings, Stamp, Version};
-use crate::sim::{Aside, Hashed, Label, NodeId, Value};
 
 /// What a client wants.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -10,7 +10,7 @@
 //! There is no master: every node finds out from the names of the members who owns a key (`ring`), and from silence whom it
 //! cannot reach (`reach`). A write is answered when W nodes have it, a read when R have said what they have. Where owners
 //! cannot be reached, others keep for them what they miss (`hints`). What was written without knowledge of each other stays
-//! side by side until somebody merges it ([`versions`](crate::machines::versions)).
+//! side by side until somebody merges it ([`versions`](distlab_components::versions)).
 //!
 //! # Invariants
 //! | | invariant | |
@@ -59,21 +59,20 @@ mod server;
 mod shelves;
 mod table;
 
-use distlab_data::{Deserialize, Serialize};
-use smallvec::SmallVec;
-
-use crate::gossip;
-use crate::sim::{Access, NodeId, Operation, Outcome, Part, Protocol, Request, Status, Value, by_role};
-
 pub use client::Client;
 pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
 pub use disk::{Disk, Hint, Record, Write};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Access, NodeId, Operation, Outcome, Part, Protocol, Request, Status, Value, by_role};
 pub use invariants::Monitor;
 pub use message::{Answer, Ask, Call, Manner, Msg, Packet, Reply, Spot, Timer, What};
 pub use ring::{Member, Place, Plan, Ring};
 pub use server::Server;
 pub use shelves::Shelves;
+use smallvec::SmallVec;
 pub use table::{Key, Table};
+
+use crate::gossip;
 
 /// Some nodes: of a request, mostly no more than a key has owners.
 pub type Nodes = SmallVec<[NodeId; 4]>;
@@ -159,7 +158,7 @@ impl Protocol for Node {
             | Call::Reap { .. }
             | Call::Compare { .. }
             | Call::Owners { .. } => {
-                Operation { kind: crate::sim::label(call).into(), ..Operation::default() }
+                Operation { kind: distlab_sim::label(call).into(), ..Operation::default() }
             }
         }
     }

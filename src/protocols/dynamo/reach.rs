@@ -1,10 +1,10 @@
 //! Whom a node can reach, in its own opinion.
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedSet, Span, Time};
 
 use super::Node;
 use super::message::{Msg, Timer};
-use crate::sim::{Cx, NodeId, SortedSet, Span, Time};
 
 /// Who did not answer in time, and has not been heard of since: passed over, and tried again every so often.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

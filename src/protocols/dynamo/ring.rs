@@ -1,6 +1,6 @@
 //! Which nodes a key belongs to: whoever knows the same members agrees on everything.
 //!
-//! The ring is that of [`machines::hashing`](crate::machines::hashing): every node has tokens, and a place belongs to the first
+//! The ring is that of [`distlab_hashing`]: every node has tokens, and a place belongs to the first
 //! token at or after it. Keys fall into equal partitions with fixed borders, each of which goes by its end (Dynamo's second
 //! strategy, section 6.2); without partitions each key goes by its own place (the first).
 use std::cmp::Ordering;
@@ -8,12 +8,11 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::hashing::ring::Hash as HashFunction;
-use crate::machines::hashing::ring::hashring::Settings;
-use crate::machines::hashing::ring::tokens::Rule;
-use crate::machines::hashing::ring::{self, HashRing, Placement, Server};
-use crate::sim::{Invalid, NodeId, SortedSet};
+use distlab_hashing::ring::Hash as HashFunction;
+use distlab_hashing::ring::hashring::Settings;
+use distlab_hashing::ring::tokens::Rule;
+use distlab_hashing::ring::{self, HashRing, Placement, Server};
+use distlab_sim::{Invalid, NodeId, SortedSet};
 
 /// A node that may own keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -3,6 +3,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
+use distlab_sim::{Data, SortedMap, own};
 use serde::de::Deserializer;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
@@ -11,7 +12,6 @@ use triomphe::Arc;
 
 use super::ring::Place;
 use super::table::Table;
-use crate::sim::{Data, SortedMap, own};
 
 /// So many keys are all on one shelf.
 const FEW: usize = 512;
@@ -157,10 +157,10 @@ impl<'de, V: Data> Deserialize<'de> for Shelves<V> {
 mod tests {
     use std::collections::BTreeMap;
 
+    use distlab_sim::Fingerprint;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::sim::Fingerprint;
 
     fn place(number: usize) -> Place {
         Place::of(format!("k{number}").into())

@@ -3,13 +3,13 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
+use distlab_sim::SortedMap;
 use hashbrown::HashTable;
 use hashbrown::hash_table::OccupiedEntry;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 
 use super::ring::Place;
-use crate::sim::SortedMap;
 
 /// What says where it is in a table.
 pub trait Key: Ord {
@@ -146,10 +146,10 @@ impl<'de, K: Key + Deserialize<'de>, V: Deserialize<'de>> Deserialize<'de> for T
 mod tests {
     use std::collections::BTreeMap;
 
+    use distlab_sim::Fingerprint;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::sim::Fingerprint;
 
     fn both(steps: &[(u64, Option<u8>)]) -> (Table<u64, u8>, BTreeMap<u64, u8>) {
         let (mut table, mut plain) = (Table::default(), BTreeMap::new());

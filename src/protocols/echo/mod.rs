@@ -7,8 +7,7 @@
 //! Ping(0) --asked--> Done                                   [on_message]
 //! ```
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Cx, NodeId, OpId, Protocol};
+use distlab_sim::{Cx, NodeId, OpId, Protocol};
 
 /// A node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,6 @@
 //! What a general is told when it is set up: the others, who of them is a traitor, and how those lie.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{NodeId, Time};
+use distlab_sim::{NodeId, Time};
 
 /// What the commander decides. Whoever knows no better retreats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

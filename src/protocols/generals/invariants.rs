@@ -5,9 +5,9 @@
 //! | SameOrder | IC1: all loyal lieutenants obey the same order |
 //! | LoyalObeyed | IC2: if the commanding general is loyal, then every loyal lieutenant obeys the order it sends |
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, Step, View};
 
 use super::Node;
-use crate::sim::{self, Broken, NodeId, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["SameOrder", "LoyalObeyed"];
@@ -16,7 +16,7 @@ pub const INVARIANTS: &[&str] = &["SameOrder", "LoyalObeyed"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {}
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

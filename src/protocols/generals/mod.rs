@@ -34,11 +34,9 @@ mod invariants;
 
 use std::sync::Arc;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Work};
-
 pub use config::{Config, Lie, Mutant, Order};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Work};
 pub use invariants::{INVARIANTS, Monitor};
 
 /// By way of whom an order has come; the first is the commander.

@@ -9,7 +9,9 @@
 //! answers for long, it tells the master so, and begins anew [fail].
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
 
 use super::Node;
 use super::config::{Config, Push};
@@ -18,8 +20,6 @@ use super::message::{
     Pushing, Read, Reply, Tag, Timer, Told, Whole,
 };
 use super::names::{Handle, Reason, Verb};
-use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
 
 /// How often it asks for what nobody has before it gives up.
 const PATIENCE: u32 = 20;

@@ -1,10 +1,10 @@
 //! How a file system is set up, and the ways to set it up wrong on purpose.
+use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Span, Time};
 
 use super::master::MOST_RECORDS;
-use crate::machines::store::MachineKind;
 use crate::raft::{self, Compaction};
-use crate::sim::{NodeId, Span, Time};
 
 /// How wrong the speed of any clock is at most, in millionths.
 const DRIFT_PPM: u32 = 10_000;

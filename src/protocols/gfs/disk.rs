@@ -1,14 +1,14 @@
 //! What survives a crash: the log of a master, and the replicas of a server.
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Chunked, NodeId, SortedMap, Storage};
 
 use super::message::Whole;
 use super::names::{Handle, Names, Record};
 use super::shelf::Shelf;
-use crate::machines::content::Content;
 use crate::raft;
-use crate::sim::{Chunked, NodeId, SortedMap, Storage};
 
 /// A node's disk: of a master the log, of a server the replicas.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -15,15 +15,15 @@
 //! down: they come back. Where a disk has damaged bytes and knows it, they are no matter. With `ack="eager"` clients are told of
 //! changes that some replicas may never have, so `AcknowledgedEverywhere` does not hold; that is what the option shows.
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Broken, NodeId, NodeView, SortedMap, Step, StepKind, View};
 use smallvec::SmallVec;
 
 use super::client::Landed;
 use super::message::Tag;
 use super::names::{Handle, Names};
 use super::{Client, Disk, Master, Node, Replica, Role, Server, Write};
-use crate::machines::content::Content;
-use crate::sim::{self, Aside, Broken, NodeId, NodeView, SortedMap, Step, StepKind, View};
 
 /// How many changes of a chunk are remembered.
 const REMEMBERED: usize = 64;
@@ -95,7 +95,7 @@ fn among<'a>(view: &View<'a, Node>, ids: &[NodeId]) -> impl Iterator<Item = (Nod
     ids.iter().filter_map(|id| Some((*id, (view.get)(*id)?)))
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = &[
         "OnePrimary",
         "SameOrder",

@@ -2,14 +2,14 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Reading};
 use smallvec::SmallVec;
 
 use super::disk::{Journal, Marks};
 use super::names::{Handle, Reason, Record, Verb};
-use crate::machines::content::Content;
 use crate::raft;
-use crate::sim::{NodeId, Reading};
 
 /// Which of a client's requests: its answer says so.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

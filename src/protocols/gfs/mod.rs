@@ -46,14 +46,12 @@ mod message;
 mod server;
 mod shelf;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::store::files as names;
-use crate::sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role};
-
 pub use client::{Client, Landed};
 pub use config::{Ack, Config, LogKind, Mutant, Push};
 pub use disk::{Disk, Journal, Mark, Marks, Replica, Write};
+use distlab_components::store::files as names;
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role};
 pub use invariants::Monitor;
 pub use master::{Lease, Master};
 pub use message::*;
@@ -128,7 +126,7 @@ impl Protocol for Node {
         let (kind, key, argument) = match call {
             Call::Names(verb) => {
                 let (path, to) = verb.names();
-                (crate::sim::label(verb), path, to.map_or(Value::Null, |it| it.clone().into()))
+                (distlab_sim::label(verb), path, to.map_or(Value::Null, |it| it.clone().into()))
             }
             Call::Stat { path } => ("stat", path, Value::Null),
             Call::Read { path, offset, length, .. } => {
@@ -139,7 +137,7 @@ impl Protocol for Node {
             }
             Call::Append { path, data, .. } => ("append", path, whole(data.len())),
             Call::Allocate { .. } => return Operation { kind: "install".into(), ..Operation::default() },
-            _ => return Operation { kind: crate::sim::label(call).into(), ..Operation::default() },
+            _ => return Operation { kind: distlab_sim::label(call).into(), ..Operation::default() },
         };
         let result = match reply {
             Some(Reply::Written(it) | Reply::Offset(it)) => whole(*it),

@@ -2,12 +2,12 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use distlab_sim::SortedMap;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::disk::Replica;
 use super::names::Handle;
-use crate::sim::SortedMap;
 
 /// How many replicas lie in one piece of memory at most.
 const BOARD: usize = 128;
@@ -191,7 +191,7 @@ mod tests {
                 prop_assert!(shelf.iter_after(from).eq(plain.range(from + 1..).chain(plain.range(..=from))));
             }
             prop_assert_eq!(&shelf, &Shelf::of_sorted(plain.clone()));
-            prop_assert_eq!(crate::sim::Fingerprint::of(&shelf), crate::sim::Fingerprint::of(&plain));
+            prop_assert_eq!(distlab_sim::Fingerprint::of(&shelf), distlab_sim::Fingerprint::of(&plain));
             let saved = postcard::to_stdvec(&plain).unwrap();
             prop_assert_eq!(&postcard::to_stdvec(&shelf).unwrap(), &saved);
             prop_assert_eq!(postcard::from_bytes::<Shelf>(&saved).unwrap(), shelf);

@@ -6,9 +6,9 @@
 //! | PausesDoNotCount | the distribution is that of intervals between heartbeats, not of outages |
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, SortedMap, Step, View};
 
 use super::Node;
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["StrongAccuracy", "PausesDoNotCount"];
@@ -23,7 +23,7 @@ pub struct Monitor {
     ended: SortedMap<(NodeId, NodeId), u64>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

@@ -26,13 +26,12 @@ mod invariants;
 
 use std::sync::Arc;
 
+use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, Part, Protocol, SortedMap, SortedSet, Span, Status, Time};
+pub use invariants::{INVARIANTS, Monitor};
 
 use crate::detector::{self, Detector, Standing};
-use crate::machines::configuration::Member;
-use crate::sim::{Cx, NodeId, Part, Protocol, SortedMap, SortedSet, Span, Status, Time};
-
-pub use invariants::{INVARIANTS, Monitor};
 
 /// How a node is set up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,6 @@
 //! How a cluster is set up, and the ways to set it up wrong on purpose.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{NodeId, Time};
+use distlab_sim::{NodeId, Time};
 
 /// How all nodes are set up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

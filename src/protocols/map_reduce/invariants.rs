@@ -10,15 +10,15 @@
 //! Those of the file system are checked as well, on what its parts of these nodes do.
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::job::Made;
 use super::known::Kept;
 use super::message::{AttemptId, Write};
 use super::{Coordinator, Course, Machine, Node, Stage};
 use crate::gfs;
-use crate::machines::content::Content;
-use crate::sim::{self, Aside, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ fn has_won(course: &Course, machine: u32, made: &Made) -> bool {
     won.is_some_and(|it| (it.machine, it.number) == (machine, made.attempt))
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = &[
         "OneWinner",
         "EveryPartitionOnce",
@@ -129,7 +129,7 @@ impl Monitor {
         };
         let view = View { len: view.len, now: view.now, get: &get };
         let step = Step { node: step.node, kind: step.kind, writes: &writes };
-        sim::Monitor::check(&mut self.files, &view, &step, report);
+        distlab_sim::Monitor::check(&mut self.files, &view, &step, report);
     }
 
     fn check_tasks(&mut self, view: &View<'_, Node>, coordinator: &Coordinator, report: &mut Vec<Broken>) {

@@ -1,11 +1,11 @@
 //! A job as the world knows it: where its input is, and how much its tasks make of it. What that is, is known outside.
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Time;
 
 use super::message::{Attempt, AttemptId, Kind};
-use crate::machines::content::Content;
-use crate::sim::Time;
 
 /// What there is to do.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -4,10 +4,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Chunked, Fingerprint};
 
 use super::job::{Job, Made};
 use super::message::News;
-use crate::sim::{Chunked, Fingerprint};
 
 /// A job that was submitted: it does not change any more.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

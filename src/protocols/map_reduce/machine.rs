@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Work};
 
 use super::config::{Config, Mutant};
 use super::job::{Job, Made};
@@ -16,7 +17,6 @@ use super::message::{Attempt, AttemptId, Ended, Failure, Kind, Msg, Report, Task
 use super::shuffle::Shuffle;
 use super::{Node, with_client};
 use crate::gfs::{self, Reason, Verb};
-use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Work};
 
 /// Bytes that a reduce task has fetched go to its disk when there are so many.
 const SPILL: u64 = 16 << 20;
@@ -308,7 +308,7 @@ impl Machine {
 
     /// Has files read or written for an attempt.
     fn ask(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: gfs::Call) {
-        use crate::sim::Protocol as _;
+        use distlab_sim::Protocol as _;
         let answers = with_client(&mut self.client, cx, |client, cx| client.on_call(cx, op, call));
         answers.into_iter().for_each(|(op, reply)| self.on_answer(cx, op, reply));
     }

@@ -2,12 +2,12 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Chunked, NodeId, OpId, Reading, SortedMap, Storage};
 
 use super::coordinator::{Saved, Won};
 use super::job::{Job, Made};
 use super::known::{Chronicle, Kept, Submitted};
 use crate::gfs::{self, Reason};
-use crate::sim::{Chunked, NodeId, OpId, Reading, SortedMap, Storage};
 
 /// The name of an attempt to do a task: no other one ever has it.
 pub type AttemptId = u64;

@@ -45,19 +45,18 @@ mod machine;
 mod message;
 mod shuffle;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::gfs;
-use crate::sim::{Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};
-
 pub use config::{Config, Costs, Mutant};
 pub use coordinator::{Coordinator, Course, Live, Phase, Saved, Seen, Task, Won};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};
 pub use invariants::Monitor;
 pub use job::{DRAFTS, Input, Job, Made, Output, Pieces, Split};
 pub use known::{Chronicle, Holding, Kept, Submitted};
 pub use machine::{Had, Held, Machine, Running, Stage};
 pub use message::*;
 pub use shuffle::Shuffle;
+
+use crate::gfs;
 
 /// What a message weighs beside its data, in bytes.
 const HEADER: u64 = 64;

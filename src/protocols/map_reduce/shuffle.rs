@@ -6,12 +6,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Reading, SortedMap};
 
 use super::config::{Config, Mutant};
 use super::job::Made;
 use super::known::{Chronicle, Holding, Kept};
 use super::message::News;
-use crate::sim::{Reading, SortedMap};
 
 /// How many machines are asked at a time.
 const ASKED: usize = 4;

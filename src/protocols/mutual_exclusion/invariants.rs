@@ -6,10 +6,10 @@
 //! | GrantOrder | condition II: requests are granted in the order in which they are made | |
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, SortedMap, Step, View};
 
 use super::message::Stamp;
 use super::{Node, Phase};
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["MutualExclusion", "GrantOrder"];
@@ -23,7 +23,7 @@ pub struct Monitor {
     latest: Option<Stamp>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

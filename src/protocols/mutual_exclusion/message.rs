@@ -1,8 +1,7 @@
 //! What nodes say, and what they can be asked.
+use distlab_components::clocks::Lamport;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::Lamport;
-use crate::sim::{Label, NodeId, Time};
+use distlab_sim::{Label, NodeId, Time};
 
 /// When something happened, in an order that all agree on.
 pub type Stamp = Lamport<NodeId>;

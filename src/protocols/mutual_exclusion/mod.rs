@@ -35,14 +35,12 @@ mod message;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+pub use config::{Algorithm, Config, Mutant};
+use distlab_components::clocks::{Lamport, Rule};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::{Lamport, Rule};
-use crate::sim::{
+use distlab_sim::{
     Cx, NodeId, OpId, Outcome, Protocol, Request, SortedMap, SortedSet, Span, Status, Time, Whole,
 };
-
-pub use config::{Algorithm, Config, Mutant};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Stamp, Timer};
 

@@ -1,8 +1,7 @@
 //! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+use distlab_components::clocks::Discipline;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::Discipline;
-use crate::sim::{NodeId, Reading, Span, Time};
+use distlab_sim::{NodeId, Reading, Span, Time};
 
 const SECOND: Time = 1_000_000_000;
 

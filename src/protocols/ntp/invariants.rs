@@ -7,12 +7,12 @@
 //! | Stratum | who has the time is one further from a reference than whom it has it from; 16 has nobody (notes, 3.2) |
 //!
 //! ErrorBound takes hardware for granted that drifts by `drift_ppb` at most, and references that are right.
+use distlab_components::clocks::{Progress, within_bound};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, Step, View};
 
 use super::Node;
 use super::upstream::UNSYNCHRONIZED;
-use crate::machines::clocks::{Progress, within_bound};
-use crate::sim::{self, Broken, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "SlewRate", "Stratum"];
@@ -21,7 +21,7 @@ pub const INVARIANTS: &[&str] = &["ErrorBound", "SlewRate", "Stratum"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor(Progress);
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

@@ -1,7 +1,6 @@
 //! What nodes say.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{NodeId, Reading, Time};
+use distlab_sim::{NodeId, Reading, Time};
 
 /// A message. Who sent it stands on the envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

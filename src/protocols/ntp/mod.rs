@@ -53,12 +53,10 @@ mod upstream;
 
 use std::sync::Arc;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::{Interval, Software, truechimers};
-use crate::sim::{Believed, Cx, NodeId, Protocol, Reading, SortedMap, Status, Time};
-
 pub use config::{Config, Mutant};
+use distlab_components::clocks::{Interval, Software, truechimers};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Believed, Cx, NodeId, Protocol, Reading, SortedMap, Status, Time};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Msg, Timer};
 pub use stage::Stage;
@@ -144,7 +142,7 @@ impl Protocol for Node {
         self.poll(cx);
     }
 
-    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: crate::sim::OpId, (): ()) {
+    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: distlab_sim::OpId, (): ()) {
         cx.reply_at_once(op, ()); // there is nothing to ask: the time is read where it is kept
     }
 

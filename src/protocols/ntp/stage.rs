@@ -1,8 +1,7 @@
 //! Whether a large offset is a spike or an error: the state machine of the clock discipline (RFC 5905, section 12).
+use distlab_components::clocks::Software;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::Software;
-use crate::sim::{Reading, Time};
+use distlab_sim::{Reading, Time};
 
 /// What has become of a clock. Its frequency is not learned, so the RFC's states for that are not here.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -4,11 +4,11 @@
 //! them stale; only drift does, at the rate at which their dispersion grows.
 use std::collections::VecDeque;
 
+use distlab_components::clocks::{Exchange, Interval};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Reading, Time};
 
 use super::config::{Config, Mutant};
-use crate::machines::clocks::{Exchange, Interval};
-use crate::sim::{NodeId, Reading, Time};
 
 /// The answers that the clock filter looks at, and the polls that a silent upstream is given.
 pub const REGISTER: usize = 8;

@@ -8,16 +8,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::retransmission;
+use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Status};
 
 use super::Node;
 use super::config::{Config, Mutant};
 use super::disk::Write;
 use super::message::{Msg, Reply, Request, Timer};
-use crate::machines::answered::Session;
-use crate::machines::retransmission;
-use crate::machines::store::{Answer, Op};
-use crate::sim::{Cx, NodeId, OpId, Status};
 
 /// How many operations a client has under way at once; the others queue.
 const MOST_LANES: usize = 1_024;

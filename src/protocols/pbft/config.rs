@@ -1,8 +1,7 @@
 //! What replicas and clients are told when they are set up, and the ways to set them up wrong on purpose.
+use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::store::MachineKind;
-use crate::sim::{NodeId, Span, Time};
+use distlab_sim::{NodeId, Span, Time};
 
 /// Up to this size of the state, in words of 8 bytes, checkpoints are exactly [`Config::checkpoint`] requests apart.
 const SMALL_STATE: u64 = 4_096;

@@ -2,9 +2,9 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{SortedMap, Storage};
 
 use super::message::{Certificate, Proposal, Stable};
-use crate::sim::{SortedMap, Storage};
 
 /// A node's disk; a client only counts its lives.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -6,12 +6,12 @@
 //! | OnlyAsked | section 3: a faulty replica cannot forge a client's request |
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, SortedMap, Step, StepKind, View};
 
 use super::Node;
 use super::disk::{Disk, Write};
 use super::message::digest;
 use super::proof::Proof;
-use crate::sim::{self, Broken, SortedMap, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["SameRequests", "OnlyAsked"];
@@ -23,7 +23,7 @@ pub struct Monitor {
     agreed: SortedMap<u64, Proof>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

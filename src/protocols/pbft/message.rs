@@ -1,13 +1,13 @@
 //! What replicas and clients say, and what they can be asked.
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Label, NodeId};
 
 use super::proof::{Proof, Proofs};
-use crate::machines::answered::Session;
-use crate::machines::store::{Answer, Op};
 use crate::replicas::{Command, Effect, Named, Replica};
-use crate::sim::{Label, NodeId};
 
 /// A client's request, with the proof that it is one. The proof also stands for it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -227,7 +227,7 @@ mod tests {
     fn nobody_can_change_what_a_client_asks() {
         let session = Session { client: NodeId(9), lane: 0, seq: 1 };
         let request = Request::signed(session, Op::Add { by: 1 });
-        let lies = crate::sim::lie::slight(&request);
+        let lies = distlab_sim::lie::slight(&request);
         assert!(request.is_genuine() && lies.len() > 5 && !lies.iter().any(Request::is_genuine));
     }
 }

@@ -2,13 +2,14 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use distlab_sim::{Cx, Fingerprint, NodeId};
+
 use super::Node;
 use super::disk::{Slot, Write};
 use super::message::{Certificate, Missed, Msg, Request, Stable, digest};
 use super::proof::{Said, prove};
 use super::replica::Replica;
 use crate::replicas;
-use crate::sim::{Cx, Fingerprint, NodeId};
 
 /// What stands for a state.
 pub(super) fn hash(state: &replicas::Replica) -> u64 {

@@ -37,14 +37,12 @@ mod proof;
 mod replica;
 mod views;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::store::{MachineKind, Op};
-use crate::sim::{Cx, OpId, Operation, Outcome, Protocol, Request as Wanted, Status, by_role};
-
 pub use client::Client;
 pub use config::{Config, Faces, Mutant};
 pub use disk::{Disk, Slot, View, Write};
+use distlab_components::store::{MachineKind, Op};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request as Wanted, Status, by_role};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{
     Call, Certificate, Missed, Msg, NewView, Proposal, Reply, Request, Stable, Timer, ViewChange, digest,

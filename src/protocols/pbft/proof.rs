@@ -6,10 +6,10 @@
 use std::hash::Hash;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Fingerprint, NodeId};
 
 use super::config::Config;
 use super::message::ViewChange;
-use crate::sim::{Fingerprint, NodeId};
 
 /// That somebody has said something.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

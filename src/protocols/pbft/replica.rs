@@ -4,16 +4,16 @@
 //! a replica learns of what it has missed.
 use std::sync::Arc;
 
+use distlab_components::answered::Memory;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Span, Status};
 
 use super::Node;
 use super::config::{Config, Faces, Mutant};
 use super::disk::{Slot, View, Write};
 use super::message::{Certificate, Msg, NewView, Proposal, Request, Timer, ViewChange, digest};
 use super::proof::{Proof, Said, prove};
-use crate::machines::answered::Memory;
 use crate::replicas;
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet, Span, Status};
 
 /// How many proposals for later views are kept until those begin.
 const MOST_EARLY: usize = 1_024;

@@ -8,13 +8,14 @@
 //! ```
 use std::sync::Arc;
 
+use distlab_sim::{Cx, NodeId, SortedMap};
+
 use super::Node;
 use super::config::{Config, Mutant};
 use super::disk::{View, Write};
 use super::message::{Certificate, Msg, NewView, Proposal, ViewChange, digest};
 use super::proof::{Proof, Said};
 use super::replica::Replica;
-use crate::sim::{Cx, NodeId, SortedMap};
 
 impl Replica {
     /// Works in no view until this one, or a later one, begins.

@@ -14,16 +14,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::store::{Answer, Op, Refusal};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Status, Value};
 
 use super::Node;
 use super::config::{ClientConfig, ReadMode};
 use super::disk::Write;
 use super::log::Command;
 use super::message::{Call, Msg, Reply, Response, Timer};
-use crate::machines::answered::Session;
-use crate::machines::store::{Answer, Op, Refusal};
-use crate::sim::{Cx, NodeId, OpId, Status, Value};
 
 /// The highest bit of the name of a registration, so that no command has the same.
 const REGISTRATION: u64 = 1 << 63;

@@ -1,8 +1,7 @@
 //! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::store::MachineKind;
-use crate::sim::{NodeId, Span, Time};
+use distlab_sim::{NodeId, Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 

@@ -2,10 +2,10 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Storage};
 
 use super::log::{Entries, Log};
 use super::snapshot::Snapshot;
-use crate::sim::{NodeId, Storage};
 
 /// A server's persistent state, in the notes' words; a client keeps only how often it has come up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

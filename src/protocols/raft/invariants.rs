@@ -24,13 +24,13 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, Chunked, Fingerprint, NodeId, SortedMap, Step, StepKind, View};
 use smallvec::SmallVec;
 
 use super::config::ConfEffective;
 use super::quorum::{Tally, Voters};
 use super::states::States;
 use super::{Command, Disk, Entry, Node, Role, Server, Write};
-use crate::sim::{self, Broken, Chunked, Fingerprint, NodeId, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -82,7 +82,7 @@ struct Committed {
     term: u64,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = &[
         "ElectionSafety",
         "LeaderAppendOnly",

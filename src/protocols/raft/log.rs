@@ -5,13 +5,12 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::membership::Membership;
+use distlab_components::store::Op;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Chunked, NodeId};
 use serde::Serializer;
-
-use crate::machines::answered::Session;
-use crate::machines::membership::Membership;
-use crate::machines::store::Op;
-use crate::sim::{Chunked, NodeId};
 
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

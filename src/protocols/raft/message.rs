@@ -1,12 +1,12 @@
 //! What servers and clients say, and what they can be asked.
 use std::sync::Arc;
 
+use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Bytes, Label, NodeId};
 
 use super::config::ReadMode;
 use super::log::{Command, Entries};
-use crate::machines::store::{Answer, Op};
-use crate::sim::{Bytes, Label, NodeId};
 
 /// A message. Who sent it stands on the envelope: `leaderId` and `candidateId` of the notes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -70,16 +70,14 @@ mod server;
 mod snapshot;
 mod states;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::membership::quorum;
-use crate::machines::store::{MachineKind, Op};
-use crate::sim::{Operation, Outcome, Protocol, Request, Status, by_role};
-
-pub use crate::machines::answered::{Memory, Session};
 pub use client::Client;
 pub use config::{ClientConfig, Compaction, ConfEffective, Config, Mutant, ReadMode};
 pub use disk::{Disk, Write};
+pub use distlab_components::answered::{Memory, Session};
+use distlab_components::membership::quorum;
+use distlab_components::store::{MachineKind, Op};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Operation, Outcome, Protocol, Request, Status, by_role};
 pub use invariants::Monitor;
 pub use log::{Command, Entries, Entry, Log};
 pub use message::{Call, Chunk, Msg, Reply, Response, Timer, Way};

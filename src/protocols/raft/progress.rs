@@ -18,9 +18,9 @@
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Bytes, NodeId};
 
 use super::log::Log;
-use crate::sim::{Bytes, NodeId};
 
 /// One server, as the leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! What the log drives: a state machine, and the memory that lets a command repeat without effect.
+use distlab_components::answered::{Answered, Memory, Once, Session};
+use distlab_components::store::{Answer, Machine, MachineKind, Refusal};
 use distlab_data::{Deserialize, Serialize};
 
 use super::log::Command;
-use crate::machines::answered::{Answered, Memory, Once, Session};
-use crate::machines::store::{Answer, Machine, MachineKind, Refusal};
 
 /// The replicated state: equal on all servers that have applied equally much.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -63,9 +63,10 @@ fn told(once: Once<Answer>) -> Answer {
 
 #[cfg(test)]
 mod tests {
+    use distlab_components::store::Op;
+    use distlab_sim::NodeId;
+
     use super::*;
-    use crate::machines::store::Op;
-    use crate::sim::NodeId;
 
     fn add(client: u32, lane: u32, seq: u64) -> Command {
         Command::Apply { session: Some(Session { client: NodeId(client), lane, seq }), op: Op::Add { by: 1 } }

@@ -1,9 +1,9 @@
 //! Snapshots: what the log has made of the state machine up to some entry, in place of the entries.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Bytes;
 
 use super::replica::Replica;
 use super::server::Adopted;
-use crate::sim::Bytes;
 
 /// The state after an entry. A copy shares the state machine's contents until one of them changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -39,12 +39,13 @@ pub fn size(value: &impl Serialize) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use distlab_components::answered::{Memory, Session};
+    use distlab_components::membership::Membership;
+    use distlab_components::store::{MachineKind, Op};
+    use distlab_sim::NodeId;
+
     use super::*;
-    use crate::machines::answered::{Memory, Session};
-    use crate::machines::membership::Membership;
-    use crate::machines::store::{MachineKind, Op};
-    use crate::protocols::raft::log::Command;
-    use crate::sim::NodeId;
+    use crate::raft::log::Command;
 
     #[test]
     fn what_is_encoded_is_decoded_and_anything_else_is_not() {

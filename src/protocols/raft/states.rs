@@ -4,10 +4,9 @@
 //! in the order of addresses; then logs agree, and states do not. Of the last indices at which somebody stood after a
 //! step, the states are kept; a difference stays, so that looking at some indices is enough.
 
+use distlab_components::store::{Custom, Machine};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::store::{Custom, Machine};
-use crate::sim::{Broken, Bytes, NodeId, SortedMap, StepKind};
+use distlab_sim::{Broken, Bytes, NodeId, SortedMap, StepKind};
 
 /// How many states are kept.
 const KEPT: usize = 64;

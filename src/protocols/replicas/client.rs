@@ -11,7 +11,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Status};
 
 use super::Node;
 use super::config::{Config, Readers};
@@ -19,9 +22,6 @@ use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer};
 use super::state::{Command, Effect, Named};
 use crate::configuration::{self, Scheme, Told};
-use crate::machines::answered::Session;
-use crate::machines::store::{Answer, Op};
-use crate::sim::{Cx, NodeId, OpId, Status};
 
 /// How many operations a client has under way at once; the others queue.
 const MOST_LANES: usize = 1_024;

@@ -1,10 +1,10 @@
 //! How servers and clients are set up, and the ways to set them up wrong on purpose.
+use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Span, Time};
 
 use crate::configuration::{Arbiter, Scheme};
 use crate::detector::Detector;
-use crate::machines::store::MachineKind;
-use crate::sim::{NodeId, Span, Time};
 
 /// How a node is set up; all nodes of a cluster alike.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -2,10 +2,10 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Chunked, Storage};
 
 use super::state::{Command, Entry, Snapshot};
 use crate::configuration;
-use crate::sim::{Chunked, Storage};
 
 /// A node's disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -227,11 +227,12 @@ impl Storage for Disk {
 
 #[cfg(test)]
 mod tests {
+    use distlab_components::answered::Session;
+    use distlab_components::store::Op;
+    use distlab_sim::NodeId;
+
     use super::super::state::{Effect, Named};
     use super::*;
-    use crate::machines::answered::Session;
-    use crate::machines::store::Op;
-    use crate::sim::NodeId;
 
     fn entry(seq: u64) -> Entry {
         let session = Session { client: NodeId(9), lane: 0, seq };

@@ -12,14 +12,14 @@
 //! has grown: as long as every entry agrees when it is written, all do. Nodes that are down count with what is on their disks,
 //! until they come up again and are others.
 
+use distlab_components::answered::Session;
+use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Broken, NodeId, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::disk::NEVER;
 use super::{Client, Disk, Kept, Log, Node, Server, Write};
 use crate::configuration::Scheme;
-use crate::machines::answered::Session;
-use crate::machines::configuration::Member;
-use crate::sim::{self, Aside, Broken, NodeId, SortedMap, SortedSet, Step, StepKind, View};
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -85,7 +85,7 @@ impl Index {
             Disk::Service(disk) => Some(&disk.register.decided),
             Disk::Own(_) => None,
         });
-        let serves = |(node, it): (NodeId, sim::NodeView<'_, Node>)| match it.state {
+        let serves = |(node, it): (NodeId, distlab_sim::NodeView<'_, Node>)| match it.state {
             Some(Node::Server(server)) => {
                 server.office.as_ref().filter(|it| it.at.is_some())?;
                 Some(Member { node, incarnation: it.disk.own().incarnation })
@@ -110,7 +110,7 @@ struct Seen {
     whole: bool,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] =
         &["OnePrimary", "PrefixLogs", "AcknowledgedKept", "SentKept", "CarriedOutOnce"];
 

@@ -1,13 +1,13 @@
 //! What servers and clients say, and what they can be asked.
 use std::sync::Arc;
 
+use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Label, NodeId};
 
 use super::state::{Command, Snapshot};
 use crate::configuration;
 use crate::detector;
-use crate::machines::store::{Answer, Op};
-use crate::sim::{Label, NodeId};
 
 /// A message. Who sent it stands on the envelope.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

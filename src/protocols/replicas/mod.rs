@@ -38,20 +38,19 @@ mod server;
 mod shape;
 mod state;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::configuration::{self, Service};
-use crate::detector;
-use crate::machines::store::{MachineKind, Op};
-use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status};
-
 pub use client::Client;
 pub use config::{Acks, Authority, Config, Mutant, Readers, Replicate};
 pub use disk::{Disk, Kept, Log, Write};
+use distlab_components::store::{MachineKind, Op};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status};
 pub use invariants::Monitor;
 pub use message::{Call, Msg, Reply, Timer};
 pub use server::{Link, Office, Server, Waiting};
 pub use state::{Command, Effect, Entry, Named, Replica, Snapshot};
+
+use crate::configuration::{self, Service};
+use crate::detector;
 
 /// A node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

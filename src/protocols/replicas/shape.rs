@@ -1,7 +1,8 @@
 //! How servers hang together: who hands requests on to whom, and whose word is the answer.
+use distlab_components::configuration::{Configuration, Member};
+use distlab_sim::NodeId;
+
 use crate::configuration::Scheme;
-use crate::machines::configuration::{Configuration, Member};
-use crate::sim::NodeId;
 
 /// A server's place in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,11 +1,10 @@
 //! What is replicated: a state machine, and the memory that lets a request repeat without effect.
 use std::sync::Arc;
 
+use distlab_components::answered::{Answered, Memory, Once, Session};
+use distlab_components::store::{Answer, Machine, MachineKind, Op, Refusal};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::answered::{Answered, Memory, Once, Session};
-use crate::machines::store::{Answer, Machine, MachineKind, Op, Refusal};
-use crate::sim::Hashed;
+use distlab_sim::Hashed;
 
 /// A client's request, as servers hand it on.
 pub type Command = Hashed<Named>;

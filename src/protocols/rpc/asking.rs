@@ -9,6 +9,8 @@
 //! which nobody knows.
 use std::hash::{Hash, Hasher};
 
+use distlab_sim::{Cx, Fingerprint, NodeId, Time};
+
 use super::Node;
 use super::caller::{Answer, Asker, Wanted};
 use super::config::Semantics;
@@ -16,7 +18,6 @@ use super::disk::{Asked, Begun, Key, Write};
 use super::message::{Head, Kind};
 use super::server::{Desk, Work};
 use super::service::{Question, Ran, Service};
-use crate::sim::{Cx, Fingerprint, NodeId, Time};
 
 impl Desk {
     /// What a request says of the methods that it comes from: see [`Head::chain`].

@@ -10,16 +10,16 @@
 //! Servers whose methods ask other services are such askers, too.
 use std::sync::Arc;
 
+use distlab_components::ascending::Ascending;
+use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, SortedMap, Span, Time};
 
 use super::codec;
 use super::config::{Config, Mutant, Retry, Semantics, Transport};
 use super::message::{Head, Kind, Letter, Reply, Timer};
 use super::shape::Shape;
 use super::{Node, lines::Lines};
-use crate::machines::ascending::Ascending;
-use crate::machines::json::Json;
-use crate::sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, SortedMap, Span, Time};
 
 /// The calls of a node. All of it is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

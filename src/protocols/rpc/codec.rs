@@ -5,11 +5,12 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use super::config::Codec;
-use crate::machines::json::{
+use distlab_components::json::{
     Damaged, Json, read_size, read_text, write_int, write_size, write_string, write_text,
 };
-use crate::sim::{Bytes, Fingerprint};
+use distlab_sim::{Bytes, Fingerprint};
+
+use super::config::Codec;
 
 /// How many requests are remembered, each in a place that follows from it.
 const KEPT: usize = 16;

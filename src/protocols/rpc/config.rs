@@ -2,10 +2,10 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, SortedMap, Span, Time};
 
 use super::service::split;
-use crate::protocols::tcp;
-use crate::sim::{NodeId, SortedMap, Span, Time};
+use crate::tcp;
 
 /// What is promised about a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,13 +1,13 @@
 //! What survives a crash: a service's state in every semantics, and its replies where calls are carried out exactly once.
 use std::sync::Arc;
 
+use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Reading, SortedMap, Storage};
 
 use super::memory::{Amendment, Known, Memory, Reply};
 use super::message::Head;
 use super::service::Service;
-use crate::machines::json::Json;
-use crate::sim::{NodeId, Reading, SortedMap, Storage};
 
 /// A call, as a server knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

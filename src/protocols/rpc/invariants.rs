@@ -10,10 +10,10 @@
 //! began to look, nobody knows whether they had been carried out.
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, NodeView, Outcome, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::Node;
 use super::disk::{Key, Write};
-use crate::sim::{self, Broken, NodeId, NodeView, Outcome, SortedMap, SortedSet, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["RunsOnce", "DoneHasRun", "FailedHasNotRun"];
@@ -31,7 +31,7 @@ pub struct Monitor {
     failed: SortedSet<Key>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

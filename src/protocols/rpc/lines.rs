@@ -1,13 +1,13 @@
 //! What carries letters: datagrams, or connections, one from each asker to each server.
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, Part, SortedMap};
 
 use super::caller::Answer;
 use super::config::{Semantics, Transport};
 use super::message::{Head, Kind, Letter, Msg, Timer};
 use super::{Node, disk::Disk, disk::Write};
-use crate::protocols::tcp::{self, Failure, Payload, Socket};
-use crate::sim::{Cx, NodeId, Part, SortedMap};
+use crate::tcp::{self, Failure, Payload, Socket};
 
 /// Connections of an asker, by server.
 pub type Lines = SortedMap<NodeId, Line>;

@@ -4,10 +4,10 @@
 //! its own.
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, SortedMap};
 use smallvec::SmallVec;
 
 use super::message::{Head, Letter};
-use crate::sim::{NodeId, SortedMap};
 
 /// The clients that a server remembers.
 pub type Memory = SortedMap<NodeId, Known>;
@@ -136,8 +136,9 @@ impl Known {
 
 #[cfg(test)]
 mod tests {
+    use distlab_sim::Bytes;
+
     use super::*;
-    use crate::sim::Bytes;
 
     #[test]
     fn replies_are_kept_until_the_client_says_that_their_calls_are_over() {
@@ -165,7 +166,7 @@ mod tests {
 
     #[test]
     fn an_amendment_is_what_is_remembered_and_can_be_taken_back() {
-        let mut rng = crate::sim::Rng::stream(1, crate::sim::Purpose::Hashing, 0, 0);
+        let mut rng = distlab_sim::Rng::stream(1, distlab_sim::Purpose::Hashing, 0, 0);
         let mut known = Known::default();
         for step in 0..5_000u64 {
             let session = (step / 500 + rng.below(50) / 49) as u32;

@@ -1,12 +1,12 @@
 //! What nodes say, and what they can be asked.
 use std::sync::Arc;
 
+use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Bytes, NodeId, OpId, Time};
 
 use super::shape::Shape;
-use crate::machines::json::Json;
-use crate::protocols::tcp::{self, Written};
-use crate::sim::{Bytes, NodeId, OpId, Time};
+use crate::tcp::{self, Written};
 
 /// A message as it travels: bytes that the codec has written, and beside them a `Head`.
 pub type Letter = Arc<Written>;

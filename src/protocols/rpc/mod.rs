@@ -53,24 +53,22 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::json::Json;
-use crate::protocols::tcp::{self, Listens};
-use crate::sim::{
-    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
-};
-
 pub use caller::Caller;
+use caller::{Asker, Wanted};
 pub use config::{Budget, Codec, Config, Mutant, Retry, Semantics, Transport};
 pub use disk::{Disk, Write};
+use distlab_components::json::Json;
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{
+    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Kind, Letter, Msg, Reply, Timer};
 pub use server::Desk;
 pub use service::Service;
 pub use shape::Shape;
 
-use caller::{Asker, Wanted};
+use crate::tcp::{self, Listens};
 
 /// A node: a client, or with a service a server, which may be a client of others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

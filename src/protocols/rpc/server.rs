@@ -14,7 +14,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::json::Json;
+use distlab_components::store::Custom;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, Reading, SortedMap, Time};
 
 use super::Node;
 use super::codec;
@@ -23,10 +26,7 @@ use super::disk::{Begun, Changed, Key, Run, Write};
 use super::memory::{Known, Memory, Reply, Seen};
 use super::message::{Head, Kind, Letter, Timer};
 use super::service::{Question, Ran, Service, Told};
-use crate::machines::json::Json;
-use crate::machines::store::Custom;
-use crate::protocols::tcp::Socket;
-use crate::sim::{Cx, NodeId, Reading, SortedMap, Time};
+use crate::tcp::Socket;
 
 /// What a server has in hand. All of it is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -166,7 +166,7 @@ impl Node {
             _ => {
                 self.desk.works.insert(id, work);
                 let later = |it: Time| it.saturating_add(both);
-                cx.arm(Timer::Work(id), crate::sim::Span { min: later(span.min), max: later(span.max) });
+                cx.arm(Timer::Work(id), distlab_sim::Span { min: later(span.min), max: later(span.max) });
             }
         }
     }

@@ -1,12 +1,12 @@
 //! What servers offer: the notes' arithmetic, a counter, and whatever somebody outside of the crate has written.
 use std::sync::Arc;
 
+use distlab_components::json::Json;
+use distlab_components::store::{Answer, Custom, Op};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Bytes, Time, Value};
 
 use super::shape::mistaken;
-use crate::machines::json::Json;
-use crate::machines::store::{Answer, Custom, Op};
-use crate::sim::{Bytes, Time, Value};
 
 /// A service and its state, as it is on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,9 +1,8 @@
 //! What callers take results for: as in Go, a client that has misunderstood one does not go on.
 use std::sync::Arc;
 
+use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::json::Json;
 
 /// The type of a variable that a result is to fit into.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,11 +1,12 @@
 //! Calls of a counter under loss, copies, disorder, crashes and slow disks: how often they count. And of a till, whose method
 //! raises an error where there is not enough in it: whether that is said only of calls without an effect.
-use super::*;
-use crate::machines::store::custom::{Behavior, Made, Origin, come_from};
-use crate::sim::{
+use distlab_components::store::custom::{Behavior, Made, Origin, come_from};
+use distlab_sim::{
     Config as Setup, DiskModel, Distribution, Error, Fault, Invariants, Network, Probability, Span, Time,
     World,
 };
+
+use super::*;
 
 const MS: Time = 1_000_000;
 const SERVER: NodeId = NodeId(0);
@@ -40,7 +41,7 @@ impl Behavior for Till {
     fn query(&self, _: &Value) -> Option<Value> {
         None
     }
-    fn state(&self) -> crate::sim::Bytes {
+    fn state(&self) -> distlab_sim::Bytes {
         self.0.to_string().into_bytes().into()
     }
     fn show(&self) -> String {

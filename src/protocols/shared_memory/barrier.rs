@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 
 use super::config::Kind;
 use super::deeds::Deed;
@@ -15,7 +16,6 @@ use super::log::Event;
 use super::machine::{Machine, Phase, Provided};
 use super::message::{Arrival, Departure, Interval, Msg, News, Tag};
 use super::requests::What;
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// Who manages the barrier.
 const MANAGER: NodeId = NodeId(0);

@@ -2,8 +2,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{NodeId, Time};
+use distlab_sim::{NodeId, Time};
 
 /// How all machines of a shared memory are set up. They are the first nodes of their world.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! What programs have done to variables, locks and the barrier, for whoever judges it. No rule hangs on it.
 //!
 //! What is done by hand is an operation of the history already.
+use distlab_sim::{Bytes, Chunked, When};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::log::MOST;
-use crate::sim::{Bytes, Chunked, When};
 
 /// What a program does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

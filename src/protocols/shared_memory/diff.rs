@@ -1,7 +1,6 @@
 //! What has changed on a page: runs of words.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::Bytes;
+use distlab_sim::Bytes;
 
 /// How many bytes are compared at a time.
 pub const WORD: usize = 4;
@@ -73,8 +72,9 @@ impl Diff {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     proptest! {
         #[test]

@@ -4,13 +4,14 @@
 //! Whose copies there are knows the home of a page, where they come from.
 use std::sync::Arc;
 
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
+
 use super::config::Start;
 use super::diff::Diff;
 use super::machine::{Machine, Phase};
 use super::memory::Access;
 use super::message::{Dated, Msg, Tag};
 use super::requests::What;
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// What has changed on some pages.
 type Changes = Vec<(u32, Arc<Diff>)>;

@@ -8,12 +8,12 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::NodeId;
 
 use super::config::{Kind, Mutant};
 use super::machine::Machine;
 use super::memory::{Access, Open};
 use super::message::{Interval, News};
-use crate::sim::NodeId;
 
 /// What a machine knows of everybody's intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,13 +1,13 @@
 //! The invariants of a shared memory: see the list in `mod.rs`.
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, View};
 
 use super::config::Kind;
 use super::diff::WORD;
 use super::log::Event;
 use super::machine::Machine;
 use super::memory::Access;
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// What the invariants remember between steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -58,7 +58,7 @@ fn join(clock: &mut Clock, other: &Clock) {
     }
 }
 
-impl sim::Monitor<Machine> for Monitor {
+impl distlab_sim::Monitor<Machine> for Monitor {
     const INVARIANTS: &'static [&'static str] =
         &["LockExclusive", "NoStaleAfterAcquire", "OneWriter", "VectorsGrow"];
 

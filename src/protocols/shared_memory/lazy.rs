@@ -10,13 +10,14 @@
 //!    ([`Machine::whom_to_ask`]). Diffs go in by vector, not as they come ([`Machine::put_in`]).
 use std::sync::Arc;
 
+use distlab_components::content::Content;
+use distlab_sim::{Cx, NodeId, SortedMap};
+
 use super::config::{Kind, Mutant};
 use super::machine::{Machine, Provided};
 use super::memory::{Access, Frame, Writer};
 use super::message::{Dated, Found, Msg, Tag, Want};
 use super::requests::What;
-use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, SortedMap};
 
 /// Of which machines diffs are wanted, after which interval of each, and up to which.
 type Wanted = Vec<(NodeId, u32, u32)>;

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 
 use super::config::{Kind, Mutant};
 use super::deeds::Deed;
@@ -13,7 +14,6 @@ use super::log::Event;
 use super::machine::{Job, Machine, Phase, Provided};
 use super::message::{Grant, Msg, Notice, Reason, Tag, Wish};
 use super::requests::What;
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// A lock, as one machine knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

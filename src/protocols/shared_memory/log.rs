@@ -1,8 +1,7 @@
 //! What a machine has done to the memory, for whoever looks on: traces, races, invariants. No rule hangs on it.
+use distlab_sim::{Bytes, Chunked, NodeId};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-use crate::sim::{Bytes, Chunked, NodeId};
 
 /// After so many events a machine writes down no more.
 pub const MOST: usize = 4_000_000;

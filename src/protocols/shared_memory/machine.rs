@@ -8,7 +8,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
 
 use super::HEADER;
 use super::barrier::Gathered;
@@ -21,8 +23,6 @@ use super::message::{Call, Dated, Msg, Reason, Reply, Timer};
 use super::owned::Managed;
 use super::programs::{Here, Next, Program};
 use super::requests::{Pending, Served};
-use crate::machines::content::Content;
-use crate::sim::{Aside, Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
 
 /// How long after a crash the others notice.
 const NOTICED: Time = 100_000_000;

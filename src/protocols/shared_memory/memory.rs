@@ -8,15 +8,15 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, NodeId};
 
 use super::config::{Config, Kind, Start};
 use super::deeds::{Deed, Deeds};
 use super::diff::Diff;
 use super::log::{Event, Log};
 use super::programs::ToldChange;
-use crate::machines::content::Content;
-use crate::sim::{Aside, NodeId};
 
 /// What a machine may do with a page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

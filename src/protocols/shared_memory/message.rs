@@ -1,12 +1,12 @@
 //! What machines say, and what they can be asked.
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, OpId, Value};
 
 use super::diff::Diff;
 use super::programs::Program;
-use crate::machines::content::Content;
-use crate::sim::{NodeId, OpId, Value};
 
 /// On behalf of which request something is said. A machine has one request after the other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

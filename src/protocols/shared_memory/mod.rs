@@ -43,14 +43,13 @@ pub mod programs;
 mod requests;
 mod versions;
 
-use crate::sim::{
-    Access as Kinds, Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
-};
-
 pub use barrier::Gathered;
 pub use config::{Config, Costs, Kind, Mutant, Start};
 pub use deeds::{Deed, Deeds};
 pub use diff::Diff;
+use distlab_sim::{
+    Access as Kinds, Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+};
 pub use intervals::Knowledge;
 pub use invariants::Monitor;
 pub use locks::Lock;
@@ -136,8 +135,8 @@ impl Protocol for Machine {
             Call::Get { name, len, .. } => ("get", name.clone().into(), number(*len)),
             Call::Put { name, data, .. } => ("put", name.clone().into(), number(data.len())),
             Call::Work { time } => ("work", Value::Null, number(*time)),
-            Call::Run { program } => ("run", crate::sim::label(program).into(), Value::Null),
-            call => (crate::sim::label(call), Value::Null, Value::Null),
+            Call::Run { program } => ("run", distlab_sim::label(program).into(), Value::Null),
+            call => (distlab_sim::label(call), Value::Null, Value::Null),
         };
         let result = match reply {
             Some(Reply::Value(it)) => (*it).into(),

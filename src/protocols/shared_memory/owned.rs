@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedSet};
 
 use super::config::{Kind, Start};
 use super::log::Event;
@@ -16,7 +17,6 @@ use super::machine::{Machine, Provided};
 use super::memory::{Access, Frame};
 use super::message::{Answer, Msg, Place, Sent, Tag};
 use super::requests::What;
-use crate::sim::{Cx, NodeId, SortedSet};
 
 /// A page, as its manager knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

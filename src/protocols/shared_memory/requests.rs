@@ -9,13 +9,13 @@
 //! that loses nothing this costs no message.
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Span, Time};
 
 use super::diff::Diff;
 use super::machine::Machine;
 use super::message::{Dated, Msg, Tag, Timer};
-use crate::machines::content::Content;
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet, Span, Time};
 
 /// How long a byte may take on a busy network.
 const NS_A_BYTE: u64 = 1_000;

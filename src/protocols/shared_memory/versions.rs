@@ -15,6 +15,8 @@
 //!    former owner knows a later one, so a search for the owner ends.
 use std::sync::Arc;
 
+use distlab_sim::{Cx, NodeId};
+
 use super::config::Kind;
 use super::diff::Diff;
 use super::log::Event;
@@ -22,7 +24,6 @@ use super::machine::{Machine, Provided};
 use super::memory::{Access, Frame};
 use super::message::{Answer, Change, Fetched, Msg, Place, Sent, Tag};
 use super::requests::What;
-use crate::sim::{Cx, NodeId};
 
 impl Machine {
     /// Whether this machine is about to write to a page, if it is given it.

@@ -3,9 +3,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Error, NodeId, Protocol, World};
 
 use super::message::{Algorithm, Id, Recorded};
-use crate::sim::{Error, NodeId, Protocol, World};
 
 /// What all processes recorded, as far as the initiator knows.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -3,8 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{NodeId, Protocol, Restored, Span};
+use distlab_sim::{NodeId, Protocol, Restored, Span};
 
 /// How a snapshot is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

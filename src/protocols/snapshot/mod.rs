@@ -35,11 +35,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{
+use distlab_sim::{
     Believed, Cx, Effect, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request, Span, Status,
 };
-
 pub use global::{Flaw, Global};
 pub use message::{Algorithm, Id, Msg, Recorded};
 pub use monitor::Inside;

@@ -1,8 +1,8 @@
 //! The invariants of the application, seen through the snapshots around it.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, Monitor, NodeView, Protocol, Step, View};
 
 use super::Snapshot;
-use crate::sim::{Broken, Monitor, NodeView, Protocol, Step, View};
 
 /// What the application's invariants remember.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! What a node knows of the time.
+use distlab_components::clocks::Interval;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, Part, Reading, Time};
 
 use super::Node;
 use super::disk::Write;
 use super::message::{Msg, Reply, Timer};
-use crate::machines::clocks::Interval;
-use crate::sim::{Cx, NodeId, Part, Reading, Time};
 use crate::truetime;
 
 /// Where a node has the time from.
@@ -53,13 +53,13 @@ impl Clock {
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        self.lift(cx, crate::sim::Protocol::on_start);
+        self.lift(cx, distlab_sim::Protocol::on_start);
     }
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: truetime::Msg) {
-        self.lift(cx, |daemon, cx| crate::sim::Protocol::on_message(daemon, cx, from, msg));
+        self.lift(cx, |daemon, cx| distlab_sim::Protocol::on_message(daemon, cx, from, msg));
     }
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: truetime::Timer) {
-        self.lift(cx, |daemon, cx| crate::sim::Protocol::on_timer(daemon, cx, timer));
+        self.lift(cx, |daemon, cx| distlab_sim::Protocol::on_timer(daemon, cx, timer));
     }
 
     fn lift(

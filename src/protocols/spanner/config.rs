@@ -2,11 +2,11 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, SortedMap, Span, Time};
 
-use crate::machines::store::MachineKind;
 use crate::raft;
-use crate::sim::{NodeId, SortedMap, Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 const SECOND: Time = 1_000 * MILLISECOND;

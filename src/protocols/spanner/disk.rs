@@ -1,9 +1,9 @@
 //! What survives a crash.
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{SortedMap, Storage};
 
 use crate::raft;
-use crate::sim::{SortedMap, Storage};
 
 /// What a server keeps of its groups; a client keeps only how often it has come up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

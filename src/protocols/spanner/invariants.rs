@@ -12,16 +12,16 @@
 //! for each replica, whose reads it must not belie.
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::locks::Mode;
+use distlab_components::store::Op;
+use distlab_components::store::tablet::{End, Record, Stamp, Writes};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::{Disk, Node, Write};
-use crate::machines::commitment::Txn;
-use crate::machines::locks::Mode;
-use crate::machines::store::Op;
-use crate::machines::store::tablet::{End, Record, Stamp, Writes};
-use crate::protocols::spanner::server::Group;
 use crate::raft;
-use crate::sim::{self, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
+use crate::spanner::server::Group;
 
 /// What the invariants remember.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ struct Replica {
     reads: SortedMap<Arc<str>, Stamp>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = &[
         "StampsRise",
         "ExternalConsistency",
@@ -162,7 +162,7 @@ impl Monitor {
         };
         let step = Step { node: step.node, kind: step.kind, writes: &writes };
         let view = View { len: view.len, now: view.now, get: &get };
-        sim::Monitor::check(&mut self.groups.entry(group).or_default().raft, &view, &step, report);
+        distlab_sim::Monitor::check(&mut self.groups.entry(group).or_default().raft, &view, &step, report);
     }
 
     /// What a replica has applied, and then shown.

@@ -1,15 +1,15 @@
 //! What the nodes say, and what they can be asked.
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::locks::Mode;
+use distlab_components::program::{Op, Reason};
+use distlab_components::store::tablet::{End, Move, Owner, Stamp, Taken, Version, Writes};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Label, NodeId, Time, Value};
 
 use super::rules::{Question, Said};
-use crate::machines::commitment::Txn;
-use crate::machines::locks::Mode;
-use crate::machines::program::{Op, Reason};
-use crate::machines::store::tablet::{End, Move, Owner, Stamp, Taken, Version, Writes};
 use crate::raft;
-use crate::sim::{Label, NodeId, Time, Value};
 use crate::truetime;
 
 /// Keys, shared by whoever needs them.

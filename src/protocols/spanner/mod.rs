@@ -3,7 +3,7 @@
 //! Notes, section 2.13; Corbett et al., *Spanner: Google's Globally-Distributed Database* (2012).
 //!
 //! Keys belong to groups. Each group is a Raft, lifted once on each of its servers; its log drives a
-//! [`Tablet`](crate::machines::store::Tablet). A transaction locks what it reads at the leaders, and commits in one group or
+//! [`Tablet`](distlab_components::store::Tablet). A transaction locks what it reads at the leaders, and commits in one group or
 //! by two-phase commit over several, with a stamp that everybody's clock has passed when it is answered. So whoever reads at
 //! a time reads what was true then, without locks, at any replica.
 //!
@@ -44,22 +44,21 @@ mod message;
 mod rules;
 mod server;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::program::Op;
-use crate::sim::{
-    Access, Believed, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, Status, Value,
-};
-use crate::truetime;
-
 pub use client::{Client, Leader, Work};
 pub use clock::Clock;
 pub use config::{Config, Mutant};
 pub use disk::{Disk, Write};
+use distlab_components::program::Op;
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{
+    Access, Believed, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, Status, Value,
+};
 pub use invariants::Monitor;
 pub use message::{Call, Held, InDoubt, Keys, Look, Msg, Query, Reply, Seen, Share, Ticket, Timer, When};
 pub use rules::{Asked, LockStep, Question, Said, asked, commit_stamp};
 pub use server::{Group, Member, Office, Server, Shown, Stage, Votes};
+
+use crate::truetime;
 
 /// A node of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

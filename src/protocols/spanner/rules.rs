@@ -4,12 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::locks::{LockTable, Mode, Prevention};
+use distlab_components::store::Tablet;
+use distlab_components::store::tablet::{End, Record, Stamp};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::commitment::Txn;
-use crate::machines::locks::{LockTable, Mode, Prevention};
-use crate::machines::store::Tablet;
-use crate::machines::store::tablet::{End, Record, Stamp};
 
 /// The stamp of a commit: not before now, nor before anybody is prepared for, and above all that was stamped here.
 pub fn commit_stamp(latest: Stamp, prepared: impl IntoIterator<Item = Stamp>, last: Stamp) -> Stamp {

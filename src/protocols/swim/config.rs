@@ -1,7 +1,6 @@
 //! What a member is told when it is set up, and the ways to set it up wrong on purpose.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{NodeId, Time};
+use distlab_sim::{NodeId, Time};
 
 /// Whom a member asks next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -6,10 +6,10 @@
 //! | KnowledgeGrows | the order of preference of messages: later incarnations, then suspect over alive, and confirm over all |
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, View};
 
 use super::message::{Incarnation, Standing};
 use super::{Known, Node};
-use crate::sim::{self, Broken, NodeId, SortedMap, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];
@@ -21,7 +21,7 @@ pub struct Monitor {
     knew: SortedMap<NodeId, SortedMap<NodeId, (Incarnation, Standing)>>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

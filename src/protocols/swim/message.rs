@@ -1,7 +1,6 @@
 //! What members say, and what they know of each other.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::NodeId;
+use distlab_sim::NodeId;
 
 /// Which claim about a member is newer: how often it has come up, and how often it has contradicted since. So who comes up
 /// again outranks all that was said before.

@@ -40,14 +40,12 @@ mod news;
 
 use std::sync::Arc;
 
-use distlab_data::{Deserialize, Serialize};
-use smallvec::SmallVec;
-
-use crate::sim::{Aside, Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
-
 pub use config::{Config, Mutant, Targets};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Incarnation, Msg, Rumour, Standing, Timer};
+use smallvec::SmallVec;
 
 /// A member. All but `config` is volatile; the disk says how often it has come up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,8 +1,9 @@
 //! What a member makes of news, and which it passes on.
+use distlab_sim::{Cx, NodeId, Span};
+
 use super::config::Mutant;
 use super::message::{Incarnation, Rumour, Standing, Timer};
 use super::{Known, Node};
-use crate::sim::{Cx, NodeId, Span};
 
 /// How many pieces of news a message carries at most, besides what its receiver must hear of itself.
 const MOST: usize = 6;

@@ -1,7 +1,6 @@
 //! How a host is set up, and the ways to set it up wrong on purpose.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Span, Time};
+use distlab_sim::{Span, Time};
 
 pub(super) const SECOND: Time = 1_000_000_000;
 

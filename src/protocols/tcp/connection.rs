@@ -18,6 +18,7 @@
 //!                         TIME-WAIT           CLOSED
 //! ```
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, Span};
 
 use super::Node;
 use super::config::{Config, Counts};
@@ -25,7 +26,6 @@ use super::incoming::{Arrived, Incoming};
 use super::message::{Socket, Timer};
 use super::outgoing::{Late, Outgoing, Sent, What};
 use super::segment::{Kind, Payload, Segment};
-use crate::sim::{Cx, Span};
 
 /// The states of RFC 9293. A host that listens has no connection yet: one in that state could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

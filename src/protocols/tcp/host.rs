@@ -2,13 +2,13 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap};
 
 use super::Node;
 use super::config::Config;
 use super::connection::{At, Connection, Failure, State, transmit};
 use super::message::{Socket, Timer};
 use super::segment::{Kind, Msg, Payload, Segment};
-use crate::sim::{Cx, NodeId, SortedMap};
 
 /// How far apart the first numbers of a host's connections are.
 const APART: u32 = 64_000;

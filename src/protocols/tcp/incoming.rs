@@ -2,10 +2,10 @@
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::SortedMap;
 
 use super::config::{Config, Mutant};
 use super::segment::{Numbers, Payload};
-use crate::sim::SortedMap;
 
 /// Something that takes numbers, as it arrived.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -7,12 +7,12 @@
 //! | EndIsLast | 3.6: the end of the stream comes after all its bytes |
 //! | WithinWindow | 3.8.6: nothing is sent that the other end has no room for |
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, Step, View};
 
 use super::connection::{Connection, State};
 use super::host::Host;
 use super::message::Socket;
 use super::{Node, segment::Numbers};
-use crate::sim::{self, Broken, NodeId, Step, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["BytesInOrder", "AcknowledgedArrived", "EndIsLast", "WithinWindow"];
@@ -21,7 +21,7 @@ pub const INVARIANTS: &[&str] = &["BytesInOrder", "AcknowledgedArrived", "EndIsL
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor;
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

@@ -1,8 +1,8 @@
 //! What a host is told by its timers, and what its program asks of it.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, Time};
 
 use super::connection::Failure;
-use crate::sim::{NodeId, Time};
 
 /// A connection, as one of its hosts knows it. Both use the same port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

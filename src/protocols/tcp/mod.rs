@@ -45,12 +45,10 @@ mod tests;
 
 use std::sync::Arc;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Status, Value, label};
-
 pub use config::{Config, Congestion, Counts, KeepAlive, Mutant};
 pub use connection::{Connection, Failure, State};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Status, Value, label};
 pub use host::{Host, Listens};
 pub use incoming::Incoming;
 pub use invariants::{INVARIANTS, Monitor, check};

@@ -1,12 +1,12 @@
 //! The sending half of a connection: what is under way, when it is sent again, and how much may be.
 use std::collections::VecDeque;
 
+use distlab_components::clocks::RoundTrips;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Reading, Time};
 
 use super::config::{Config, Congestion, Mutant, SECOND};
 use super::segment::{Numbers, Payload};
-use crate::machines::clocks::RoundTrips;
-use crate::sim::{Reading, Time};
 
 /// What is sent, and not yet acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -2,13 +2,13 @@
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, OpId, Span};
 
 use super::Node;
 use super::connection::Failure;
 use super::host::{Host, Listens};
 use super::message::{Call, Reply, Socket, Timer};
 use super::segment::Payload;
-use crate::sim::{Cx, OpId, Span};
 
 /// A program, as far as it is known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

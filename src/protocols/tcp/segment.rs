@@ -3,8 +3,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::Bytes;
+use distlab_sim::Bytes;
 
 /// A segment. Its kind comes first, so that traces call it by that.
 pub type Msg = (Kind, Segment);

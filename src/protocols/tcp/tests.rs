@@ -1,9 +1,10 @@
 //! Two hosts, their programs, and every fault that leaves a path between them.
-use super::*;
-use crate::sim::{
+use distlab_sim::{
     Config as Setup, Distribution, Fault, Invariants, Network, NodeId, Probability, RowKind, Time,
     TraceLevel, Weather, World,
 };
+
+use super::*;
 
 const MS: Time = 1_000_000;
 const A: NodeId = NodeId(0);
@@ -45,7 +46,7 @@ impl Pair {
     fn segments(&self) -> Vec<(u64, u32, &str, u32, u32, u64)> {
         let trace = self.world.trace();
         let rows: Vec<_> = trace.rows().filter(|row| row.kind == RowKind::Remark).collect();
-        let pair = |pair: &[&crate::sim::Row]| {
+        let pair = |pair: &[&distlab_sim::Row]| {
             let [head, rest] = pair else { panic!("two remarks for each") };
             let flags = &*trace.labels()[head.label as usize];
             (
@@ -211,7 +212,7 @@ fn keep_alive_notices_who_has_vanished() {
     assert_eq!(at / MS, 100 + 150_000);
 }
 
-fn storm(seed: u64, mutant: Option<Mutant>) -> Result<Pair, crate::sim::Error> {
+fn storm(seed: u64, mutant: Option<Mutant>) -> Result<Pair, distlab_sim::Error> {
     let part = |n: u64| (seed / n) % 3;
     let network = Network {
         latency: Distribution::Uniform { min: MS, max: [5, 50, 400][part(1) as usize] * MS },
@@ -274,7 +275,7 @@ fn every_broken_rule_is_caught() {
     ];
     for (mutant, invariant) in cases {
         let caught = (0..60).any(|seed| match storm(seed, Some(mutant)) {
-            Err(crate::sim::Error::Invariant(found)) => found.invariant == invariant,
+            Err(distlab_sim::Error::Invariant(found)) => found.invariant == invariant,
             _ => false,
         });
         assert!(caught, "{mutant:?}");

@@ -1,7 +1,6 @@
 //! What a node is told when it is set up, and the ways to set it up wrong on purpose.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Span, Time};
+use distlab_sim::{Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 

@@ -1,16 +1,16 @@
 //! The coordinator: collects votes, tells everybody that all are YES, and then decides.
 use std::sync::Arc;
 
+use distlab_components::commitment::{
+    Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
+};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Status};
 
 use super::Node;
 use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
-use crate::machines::commitment::{
-    Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
-};
-use crate::protocols::two_phase_commit as two_phase;
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet, Status};
+use crate::two_phase_commit as two_phase;
 
 /// A coordinator. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! What nodes say.
+use distlab_components::commitment::{Answers, Participants, Txn};
 use distlab_data::{Deserialize, Serialize};
 
-use crate::machines::commitment::{Answers, Participants, Txn};
-use crate::protocols::two_phase_commit as two_phase;
+use crate::two_phase_commit as two_phase;
 
 /// A message. Who sent it stands on the envelope.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

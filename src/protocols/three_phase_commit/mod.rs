@@ -51,19 +51,18 @@ mod message;
 mod participant;
 mod resolve;
 
-use distlab_data::{Deserialize, Serialize};
-
-use super::two_phase_commit as two_phase;
-use crate::machines::commitment::Ledger;
-use crate::sim::{
-    self, Broken, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status, Step, View,
-};
-
-pub use super::two_phase_commit::{Call, Client, ClientConfig, Reply};
 pub use config::{Config, Mutant};
 pub use coordinator::Coordinator;
+use distlab_components::commitment::Ledger;
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{
+    Broken, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status, Step, View,
+};
 pub use message::{Msg, Standing, Timer};
 pub use participant::Participant;
+
+use super::two_phase_commit as two_phase;
+pub use super::two_phase_commit::{Call, Client, ClientConfig, Reply};
 
 /// A node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -149,7 +148,7 @@ impl Protocol for Node {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor;
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = two_phase::INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

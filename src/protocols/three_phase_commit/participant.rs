@@ -1,17 +1,17 @@
 //! A participant: tries the work, votes, and does what was decided. What it does in doubt is `resolve.rs`.
 use std::sync::Arc;
 
+use distlab_components::commitment::{
+    Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Txn, Values, Write, stage,
+};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, Status};
 
 use super::Node;
 use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
 use super::resolve::{Doubt, Stage};
-use crate::machines::commitment::{
-    Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Txn, Values, Write, stage,
-};
-use crate::protocols::two_phase_commit as two_phase;
-use crate::sim::{Cx, NodeId, SortedMap, Status};
+use crate::two_phase_commit as two_phase;
 
 /// A participant. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

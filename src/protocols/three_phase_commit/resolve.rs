@@ -15,15 +15,15 @@
 //! more crashes comes to the same end. Who has been down may know less than was decided, so it neither resolves nor
 //! counts, unless all participants are up and all have been down.
 
+use distlab_components::commitment::{Decision, Open, Participants, Txn, Values};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 
 use super::Node;
 use super::config::Mutant;
 use super::coordinator::told;
 use super::message::{Msg, Standing, Timer};
 use super::participant::{Participant, write};
-use crate::machines::commitment::{Decision, Open, Participants, Txn, Values};
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet};
 
 /// A transaction that a participant has voted YES to and knows no decision about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

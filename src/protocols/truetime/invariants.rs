@@ -9,11 +9,11 @@
 //! fault breaks it, at the latest when its node does something. ExternalConsistency is checked by what is waited for:
 //! a commit has begun when its node waits for it, and has ended when the node is up and does not wait any more.
 
+use distlab_components::clocks::within_bound;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, OpId, Reading, SortedMap, Step, StepKind, View};
 
 use super::Node;
-use crate::machines::clocks::within_bound;
-use crate::sim::{self, Broken, NodeId, OpId, Reading, SortedMap, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "ExternalConsistency"];
@@ -27,7 +27,7 @@ pub struct Monitor {
     ended: Option<Reading>,
 }
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

@@ -1,7 +1,6 @@
 //! What nodes say, and what they can be asked.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Label, OpId, Reading, Time};
+use distlab_sim::{Label, OpId, Reading, Time};
 
 /// A message. Who sent it stands on the envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

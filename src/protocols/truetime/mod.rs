@@ -41,14 +41,12 @@ mod message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use config::{Config, Kind, Mutant};
+use distlab_components::clocks::{Interval, marzullo};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::clocks::{Interval, marzullo};
-use crate::sim::{
+use distlab_sim::{
     Aside, Believed, Cx, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time,
 };
-
-pub use config::{Config, Kind, Mutant};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Timer};
 

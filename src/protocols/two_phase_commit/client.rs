@@ -7,13 +7,13 @@
 //! ```
 use std::sync::Arc;
 
+use distlab_components::commitment::{self, Answers, Decision, Part, Participants, Txn, Write};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, OpId, Request, SortedMap, Status};
 
 use super::Node;
 use super::config::ClientConfig;
 use super::message::{Call, Msg, Reply, Timer};
-use crate::machines::commitment::{self, Answers, Decision, Part, Participants, Txn, Write};
-use crate::sim::{Cx, OpId, Request, SortedMap, Status};
 
 /// A client. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,15 +1,15 @@
 //! The coordinator: collects votes, decides, and announces.
 use std::sync::Arc;
 
+use distlab_components::commitment::{
+    Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
+};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Status};
 
 use super::Node;
 use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
-use crate::machines::commitment::{
-    Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
-};
-use crate::sim::{Cx, NodeId, SortedMap, SortedSet, Status};
 
 /// A coordinator. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -11,14 +11,14 @@
 //!
 //! A decision that is not durable yet counts: whoever loses it in a crash has told nobody.
 
+use distlab_components::commitment::{
+    Decision, Key, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write,
+};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Broken, NodeId, Protocol, SortedSet, Step, StepKind, View};
 
 use super::Node;
 use super::config::ClientConfig;
-use crate::machines::commitment::{
-    Decision, Key, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write,
-};
-use crate::sim::{self, Broken, NodeId, Protocol, SortedSet, Step, StepKind, View};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["Agreement", "DecisionStable", "CommitValid", "AppliedOnce", "LocksHeld"];
@@ -34,7 +34,7 @@ pub(crate) type Clients<'f, 'a> = &'f dyn Fn(NodeId) -> Option<&'a ClientConfig>
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor;
 
-impl sim::Monitor<Node> for Monitor {
+impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {

@@ -1,10 +1,9 @@
 //! What nodes say, and what clients can be asked.
 use std::sync::Arc;
 
+use distlab_components::commitment::{Answers, Decision, Op, Part, Participants, Txn};
 use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::commitment::{Answers, Decision, Op, Part, Participants, Txn};
-use crate::sim::Label;
+use distlab_sim::Label;
 
 /// A message. Who sent it stands on the envelope.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -59,14 +59,12 @@ mod invariants;
 mod message;
 mod participant;
 
-use distlab_data::{Deserialize, Serialize};
-
-use crate::machines::commitment::{self, Ledger};
-use crate::sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status};
-
 pub use client::Client;
 pub use config::{ClientConfig, Config, Mutant};
 pub use coordinator::Coordinator;
+use distlab_components::commitment::{self, Ledger};
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status};
 pub(crate) use invariants::check_with_clients;
 pub use invariants::{INVARIANTS, Monitor, check};
 pub use message::{Call, Msg, Reply, Timer};

@@ -1,16 +1,16 @@
 //! A participant: tries the work, votes, and does what was decided.
 use std::sync::Arc;
 
+use distlab_components::commitment::{
+    Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Staged, Txn, Values, Write, stage,
+};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, SortedMap, Status};
 
 use super::Node;
 use super::config::{Config, Mutant};
 use super::coordinator::told;
 use super::message::{Msg, Timer};
-use crate::machines::commitment::{
-    Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Staged, Txn, Values, Write, stage,
-};
-use crate::sim::{Cx, NodeId, SortedMap, Status};
 
 /// A participant. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

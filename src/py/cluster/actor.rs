@@ -4,21 +4,21 @@
 //! The two may talk. What one of ours says reaches a user's node as the bridge shows it,
 //! `{"raft": {"request_vote": {...}}}`, and a user's node says the same to one of ours.
 use distlab_data::{Deserialize, Serialize};
-use pyo3::prelude::*;
-
-use super::bridge::{from_python, to_python};
-use super::context::{Scene, scene};
-use super::errors::class::HandlerError;
-use super::fault;
-use super::lying;
-use super::node::{Answer, PyNode};
-use super::plain::Plain;
-use crate::protocols::snapshot::{self, Snapshot};
-use crate::protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, AnyTimer, AnyWrite};
-use crate::sim::{
+use distlab_protocols::snapshot::{self, Snapshot};
+use distlab_protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, AnyTimer, AnyWrite};
+use distlab_py_convert::bridge::{from_python, to_python};
+use distlab_py_convert::errors::class::HandlerError;
+use distlab_py_convert::fault;
+use distlab_py_convert::plain::Plain;
+use distlab_sim::{
     Believed, Broken, Cx, Effect, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol,
     Reading, Request, Status, Step, Storage, View, Whole, lie,
 };
+use pyo3::prelude::*;
+
+use super::context::{Scene, scene};
+use super::lying;
+use super::node::{Answer, PyNode};
 
 /// One of ours, or one of theirs.
 macro_rules! either {

@@ -1,18 +1,18 @@
 //! What a handler written in Python may read and do.
 use std::cell::Cell;
 
+use distlab_py_convert::bridge::Names;
+use distlab_py_convert::duration;
+use distlab_py_convert::errors::class::HandlerError;
+use distlab_py_convert::errors::{bad_type, bad_value};
+use distlab_py_convert::plain::Plain;
+use distlab_sim::{Cx, NodeId, OpId, Outcome, Work};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyString, PyTuple};
 use scoped_tls_hkt::{ReborrowMut, scoped_thread_local};
 
-use super::bridge::Names;
-use super::duration;
-use super::errors::class::HandlerError;
-use super::errors::{bad_type, bad_value};
 use super::node::{Answer, PyNode};
-use super::plain::Plain;
-use crate::sim::{Cx, NodeId, OpId, Outcome, Work};
 
 /// What all handlers of a world's nodes share.
 pub struct Scene {

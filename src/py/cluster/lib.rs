@@ -1,17 +1,6 @@
 //! Clusters as Python sees them, and their exploration: everything crosses as data or as numpy columns, and no line here
 //! knows any one protocol.
 #![allow(missing_docs)] // for the bindings alone
-extern crate self as py;
-
-use distlab_machines as machines;
-use distlab_protocols as protocols;
-use distlab_py_border::{bridge, duration, errors, fault, guard, patience, plain, saved, value};
-use distlab_sim as sim;
-
-mod check {
-    pub use distlab_explore as explore;
-    pub use distlab_plans as plans;
-}
 
 mod actor;
 mod context;
@@ -38,10 +27,10 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(plans::smallest_plan, m)?)?;
     m.add_class::<explore::view::PyView>()?;
     m.add_class::<program::Request>()?;
-    protocols::foreign::come_from(program::ORIGIN);
+    distlab_protocols::foreign::come_from(program::ORIGIN);
     m.add_function(wrap_pyfunction!(machine::machine_class, m)?)?;
     m.add_function(wrap_pyfunction!(machine::state_machine, m)?)?;
-    machines::store::custom::come_from(machine::ORIGIN);
+    distlab_components::store::custom::come_from(machine::ORIGIN);
     m.add_function(wrap_pyfunction!(explore::explore_named, m)?)?;
     m.add_function(wrap_pyfunction!(explore::explore_spec, m)?)
 }

@@ -1,15 +1,15 @@
 //! Lies of nodes written in Python, and lies that are functions.
+use distlab_py_convert::bridge::{from_python, to_python};
+use distlab_py_convert::fault;
+use distlab_py_convert::plain::Plain;
+use distlab_sim::{Json, NodeId};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyList;
 
 use super::actor::Msg;
-use super::bridge::{from_python, to_python};
 use super::context::scene;
-use super::fault;
-use super::plain::Plain;
 use super::shown;
-use crate::sim::{Json, NodeId};
 
 /// The module that knows how Python's data can be changed.
 const MODULE: &str = "distlab.cluster.lying";

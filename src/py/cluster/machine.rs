@@ -8,19 +8,20 @@
 //! four: its state is its attributes.
 use std::sync::{Arc, OnceLock};
 
+use distlab_components::store::custom::{Behavior, Made, Origin};
+use distlab_py_convert::bridge::from_python;
+use distlab_py_convert::errors::class::{MachineError, ParameterTypeError, SerializationError};
+use distlab_py_convert::fault;
+use distlab_py_convert::plain::{self, Class, Plain, order};
+use distlab_py_convert::value::object;
+use distlab_sim::{Bytes, Value};
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyType};
 
-use super::bridge::from_python;
-use super::errors::class::{MachineError, ParameterTypeError, SerializationError};
 use super::node::deepcopy;
-use super::plain::{self, Class, Plain, order};
-use super::value::object;
-use super::{fault, watchdog};
-use crate::machines::store::custom::{Behavior, Made, Origin};
-use crate::sim::{Bytes, Value};
+use super::watchdog;
 
 /// An instance of a user's class.
 struct PyMachine {
@@ -189,7 +190,7 @@ fn kind_of(class: &Arc<Class>) -> String {
     kind
 }
 
-/// Where machines of Python come from, for [`come_from`](crate::machines::store::custom::come_from).
+/// Where machines of Python come from, for [`come_from`](distlab_components::store::custom::come_from).
 pub const ORIGIN: Origin = Origin { make };
 
 /// The class of a kind that is known here.

@@ -5,6 +5,14 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_py_convert::bridge::parts::pick;
+use distlab_py_convert::bridge::{Error, Parts, from_python};
+use distlab_py_convert::errors::class::{HandlerError, ParameterTypeError, SerializationError};
+use distlab_py_convert::fault;
+use distlab_py_convert::plain::{self, Plain, Shape, order};
+use distlab_sim::{
+    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb, Whole, label,
+};
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -12,15 +20,8 @@ use pyo3::types::{PyDict, PyString, PyTuple};
 use serde::de::Error as _;
 use serde::{Deserializer, Serializer};
 
-use super::bridge::parts::pick;
-use super::bridge::{Error, Parts, from_python};
 use super::context::{Context, Scene, live, scene};
-use super::errors::class::{HandlerError, ParameterTypeError, SerializationError};
-use super::plain::{self, Plain, Shape, order};
-use super::{fault, watchdog};
-use crate::sim::{
-    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb, Whole, label,
-};
+use super::watchdog;
 
 /// The Python module that validates nodes and reads their status.
 const INSPECT: &str = "distlab.cluster.inspection";

@@ -1,11 +1,10 @@
 //! Plans of faults: runs that go through one, and the least of one that still breaks something.
+use distlab_check::plans::{Broken, Effort, Ordeal, Plan, Strike, smallest, strikes};
+use distlab_py_convert::bridge::{Names, from_python, to_python};
+use distlab_sim::{Fault, Time};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-
-use super::bridge::{Names, from_python, to_python};
-use crate::check::plans::{Broken, Effort, Ordeal, Plan, Strike, smallest, strikes};
-use crate::sim::{Fault, Time};
 
 type Object<'py> = Bound<'py, PyAny>;
 

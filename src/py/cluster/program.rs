@@ -1,15 +1,14 @@
 //! Programs written in Python that share a memory: generators that yield what they need, and are sent it.
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use distlab_protocols::foreign::{Behavior, Here, Next, Origin, Shared};
+use distlab_py_convert::errors::class::{ParameterError, ProgramError};
+use distlab_py_convert::fault;
+use distlab_sim::{NodeId, Time, Value};
 use numpy::{PyArray1, PyArrayMethods};
 use pyo3::exceptions::PyStopIteration;
 use pyo3::intern;
 use pyo3::prelude::*;
-
-use super::errors::class::{ParameterError, ProgramError};
-use super::fault;
-use crate::protocols::foreign::{Behavior, Here, Next, Origin, Shared};
-use crate::sim::{NodeId, Time, Value};
 
 /// So often a program may ask for the same again, with nothing else between, before it is taken to wait for others.
 const PATIENCE: u32 = 100_000;
@@ -277,5 +276,5 @@ fn refuse(kind: &str, limit: u64) {
     fault::keep(None, ParameterError::new_err(("replay_limit", limit, allowed)));
 }
 
-/// Where programs of Python come from, for [`come_from`](crate::protocols::foreign::come_from).
+/// Where programs of Python come from, for [`come_from`](distlab_protocols::foreign::come_from).
 pub const ORIGIN: Origin = Origin { make, refuse };

@@ -1,12 +1,12 @@
 //! What nodes say, keep and answer, as Python sees it: of our own protocols as data, of a user's node the value itself.
+use distlab_protocols::snapshot;
+use distlab_py_convert::bridge::parts::pick;
+use distlab_py_convert::bridge::{Error, Names, Parts, parts_to_python, to_python};
+use distlab_sim::{Protocol, label};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use super::actor::{Actor, Call, Disk, Msg, Reply, Timer};
-use super::bridge::parts::pick;
-use super::bridge::{Error, Names, Parts, parts_to_python, to_python};
-use crate::protocols::snapshot;
-use crate::sim::{Protocol, label};
 
 type Object<'py> = Bound<'py, PyAny>;
 

@@ -1,10 +1,9 @@
 //! The happens-before order of a trace as Python sees it: columns in, columns out.
+use distlab_check::causality::{Causality, Columns, Cut, Error, Gap};
+use distlab_py_convert::errors::class::{ParameterError, ParameterTypeError};
 use numpy::{PyArray1, PyArray2, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
-
-use super::errors::class::{ParameterError, ParameterTypeError};
-use crate::check::causality::{Causality, Columns, Cut, Error, Gap};
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
@@ -86,7 +85,7 @@ impl PyCausality {
     }
 
     fn relation(&mut self, a: usize, b: usize) -> PyResult<&'static str> {
-        self.0.relation(a, b).map(crate::machines::clocks::Relation::name).map_err(raise)
+        self.0.relation(a, b).map(distlab_components::clocks::Relation::name).map_err(raise)
     }
 
     /// The vector stamps of the events in these rows, a row each.

@@ -1,11 +1,10 @@
 //! Logical and bounded clocks as Python sees them: numbers in, numbers out; the facades make values of them.
 use std::collections::BTreeMap;
 
+use distlab_components::clocks::possible_relations;
+use distlab_components::clocks::{Entries, Error, Hybrid, Lamport, Relation, RoundTrips, Rule, Vector};
+use distlab_py_convert::errors::class::ClockError;
 use pyo3::prelude::*;
-
-use super::errors::class::ClockError;
-use crate::machines::clocks::possible_relations;
-use crate::machines::clocks::{Entries, Error, Hybrid, Lamport, Relation, RoundTrips, Rule, Vector};
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

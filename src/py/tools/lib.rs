@@ -1,15 +1,5 @@
 //! What Python uses without a cluster: histories and their judges, memory, hashing, clocks, goroutines.
 #![allow(missing_docs)] // for the bindings alone
-extern crate self as py;
-
-use distlab_machines as machines;
-use distlab_py_border::{bridge, errors, fault, guard, patience, saved};
-use distlab_sim as sim;
-
-mod check {
-    pub use distlab_causality as causality;
-    pub use distlab_consistency as consistency;
-}
 
 mod arrow;
 mod causality;

@@ -1,9 +1,8 @@
 //! Configurations of a replicated group as Python sees them: members are numbers here, names there.
+use distlab_components::membership::quorum::{Tally, Voters};
+use distlab_components::membership::{Change, Membership};
+use distlab_py_convert::errors::class::ParameterError;
 use pyo3::prelude::*;
-
-use super::errors::class::ParameterError;
-use crate::machines::membership::quorum::{Tally, Voters};
-use crate::machines::membership::{Change, Membership};
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -1,14 +1,13 @@
 //! How stale reads of quorums are, as Python asks for it.
 use std::sync::atomic::Ordering;
 
+use distlab_components::staleness::{Delays, Quorum};
+use distlab_py_convert::bridge::from_python;
+use distlab_py_convert::errors::from_invalid;
+use distlab_py_convert::patience::listening;
+use distlab_sim::Distribution;
 use numpy::PyArray1;
 use pyo3::prelude::*;
-
-use crate::machines::staleness::{Delays, Quorum};
-use crate::py::bridge::from_python;
-use crate::py::errors::from_invalid;
-use crate::py::patience::listening;
-use crate::sim::Distribution;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -1,10 +1,9 @@
 //! Values of histories as Python values and back.
+use distlab_check::consistency::history::number;
+use distlab_py_convert::errors::class::HistoryError;
+use distlab_sim::Value;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyDict, PyFloat, PyFrozenSet, PyInt, PyList, PySet, PyString, PyTuple};
-
-use crate::check::consistency::history::number;
-use crate::py::errors::class::HistoryError;
-use crate::sim::Value;
 
 /// As a Python value.
 pub fn object<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>> {
@@ -14,7 +13,7 @@ pub fn object<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>
             let items = items.iter().map(|it| object(py, it)).collect::<PyResult<Vec<_>>>()?;
             Ok(PyList::new(py, items)?.into_any())
         }
-        (None, other) => distlab_py_border::value::object(py, other),
+        (None, other) => distlab_py_convert::value::object(py, other),
     }
 }
 

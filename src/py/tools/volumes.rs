@@ -1,12 +1,11 @@
 //! Volumes on servers that fail, over numpy arrays.
 use std::sync::atomic::Ordering;
 
+use distlab_components::volumes::{self, Load, Setup};
+use distlab_py_convert::bridge::from_python;
+use distlab_py_convert::patience::listening;
 use numpy::PyArray1;
 use pyo3::prelude::*;
-
-use crate::machines::volumes::{self, Load, Setup};
-use crate::py::bridge::from_python;
-use crate::py::patience::listening;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -1,8 +1,7 @@
 //! What the built-in jobs of MapReduce find in texts.
 
+use distlab_sim::SortedSet;
 use pyo3::prelude::*;
-
-use crate::sim::SortedSet;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -5,7 +5,7 @@ use serde::Serializer;
 use serde::ser::{SerializeSeq, SerializeStruct};
 
 use super::Op;
-use crate::sim::{Chunked, NodeId, Protocol};
+use crate::{Chunked, NodeId, Protocol};
 
 /// What is read: one form or the other.
 #[derive(Deserialize)]

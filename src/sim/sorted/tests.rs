@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use super::runs::Runs;
 use super::{SortedMap, SortedSet};
-use crate::sim::{Fingerprint, Purpose, Rng};
+use crate::{Fingerprint, Purpose, Rng};
 
 /// So large that runs are as short as they get.
 type Large = [[u64; 8]; 5];

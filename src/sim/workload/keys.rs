@@ -3,8 +3,8 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::invalid::Invalid;
-use crate::sim::rng::Rng;
+use crate::invalid::Invalid;
+use crate::rng::Rng;
 
 /// A distribution over keys `k0`, `k1`, … The names of YCSB (Cooper et al. 2010) are used where it has one;
 /// unlike there, popular keys are not scattered: the lower its number, the more popular a key.
@@ -197,8 +197,8 @@ fn name(index: u64) -> Arc<str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::rng::Purpose;
-    use crate::sim::workload::tests::check_frequencies;
+    use crate::rng::Purpose;
+    use crate::workload::tests::check_frequencies;
 
     fn source(keys: Keys) -> KeySource {
         keys.check().unwrap();

@@ -2,9 +2,9 @@
 use distlab_data::{Deserialize, Serialize};
 
 use super::keys::Keys;
-use crate::sim::invalid::Invalid;
-use crate::sim::operation::{Access, Verb};
-use crate::sim::rng::Rng;
+use crate::invalid::Invalid;
+use crate::operation::{Access, Verb};
+use crate::rng::Rng;
 
 /// The kinds of access, in proportion to these weights.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -163,8 +163,8 @@ impl Kinds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::rng::Purpose;
-    use crate::sim::workload::tests::check_frequencies;
+    use crate::rng::Purpose;
+    use crate::workload::tests::check_frequencies;
 
     #[test]
     fn kinds_come_in_proportion_to_their_weights() {

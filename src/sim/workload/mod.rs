@@ -5,12 +5,10 @@ mod mix;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-
 pub use keys::Keys;
-pub use mix::{Mix, Ycsb};
-
 use keys::{KeySource, Position};
 use mix::Kinds;
+pub use mix::{Mix, Ycsb};
 
 use super::distribution::{Distribution, rounded};
 use super::invalid::Invalid;

@@ -1,14 +1,13 @@
 //! Faults: what they change in a world.
-use crate::sim::clock::Wander;
-use crate::sim::error::Error;
-use crate::sim::fault::Fault;
-use crate::sim::label::label;
-use crate::sim::node::Omission;
-use crate::sim::protocol::{NodeId, Protocol, StepKind, Storage, Time};
-use crate::sim::rng::Probability;
-use crate::sim::trace::{NOBODY, RowKind};
-
 use super::{Event, World};
+use crate::clock::Wander;
+use crate::error::Error;
+use crate::fault::Fault;
+use crate::label::label;
+use crate::node::Omission;
+use crate::protocol::{NodeId, Protocol, StepKind, Storage, Time};
+use crate::rng::Probability;
+use crate::trace::{NOBODY, RowKind};
 
 impl<P: Protocol> World<P> {
     /// A fault happens, now.

@@ -3,13 +3,10 @@ use std::collections::BTreeSet;
 
 use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::error::{Error, Violation};
-use crate::sim::node::Node;
-use crate::sim::protocol::{
-    Broken, Monitor, NodeId, NodeView, Protocol, Step, StepKind, Storage, Time, View,
-};
-
 use super::World;
+use crate::error::{Error, Violation};
+use crate::node::Node;
+use crate::protocol::{Broken, Monitor, NodeId, NodeView, Protocol, Step, StepKind, Storage, Time, View};
 
 /// Which invariants to look at.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,14 +1,13 @@
 //! Nodes that lie: what leaves them in place of what they should say.
-use crate::sim::error::Error;
-use crate::sim::fault::Fault;
-use crate::sim::label::label;
-use crate::sim::lie::{self, How};
-use crate::sim::node::{Lie, Machine};
-use crate::sim::protocol::{NodeId, Protocol};
-use crate::sim::rng::Probability;
-use crate::sim::trace::RowKind;
-
 use super::{Core, World};
+use crate::error::Error;
+use crate::fault::Fault;
+use crate::label::label;
+use crate::lie::{self, How};
+use crate::node::{Lie, Machine};
+use crate::protocol::{NodeId, Protocol};
+use crate::rng::Probability;
+use crate::trace::RowKind;
 
 /// How many messages a node that repeats itself remembers.
 const REMEMBERED: usize = 32;
@@ -124,7 +123,7 @@ mod tests {
     use distlab_data::{Deserialize, Serialize};
 
     use super::*;
-    use crate::sim::{Config, Cx, Json, TraceLevel};
+    use crate::{Config, Cx, Json, TraceLevel};
 
     /// Notes who tells it what.
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,11 +1,10 @@
 //! Workloads at work: asks clients for what generators say, when they say so.
-use crate::sim::error::Error;
-use crate::sim::history::Op;
-use crate::sim::operation::{Access, Request, Verb};
-use crate::sim::protocol::{NodeId, OpId, Protocol};
-use crate::sim::workload::{Arrival, Generator, Workload};
-
 use super::{Event, World};
+use crate::error::Error;
+use crate::history::Op;
+use crate::operation::{Access, Request, Verb};
+use crate::protocol::{NodeId, OpId, Protocol};
+use crate::workload::{Arrival, Generator, Workload};
 
 impl<P: Protocol> World<P> {
     /// Puts a load on clients; returns its number, which its operations carry in the history.

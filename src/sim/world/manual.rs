@@ -1,12 +1,11 @@
 //! Moving a world by hand: see what waits, let one thing happen or not happen, change what is there.
-use crate::sim::error::Error;
-use crate::sim::label::label;
-use crate::sim::passing::{Stage, Transit};
-use crate::sim::protocol::{Input, NodeId, OpId, Protocol, Span, StepKind, Time};
-use crate::sim::trace::RowKind;
-
 use super::port::Port;
 use super::{Event, World};
+use crate::error::Error;
+use crate::label::label;
+use crate::passing::{Stage, Transit};
+use crate::protocol::{Input, NodeId, OpId, Protocol, Span, StepKind, Time};
+use crate::trace::RowKind;
 
 /// Something that waits to happen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -291,8 +290,8 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// The next questions that handlers ask ([`Cx::choose`](crate::sim::Cx::choose) and
-    /// [`Cx::chance`](crate::sim::Cx::chance): 1 is true) get these answers, in order, instead of random ones. An
+    /// The next questions that handlers ask ([`Cx::choose`](crate::Cx::choose) and
+    /// [`Cx::chance`](crate::Cx::chance): 1 is true) get these answers, in order, instead of random ones. An
     /// answer that a question does not allow becomes the highest that it does. Replaces what is left of an earlier
     /// script.
     pub fn script(&mut self, answers: impl IntoIterator<Item = u32>) {

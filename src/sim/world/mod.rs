@@ -21,6 +21,13 @@ mod whoever;
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
+pub use invariants::Invariants;
+use invariants::Watch;
+pub use manual::{Pending, PendingKind};
+pub use moment::{ArmedTimer, Moment, NodeMoment};
+use notices::Watchers;
+pub use restore::Restored;
+pub use service::Service;
 
 use super::disk::DiskModel;
 use super::distribution::Distribution;
@@ -37,15 +44,7 @@ use super::protocol::{Input, NodeId, OpId, Protocol, Storage, Time};
 use super::queue::{MOST_PENDING, Queue};
 use super::trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
 use super::workload::Generator;
-use crate::sim::{SortedMap, SortedSet};
-
-pub use invariants::Invariants;
-use invariants::Watch;
-pub use manual::{Pending, PendingKind};
-pub use moment::{ArmedTimer, Moment, NodeMoment};
-use notices::Watchers;
-pub use restore::Restored;
-pub use service::Service;
+use crate::{SortedMap, SortedSet};
 
 /// What a world is made with.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -1,11 +1,10 @@
 //! A moment of a world as plain data: all that an exploration of what may follow needs to begin from.
-use crate::sim::disk::Held;
-use crate::sim::error::Error;
-use crate::sim::history::History;
-use crate::sim::protocol::{Input, NodeId, OpId, Protocol, Reading, Storage, Time};
-
 use super::invariants::Invariants;
 use super::{Event, World};
+use crate::disk::Held;
+use crate::error::Error;
+use crate::history::History;
+use crate::protocol::{Input, NodeId, OpId, Protocol, Reading, Storage, Time};
 
 /// A picture of a world between two events.
 #[derive(Clone, Debug)]
@@ -74,7 +73,7 @@ pub struct ArmedTimer<P: Protocol> {
     pub latest: Time,
     /// Of two timers due at the same time the one with the lower number goes off first.
     pub number: u64,
-    /// Whether it goes off when some work is done ([`Cx::work`](crate::sim::Cx::work)).
+    /// Whether it goes off when some work is done ([`Cx::work`](crate::Cx::work)).
     pub work: bool,
 }
 
@@ -134,7 +133,7 @@ impl<P: Protocol> World<P> {
             }
             Event::Fault(fault) => {
                 let allowed = "none while exploring: allow faults by budgets instead of planning them";
-                return Err(Error::parameter("faults", crate::sim::label(&**fault), allowed));
+                return Err(Error::parameter("faults", crate::label(&**fault), allowed));
             }
             Event::Next { client, .. } => {
                 let name = &self.nodes[client.index()].name;

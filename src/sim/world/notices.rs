@@ -2,10 +2,9 @@
 
 use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::protocol::{NodeId, Protocol, Time};
-
 use super::{Event, World};
-use crate::sim::SortedMap;
+use crate::SortedMap;
+use crate::protocol::{NodeId, Protocol, Time};
 
 /// Who is to be told of whose crashes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -83,7 +82,7 @@ mod tests {
     use distlab_data::{Deserialize, Serialize};
 
     use super::*;
-    use crate::sim::{Config, Cx, Fault, RowKind, TraceLevel};
+    use crate::{Config, Cx, Fault, RowKind, TraceLevel};
 
     const MS: Time = 1_000_000;
 

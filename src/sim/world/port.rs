@@ -1,17 +1,16 @@
 //! Carries out what a handler does: the simulator's side of [`Cx`].
-use crate::sim::aside::When;
-use crate::sim::disk::Held;
-use crate::sim::label::label;
-use crate::sim::links::Fate;
-use crate::sim::node::Machine;
-use crate::sim::passing::Passing;
-use crate::sim::protocol::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
-use crate::sim::rng::Rng;
-use crate::sim::trace::{NOBODY, RowKind};
-use crate::sim::workload::Arrival;
-
 use super::transit::Way;
 use super::{Core, Event};
+use crate::aside::When;
+use crate::disk::Held;
+use crate::label::label;
+use crate::links::Fate;
+use crate::node::Machine;
+use crate::passing::Passing;
+use crate::protocol::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
+use crate::rng::Rng;
+use crate::trace::{NOBODY, RowKind};
+use crate::workload::Arrival;
 
 /// One node's door to the world, open while its handler runs.
 pub(super) struct Port<'a, P: Protocol> {
@@ -151,7 +150,7 @@ impl<P: Protocol> Port<'_, P> {
         let armed = clock.counter_at(self.core.now);
         let due = armed.saturating_add_unsigned(timer_rng.within(span));
         let span = (armed.saturating_add_unsigned(span.min), armed.saturating_add_unsigned(span.max));
-        let at = clock.time_of(due).unwrap_or(crate::sim::Time::MAX);
+        let at = clock.time_of(due).unwrap_or(crate::Time::MAX);
         let number = self.core.queue.number();
         if timers.arm(timer.clone(), due, span, at, number) {
             self.core.queue.push_numbered(at, number, Event::Timer { node: self.id, timer });

@@ -1,14 +1,13 @@
 //! Putting a world where it was not: another value around every node, and a whole state that was recorded.
-use crate::sim::disk::Held;
-use crate::sim::error::Error;
-use crate::sim::label::label;
-use crate::sim::links::Channels;
-use crate::sim::passing::Transits;
-use crate::sim::protocol::{Input, NodeId, Protocol, Span};
-use crate::sim::trace::RowKind;
-
 use super::port::Port;
 use super::{Event, World};
+use crate::disk::Held;
+use crate::error::Error;
+use crate::label::label;
+use crate::links::Channels;
+use crate::passing::Transits;
+use crate::protocol::{Input, NodeId, Protocol, Span};
+use crate::trace::RowKind;
 
 /// What a node goes on from.
 #[derive(Clone, Debug)]

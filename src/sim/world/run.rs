@@ -2,16 +2,15 @@
 use std::cell::Cell;
 use std::hash::Hash;
 
-use crate::sim::error::Error;
-use crate::sim::fingerprint::Both;
-use crate::sim::label::label;
-use crate::sim::protocol::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
-use crate::sim::timers::Due;
-use crate::sim::trace::{NOBODY, RowKind};
-
 use super::port::Port;
 use super::transit::Way;
 use super::{Event, World};
+use crate::error::Error;
+use crate::fingerprint::Both;
+use crate::label::label;
+use crate::protocol::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
+use crate::timers::Due;
+use crate::trace::{NOBODY, RowKind};
 
 impl<P: Protocol> World<P> {
     /// Lets the next thing happen, whenever that is. False: there is nothing left to happen.

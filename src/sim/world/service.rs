@@ -1,12 +1,11 @@
 //! How long inputs take to be handled: one after another, each as long as its node and its kind say.
 use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::distribution::Distribution;
-use crate::sim::error::Error;
-use crate::sim::label::label;
-use crate::sim::protocol::{Input, NodeId, Protocol, Time};
-
 use super::{Event, World};
+use crate::distribution::Distribution;
+use crate::error::Error;
+use crate::label::label;
+use crate::protocol::{Input, NodeId, Protocol, Time};
 
 /// How long some inputs take.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -3,9 +3,7 @@ use distlab_data::{Deserialize, Serialize};
 use proptest::prelude::*;
 
 use super::*;
-use crate::sim::{
-    Broken, Cx, DiskModel, Distribution, Monitor, Network, Places, Probability, Step, View, Work,
-};
+use crate::{Broken, Cx, DiskModel, Distribution, Monitor, Network, Places, Probability, Step, View, Work};
 
 const MS: Time = 1_000_000;
 const RATE: u64 = 12_500_000;
@@ -36,7 +34,7 @@ impl Protocol for Carrier {
     type Timer = u8;
     type Call = ();
     type Reply = ();
-    type Disk = crate::sim::Whole<u8>;
+    type Disk = crate::Whole<u8>;
     type Monitor = Curious;
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
@@ -294,7 +292,7 @@ fn a_disk_does_one_thing_after_another_whatever_the_clock_does() {
 fn a_sync_waits_its_turn() {
     let sync = Distribution::Constant(5 * MS);
     let disk = DiskModel { speed: Some(100_000_000), sync, ..DiskModel::default() };
-    let mut own = crate::sim::disk::Disk::<Carrier>::new(crate::sim::Rng::from(1));
+    let mut own = crate::disk::Disk::<Carrier>::new(crate::Rng::from(1));
     assert_eq!(own.work(1_000_000, &disk, 0), 10 * MS);
     own.wrote(0, &disk);
     assert_eq!(own.begin_sync(&disk, MS), Some(14 * MS));

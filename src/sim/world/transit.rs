@@ -2,14 +2,13 @@
 //!
 //! Every place serves who comes first, and is asked when the first byte is there: so nobody waits for something that is
 //! not there yet. Where a place is free, a message goes on at once and costs no event.
-use crate::sim::label::label;
-use crate::sim::links::Fate;
-use crate::sim::node::Machine;
-use crate::sim::passing::{Passing, Stage, Transit, takes};
-use crate::sim::protocol::{NodeId, Protocol};
-use crate::sim::trace::RowKind;
-
 use super::{Core, Event, World};
+use crate::label::label;
+use crate::links::Fate;
+use crate::node::Machine;
+use crate::passing::{Passing, Stage, Transit, takes};
+use crate::protocol::{NodeId, Protocol};
+use crate::trace::RowKind;
 
 /// In whose name, and to whom.
 pub(super) type Way = (NodeId, NodeId);
@@ -91,7 +90,7 @@ impl<P: Protocol> World<P> {
         (name, to): Way,
         msg: P::Msg,
         transit: u32,
-    ) -> Result<bool, crate::sim::Error> {
+    ) -> Result<bool, crate::Error> {
         let mut it = self.core.transits.take(transit);
         if it.torn {
             self.core.metrics.lost += 1;

@@ -1,14 +1,13 @@
 //! Faults of whoever has a role: found when they happen, and repaired where they happened.
 use distlab_data::{Deserialize, Serialize};
 
-use crate::sim::error::Error;
-use crate::sim::fault::Fault;
-use crate::sim::label::label;
-use crate::sim::protocol::{NodeId, Protocol};
-use crate::sim::trace::{NOBODY, RowKind};
-use crate::sim::value::Value;
-
 use super::World;
+use crate::error::Error;
+use crate::fault::Fault;
+use crate::label::label;
+use crate::protocol::{NodeId, Protocol};
+use crate::trace::{NOBODY, RowKind};
+use crate::value::Value;
 
 /// A fault that hit whoever had a role, and is not repaired yet.
 #[derive(Clone, Debug, Serialize, Deserialize)]

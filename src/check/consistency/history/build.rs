@@ -1,17 +1,17 @@
 //! Making histories, row by row.
 use std::sync::Arc;
 
+use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
 use super::order::{self, OPEN};
 use super::{Access, Accesses, History, Kind, Kinds, Malformed, NULL, Names, Table};
-use crate::sim::{Outcome, Value};
 
 /// Makes a history row by row.
 ///
 /// ```
-/// use distlab_consistency::history::{Builder, Kind};
+/// use distlab_check::consistency::history::{Builder, Kind};
 /// use distlab_sim::{Outcome, Value};
 ///
 /// let mut builder = Builder::default();

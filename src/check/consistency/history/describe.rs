@@ -1,8 +1,9 @@
 //! Operations in words.
 use std::fmt::Write;
 
+use distlab_sim::Outcome;
+
 use super::{Access, History, Kind, NULL, number};
-use crate::sim::Outcome;
 
 impl History {
     /// An operation in one line: `alice: write(x, 1)`, `bob: read(x) -> 1`, `c: txn[r(x, 1) append(y, 2)]`.

@@ -5,13 +5,13 @@
 //! invoked, or that overlaps another one of the same process.
 use std::sync::Arc;
 
+use distlab_sim::{Outcome, Value};
 use thiserror::Error;
 
 pub use self::build::Builder;
 pub use self::kind::{Kind, Kinds};
 pub use self::table::{NULL, Table};
 pub use self::txn::{Access, Accesses};
-use crate::sim::{Outcome, Value};
 
 mod build;
 mod describe;

@@ -1,7 +1,7 @@
 //! Numbers that a [`Value`] has no room for: fractions, and whole numbers beyond 64 bits.
 //!
 //! They are kept as their digits behind a mark, so that 1.5 is another value than the text "1.5".
-use crate::sim::Value;
+use distlab_sim::Value;
 
 /// Stands before the digits of a number. A text that begins with it and a digit would pass for one.
 const MARK: char = '\0';

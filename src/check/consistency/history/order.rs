@@ -1,10 +1,10 @@
 //! From times to places: the events of a history in one order.
 use std::sync::Arc;
 
+use distlab_sim::Outcome;
 use rayon::slice::ParallelSliceMut;
 
 use super::{History, Malformed, NEVER};
-use crate::sim::Outcome;
 
 /// The completion time of an operation that never completes.
 pub(super) const OPEN: i64 = i64::MAX;

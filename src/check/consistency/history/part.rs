@@ -1,6 +1,7 @@
 //! Parts of histories: what a counterexample is cut out with.
+use distlab_sim::Outcome;
+
 use super::{Access, Accesses, History, Kind};
-use crate::sim::Outcome;
 
 impl History {
     /// The operations of these rows, in that order, as a history of its own. It shares the names.

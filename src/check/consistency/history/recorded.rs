@@ -1,6 +1,7 @@
 //! From what a world has recorded to a history that can be judged.
+use distlab_sim::{Outcome, Protocol, Value};
+
 use super::{Access, Builder, History, Kind, Malformed};
-use crate::sim::{self, Outcome, Protocol, Value};
 
 impl History {
     /// The history of a world, whatever protocol it runs.
@@ -13,7 +14,7 @@ impl History {
     /// [`Malformed`], if there are too many operations.
     ///
     /// ```
-    /// use distlab_consistency::History;
+    /// use distlab_check::consistency::History;
     /// use distlab_protocols::echo::{Call, Node};
     /// use distlab_sim::{Config, World};
     /// let mut world = World::new(Config::default());
@@ -22,7 +23,7 @@ impl History {
     /// world.run_until(1_000_000_000).unwrap();
     /// assert_eq!(History::of(world.history()).unwrap().describe(0), "n0: ping()");
     /// ```
-    pub fn of<P: Protocol>(recorded: &sim::History<P>) -> Result<Self, Malformed> {
+    pub fn of<P: Protocol>(recorded: &distlab_sim::History<P>) -> Result<Self, Malformed> {
         let mut builder = Builder::default();
         let places = recorded.places();
         let processes = recorded.processes(&places);

@@ -1,8 +1,7 @@
 //! Values by number.
+use distlab_sim::Value;
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
-
-use crate::sim::Value;
 
 /// The number of [`Value::Null`] in every table.
 pub const NULL: u32 = 0;

@@ -1,9 +1,10 @@
 //! The figures of the notes, and what is said where something is wrong.
+use distlab_sim::{Outcome, Value};
+
 use super::*;
-use crate::check::consistency::history::{Builder, Kind, NULL};
-use crate::check::consistency::sequential;
-use crate::check::consistency::spec::Broken;
-use crate::sim::{Outcome, Value};
+use crate::consistency::history::{Builder, Kind, NULL};
+use crate::consistency::sequential;
+use crate::consistency::spec::Broken;
 
 /// Operations as (process, kind, value, invoked, completed): what a write writes, what a read returns.
 fn history(rows: &[(&str, Kind, i64, i64, Option<i64>)]) -> History {

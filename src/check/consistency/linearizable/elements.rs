@@ -1,10 +1,10 @@
 //! Elements that all differ: when each goes into a queue or onto a stack, when it comes out, and when nothing
 //! can be in there.
-use crate::check::consistency::history::{History, Kind, NEVER, NULL};
-use crate::check::consistency::verdict::Flaw;
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
 
 use super::explain::with_process;
+use crate::consistency::history::{History, Kind, NEVER, NULL};
+use crate::consistency::verdict::Flaw;
 
 pub const NOBODY: u32 = u32::MAX;
 

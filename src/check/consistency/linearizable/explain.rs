@@ -1,12 +1,12 @@
 //! Why there is no order, in words.
-use crate::check::consistency::history::number::words;
-use crate::check::consistency::history::{History, Kind, NULL};
-use crate::check::consistency::spec::Object;
-use crate::check::consistency::verdict::Flaw;
-use crate::sim::{Outcome, Value};
+use distlab_sim::{Outcome, Value};
 
 use super::search::Stuck;
 use super::timeline::Timeline;
+use crate::consistency::history::number::words;
+use crate::consistency::history::{History, Kind, NULL};
+use crate::consistency::spec::Object;
+use crate::consistency::verdict::Flaw;
 
 /// How many of the operations before the one that fails are named as culprits.
 const BEFORE: usize = 6;

@@ -24,6 +24,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rayon::prelude::*;
 
+use self::elements::Shown;
+use self::mask::{Mask, Wide};
+use self::search::{Found, Search};
+use self::timeline::Timeline;
+use self::zones::{Cell, Writers, Zoned};
 use super::budget::Budget;
 use super::error::Error;
 use super::history::{History, Kind};
@@ -33,12 +38,6 @@ use super::spec::{Any, Custom, Keeps, Machine, Object, Parts, Spec, Subject, cus
 use super::touching;
 use super::turns::Turns;
 use super::verdict::{Flaw, Verdict, Witness};
-
-use self::elements::Shown;
-use self::mask::{Mask, Wide};
-use self::search::{Found, Search};
-use self::timeline::Timeline;
-use self::zones::{Cell, Writers, Zoned};
 
 const SEARCH: &str = "just-in-time search (Lowe 2017)";
 

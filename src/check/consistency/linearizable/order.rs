@@ -1,5 +1,5 @@
 //! One order out of the orders of the parts.
-use crate::check::consistency::history::History;
+use crate::consistency::history::History;
 
 /// The rows of all parts in one order that keeps real time.
 ///
@@ -55,9 +55,10 @@ const WINDOW: usize = 1 << 15;
 
 #[cfg(test)]
 mod tests {
+    use distlab_sim::Outcome;
+
     use super::*;
-    use crate::check::consistency::history::{Builder, Kind, NULL};
-    use crate::sim::Outcome;
+    use crate::consistency::history::{Builder, Kind, NULL};
 
     #[test]
     fn the_windows_of_a_long_history_come_in_order() {

@@ -5,11 +5,10 @@
 //! come out in the wrong order; the queue is seen empty while some element must be in it. Where nothing is wrong,
 //! an order is built: elements in an order that both their enqueues and their dequeues allow, each operation as
 //! soon as it and all before it have begun. Each moment at which the queue is seen empty cuts the history in two.
-use crate::check::consistency::history::{History, Kind};
-use crate::check::consistency::verdict::Flaw;
-
 use super::elements::{Element, Ends, NOBODY, Shown, cuts, elements};
 use super::explain::with_process;
+use crate::consistency::history::{History, Kind};
+use crate::consistency::verdict::Flaw;
 
 const ENDS: Ends = Ends { put: Kind::ENQUEUE, take: Kind::DEQUEUE };
 

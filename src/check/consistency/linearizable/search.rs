@@ -20,11 +20,10 @@ use std::ops::Range;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::budget::Budget;
-use crate::check::consistency::spec::{Broken, Facts, Object};
-
 use super::mask::Mask;
 use super::timeline::Timeline;
+use crate::consistency::budget::Budget;
+use crate::consistency::spec::{Broken, Facts, Object};
 
 /// What a search found.
 pub enum Found {

@@ -11,10 +11,9 @@
 //! histories in this way, too.)
 //!
 //! O(n log n + n d) where d is how often what hangs together falls apart, at most the depth of the stack.
-use crate::check::consistency::history::{History, Kind};
-use crate::check::consistency::verdict::Flaw;
-
 use super::elements::{Element, Ends, NOBODY, Shown, cuts, elements};
+use crate::consistency::history::{History, Kind};
+use crate::consistency::verdict::Flaw;
 
 const ENDS: Ends = Ends { put: Kind::PUSH, take: Kind::POP };
 

@@ -1,6 +1,6 @@
 //! The operations on one object as a sequence of invocations and returns, each in a slot while it is open.
-use crate::check::consistency::history::{History, NEVER};
-use crate::check::consistency::spec::Object;
+use crate::consistency::history::{History, NEVER};
+use crate::consistency::spec::Object;
 
 /// What a search goes through.
 pub struct Timeline {

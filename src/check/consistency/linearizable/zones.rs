@@ -6,12 +6,12 @@
 //! of the cluster (a backward zone). So the history is linearizable if and only if nothing is read before it is
 //! written, no two forward zones overlap, and no backward zone lies within a forward one. The initial value is
 //! written before everything.
-use crate::check::consistency::history::{History, Kind, NEVER, NULL};
-use crate::check::consistency::spec::Parts;
-use crate::check::consistency::verdict::Flaw;
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
 
 use super::explain::{unwritten, with_process};
+use crate::consistency::history::{History, Kind, NEVER, NULL};
+use crate::consistency::spec::Parts;
+use crate::consistency::verdict::Flaw;
 
 /// An operation, with all that counts of it side by side.
 #[derive(Clone, Copy, Default)]

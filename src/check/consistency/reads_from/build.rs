@@ -1,8 +1,9 @@
 //! From a history to a run: sessions, keys, and the writes behind every read.
+use distlab_sim::Outcome;
+
 use super::super::history::{Kind, NULL};
 use super::super::{Error, Flaw, History, Model};
 use super::run::{INITIAL, NONE, Run, UNKNOWN, WRITE};
-use crate::sim::Outcome;
 
 /// A run, and what is open in it.
 pub(crate) struct Reads<'h> {

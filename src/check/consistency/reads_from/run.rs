@@ -1,8 +1,9 @@
 //! A history of reads and writes as the judges of weak models see it.
 use std::ops::Range;
 
+use distlab_sim::Outcome;
+
 use super::super::History;
-use crate::sim::Outcome;
 
 /// No operation.
 pub(crate) const NONE: u32 = u32::MAX;

@@ -1,8 +1,9 @@
 //! For the tests of the weak models: a notation for small histories, and the models straight from their
 //! definitions, by trying all orders.
+use distlab_sim::Outcome;
+
 use super::super::arbitrary::{Chance, Shape, registers};
 use super::super::history::{Builder, History, Kind};
-use crate::sim::Outcome;
 
 /// A history from words: sessions divided by `|`, operations by blanks. `wx1` writes, `rx1` reads (0 is the
 /// initial value), `Lm` takes a lock, `Um` gives it back; `@3-5` says when, otherwise the n-th operations of all

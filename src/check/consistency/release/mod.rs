@@ -17,6 +17,8 @@
 //! not hold, break both models. An acquire of which it is unknown whether it took effect is left out; such a
 //! release counts if somebody takes the lock later.
 //! Cost: O(n · processes) small steps, see `reads_from/past.rs`.
+use distlab_sim::Outcome;
+
 use self::locks::{Sections, held_wrongly};
 use super::history::Kind;
 use super::reads_from::build::{number, out_of_thin_air, sources};
@@ -25,7 +27,6 @@ use super::reads_from::past::{FLAG, Pushes};
 use super::reads_from::points::Following;
 use super::reads_from::{INITIAL, NONE, Run, UNKNOWN};
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
-use crate::sim::Outcome;
 
 mod locks;
 #[cfg(test)]

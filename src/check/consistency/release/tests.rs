@@ -1,9 +1,10 @@
 //! Release and lazy release: figures, traps, and their definitions by closing happens-before.
+use distlab_sim::Outcome;
+
 use super::super::arbitrary::Chance;
 use super::super::history::Kind;
 use super::super::reads_from::testing::{close, history};
 use super::super::{Budget, Error, History, Model, Verdict};
-use crate::sim::Outcome;
 
 const MODELS: [Model; 2] = [Model::LazyRelease, Model::Release];
 

@@ -1,12 +1,12 @@
 //! Why there is no order, in words.
-use crate::check::consistency::history::{History, Kind};
-use crate::check::consistency::linearizable::explain::{unwritten, with_process};
-use crate::check::consistency::model::Model;
-use crate::check::consistency::verdict::{Edge, Flaw};
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
 
 use super::saturate::Why;
 use super::sessions::{NONE, Sessions};
+use crate::consistency::history::{History, Kind};
+use crate::consistency::linearizable::explain::{unwritten, with_process};
+use crate::consistency::model::Model;
+use crate::consistency::verdict::{Edge, Flaw};
 
 /// How many operations are named where many could be.
 const NAMED: usize = 8;

@@ -13,6 +13,9 @@ mod tests;
 
 use std::cell::RefCell;
 
+use self::saturate::{Saturated, saturate};
+use self::search::{Found, Search};
+use self::sessions::Sessions;
 use super::budget::Budget;
 use super::error::Error;
 use super::history::History;
@@ -21,10 +24,6 @@ use super::model::Model;
 use super::spec::{Custom, Keeps, Machine, Object, Parts, Spec, Subject, custom_parts, parts};
 use super::turns::Turns;
 use super::verdict::{Verdict, Witness};
-
-use self::saturate::{Saturated, saturate};
-use self::search::{Found, Search};
-use self::sessions::Sessions;
 
 const SEARCH: &str = "memoized search over the positions of the processes";
 const SATURATION: &str = "saturation of forced orders";

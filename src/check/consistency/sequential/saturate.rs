@@ -4,9 +4,8 @@
 //! the read must precede its write, and one that must follow the write must follow the read. This is applied
 //! until nothing new follows (Gibbons and Korach 1997; Biswas and Enea 2019 call it saturation). A cycle refutes
 //! sequential consistency; without one, what was found guides the search.
-use crate::check::consistency::budget::Budget;
-
 use super::sessions::{NONE, Op, Sessions};
+use crate::consistency::budget::Budget;
 
 /// Why an operation comes before another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,11 +6,10 @@
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::budget::Budget;
-use crate::check::consistency::history::History;
-use crate::check::consistency::spec::{Arrays, Broken, Object};
-
 use super::sessions::{NONE, Op, Sessions};
+use crate::consistency::budget::Budget;
+use crate::consistency::history::History;
+use crate::consistency::spec::{Arrays, Broken, Object};
 
 /// What a search found.
 pub enum Found {

@@ -1,10 +1,10 @@
 //! The operations of each process, in its order, as a search for one order of all needs them.
+use distlab_sim::Outcome;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::history::History;
-use crate::check::consistency::spec::Object;
-use crate::sim::Outcome;
+use crate::consistency::history::History;
+use crate::consistency::spec::Object;
 
 /// No value, no operation.
 pub const NONE: u32 = u32::MAX;

@@ -2,7 +2,7 @@
 use super::super::arbitrary::{Chance, Shape, registers};
 use super::super::spec::naive;
 use super::*;
-use crate::check::consistency::history::Kind;
+use crate::consistency::history::Kind;
 
 /// Holds a history against `spec` and against the definition; says whether it is sequentially consistent.
 fn agree(history: &History, spec: &Spec, seed: u64) -> bool {

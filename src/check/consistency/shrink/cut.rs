@@ -1,9 +1,9 @@
 //! Parts of a history while they are being cut.
+use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::super::history::{Access, Accesses, History, Kind, NULL};
-use crate::sim::{Outcome, Value};
 
 /// A value under a key.
 type Cell = (u32, u32);

@@ -7,9 +7,10 @@
 //! The method is delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input",
 //! 2002): leave out ever smaller pieces as long as the rest still fails. At the end no single operation (of a
 //! transaction: no access) can be left out, together with the reads of what it wrote.
+use cut::Cut;
+
 use super::history::History;
 use super::verdict::Flaw;
-use cut::Cut;
 
 mod cut;
 

@@ -25,10 +25,11 @@ mod past;
 #[cfg(test)]
 mod tests;
 
-use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
-use crate::sim::{Outcome, Value};
 use bits::Bits;
+use distlab_sim::{Outcome, Value};
 use objects::{Object, Objects};
+
+use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 
 const ALGORITHM: &str = "what each read covers (siblings)";
 

@@ -1,11 +1,11 @@
 //! Every key with its writes and reads, and what each of them covers.
+use distlab_sim::{Outcome, Value};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 use super::bits::Bits;
-use crate::check::consistency::history::{History, Kind, NULL};
-use crate::check::consistency::{Budget, Error, Flaw};
-use crate::sim::{Outcome, Value};
+use crate::consistency::history::{History, Kind, NULL};
+use crate::consistency::{Budget, Error, Flaw};
 
 /// All keys of a history.
 pub(super) struct Objects<'h> {

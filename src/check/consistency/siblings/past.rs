@@ -1,8 +1,9 @@
 //! What a read must cover because of what its process, or somebody whom it heard of, did before.
+use distlab_sim::Outcome;
+
 use super::objects::Objects;
 use super::{Bits, misses};
-use crate::check::consistency::{Budget, Flaw, Model};
-use crate::sim::Outcome;
+use crate::consistency::{Budget, Flaw, Model};
 
 /// Where an operation is among all keys.
 #[derive(Clone, Copy)]

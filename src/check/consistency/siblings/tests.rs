@@ -1,8 +1,9 @@
 //! The judge beside its definitions, word by word, on random histories.
+use distlab_sim::Value;
+
 use super::super::arbitrary::Chance;
 use super::super::history::{Builder, Kind};
 use super::*;
-use crate::sim::Value;
 
 /// When something ends that is never answered.
 const NEVER: i64 = i64::MAX;

@@ -1,15 +1,14 @@
 //! Accounts between which money moves.
+use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
-
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::{History, Kind, NULL};
-use crate::sim::{Outcome, Value};
 
 use super::arena::Arrays;
 use super::custom::Broken;
 use super::object::{Object, numbered};
 use super::{Bank, Spec, Subject, bad_operation};
+use crate::consistency::error::Error;
+use crate::consistency::history::{History, Kind, NULL};
 
 /// What an operation does to the accounts, which are named by their values.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

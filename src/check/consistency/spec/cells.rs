@@ -4,16 +4,15 @@
 //! computes new values (`append`, `increment`) needs a table.
 use std::sync::Arc;
 
+use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
-
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::{History, Kind, NULL, Names, number};
-use crate::sim::{Outcome, Value};
 
 use super::custom::Broken;
 use super::object::{Any, Object, numbered};
 use super::{Spec, Subject, bad_operation};
+use crate::consistency::error::Error;
+use crate::consistency::history::{History, Kind, NULL, Names, number};
 
 /// What an operation does to a register. Values are numbers; all that mean the initial value are [`NULL`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

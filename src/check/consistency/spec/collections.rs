@@ -1,15 +1,14 @@
 //! Sets, queues, stacks and append-only lists.
+use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
-
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::{History, Kind, NULL, number};
-use crate::sim::{Outcome, Value};
 
 use super::arena::{Arrays, EMPTY, Lists};
 use super::custom::Broken;
 use super::object::{Object, numbered};
 use super::{Keeps, Spec, Subject, bad_operation};
+use crate::consistency::error::Error;
+use crate::consistency::history::{History, Kind, NULL, number};
 
 /// What an operation does to a collection. Elements are numbers of values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

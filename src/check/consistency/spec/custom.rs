@@ -1,14 +1,13 @@
 //! The user's own specification.
 use std::cell::RefCell;
 
+use distlab_sim::Outcome;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::history::History;
-use crate::sim::Outcome;
-
 use super::object::Object;
 use super::parts::Parts;
+use crate::consistency::history::History;
 
 /// The user's specification failed (it raised something, which whoever gave it knows).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,17 +4,16 @@
 //! given out before, for whichever lock; so locks with tokens are one object, and others one each.
 use std::collections::BTreeMap;
 
+use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
-
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::{History, Kind, NULL};
-use crate::sim::{Outcome, Value};
 
 use super::custom::Broken;
 use super::object::{Object, numbered};
 use super::subject::is_refusal;
 use super::{Spec, bad_operation};
+use crate::consistency::error::Error;
+use crate::consistency::history::{History, Kind, NULL};
 
 /// What an operation does to a lock, whose key is a number of a value, as are owners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

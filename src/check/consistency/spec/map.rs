@@ -9,18 +9,17 @@
 //! that from nothing, so a scan may return a key that holds it or leave it out.
 use std::ops::Range;
 
+use distlab_sim::{Outcome, Value};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
-
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::{History, Kind, NULL};
-use crate::sim::{Outcome, Value};
 
 use super::arena::Arrays;
 use super::cells::Cells;
 use super::custom::Broken;
 use super::object::{Facts, Object, numbered};
 use super::{Subject, bad_operation};
+use crate::consistency::error::Error;
+use crate::consistency::history::{History, Kind, NULL};
 
 #[cfg(test)]
 mod tests;

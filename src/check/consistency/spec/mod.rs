@@ -18,10 +18,7 @@ mod scalars;
 mod state_machine;
 mod subject;
 
-use crate::sim::Value;
-
-use super::error::Error;
-use super::history::{History, Kind, number};
+use distlab_sim::Value;
 
 pub(super) use self::arena::Arrays;
 pub use self::custom::{Broken, Machine};
@@ -30,6 +27,8 @@ pub(super) use self::object::{Any, Facts, Object};
 pub(super) use self::parts::{Parts, parts};
 pub use self::state_machine::StateMachine;
 pub(super) use self::subject::{Keeps, Subject};
+use super::error::Error;
+use super::history::{History, Kind, number};
 
 /// A built-in sequential specification.
 ///

@@ -2,11 +2,11 @@
 //! histories of every kind of object; and a judge that tries all orders.
 use std::collections::BTreeMap;
 
-use crate::check::consistency::arbitrary::{Chance, Shape};
-use crate::check::consistency::history::{Builder, History, Kind, NULL};
-use crate::sim::{Outcome, Value};
+use distlab_sim::{Outcome, Value};
 
 use super::{Bank, Spec};
+use crate::consistency::arbitrary::{Chance, Shape};
+use crate::consistency::history::{Builder, History, Kind, NULL};
 
 /// What the objects hold, by key.
 pub(crate) type State = BTreeMap<u32, Value>;

@@ -5,10 +5,9 @@ use std::ops::Range;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::history::History;
-
 use super::cells::Cells;
 use super::custom::Broken;
+use crate::consistency::history::History;
 
 /// One independent object and the operations on it, numbered in the order of their invocation.
 pub trait Object {

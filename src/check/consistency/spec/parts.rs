@@ -2,15 +2,14 @@
 //! Horn and Kroening 2015).
 use std::ops::Range;
 
+use distlab_sim::Outcome;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::{History, Kind};
-use crate::sim::Outcome;
-
 use super::subject::{Subject, is_refusal};
 use super::{Any, Spec, bank, cells, collections, locks, map, scalars};
+use crate::consistency::error::Error;
+use crate::consistency::history::{History, Kind};
 
 /// Rows in groups. Those that no search must look at (failed operations that do not say what they found, reads nobody got
 /// an answer of) are in none.

@@ -1,16 +1,15 @@
 //! Counters.
+use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
-
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::number::as_whole;
-use crate::check::consistency::history::{History, Kind};
-use crate::sim::{Outcome, Value};
 
 use super::cells::amount;
 use super::custom::Broken;
 use super::object::{Object, numbered};
 use super::{Spec, bad_operation};
+use crate::consistency::error::Error;
+use crate::consistency::history::number::as_whole;
+use crate::consistency::history::{History, Kind};
 
 /// What an operation does to a counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,12 +1,11 @@
 //! A state machine from outside as its own sequential specification: what it answers when nobody else is there.
+use distlab_components::store::{Machine as Store, MachineKind, Op};
+use distlab_sim::Outcome;
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::history::History;
-use crate::machines::store::{Machine as Store, MachineKind, Op};
-use crate::sim::Outcome;
-
 use super::custom::{Broken, Machine};
+use crate::consistency::history::History;
 
 /// A state machine, and the operations of a history as commands and questions to it. Its states are compared as data.
 pub struct StateMachine<'a> {

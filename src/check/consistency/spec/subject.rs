@@ -1,12 +1,11 @@
 //! What a history is about, before any of it is judged: the specification, and what holds for all of its objects.
+use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::error::Error;
-use crate::check::consistency::history::{History, Kind, number};
-use crate::sim::{Outcome, Value};
-
 use super::Spec;
+use crate::consistency::error::Error;
+use crate::consistency::history::{History, Kind, number};
 
 /// What an order of the operations has to keep. Where it is real time, objects may rule out what comes too early or
 /// too late.

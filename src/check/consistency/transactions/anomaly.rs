@@ -3,9 +3,9 @@
 //! Adya's (*Weak Consistency*, 1999), refined as Elle does it: `G0` only overwrites; `G1c` also reads;
 //! `G-single` has one `rw`, `G-nonadjacent` several, but never two in a row, `G2-item` also two in a row. A
 //! suffix says what else the cycle needs: `-session` the order of a process, `-realtime` real time.
-use super::graph::{Dependency, Link};
-
 use Dependency::{ReadWrite, RealTime, Session, WriteRead, WriteWrite};
+
+use super::graph::{Dependency, Link};
 
 /// The name of a cycle.
 pub fn name(cycle: &[Link]) -> String {

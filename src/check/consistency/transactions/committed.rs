@@ -1,5 +1,5 @@
 //! The transactions that took effect, by small numbers.
-use crate::check::consistency::history::{History, NEVER};
+use crate::consistency::history::{History, NEVER};
 
 /// The transactions that count, numbered from 0 in the order of their invocations, so that what happens at
 /// about the same time has numbers close to each other.

@@ -12,7 +12,7 @@
 //! Besides transactions, links may have *helpers* at their ends: nodes that stand for many links of one kind
 //! at once (everybody before a moment, everybody after it), so that their number stays linear.
 use super::{Committed, Exhausted, Meter};
-use crate::check::consistency::history::{History, NULL};
+use crate::consistency::history::{History, NULL};
 
 /// Why one transaction comes before another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -416,8 +416,8 @@ impl Search<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::consistency::Budget;
-    use crate::check::consistency::arbitrary::Chance;
+    use crate::consistency::Budget;
+    use crate::consistency::arbitrary::Chance;
 
     fn random(chance: &mut Chance) -> Links {
         let mut links = Links::new(1 + chance.below(8) as usize);

@@ -1,7 +1,8 @@
 //! What each key holds: a register or a list.
-use crate::check::consistency::Error;
-use crate::check::consistency::history::{Access, History, NULL};
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
+
+use crate::consistency::Error;
+use crate::consistency::history::{Access, History, NULL};
 
 /// What the keys of a history hold.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,9 +10,10 @@
 //! something. Nothing else took effect that anybody could know of.
 use std::borrow::Cow;
 
+use distlab_sim::Value;
+
 use super::history::{History, Kind};
 use super::{Budget, Error, Model, Verdict};
-use crate::sim::Value;
 
 pub mod anomaly;
 mod committed;
@@ -26,9 +27,8 @@ pub mod realtime;
 pub mod registers;
 
 pub use self::committed::Committed;
-pub use self::meter::{Exhausted, Meter};
-
 use self::keys::Keys;
+pub use self::meter::{Exhausted, Meter};
 
 /// Whether the transactions of a history are as isolated as a model asks for.
 ///

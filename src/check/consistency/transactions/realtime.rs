@@ -1,7 +1,7 @@
 //! Real time as links: whoever was answered comes before whoever was asked afterwards.
 use super::graph::{Dependency, Links};
 use super::{Committed, History};
-use crate::check::consistency::history::{NEVER, NULL};
+use crate::consistency::history::{NEVER, NULL};
 
 /// Adds real time to the links. O(n): instead of a link for each pair there is a chain of helpers, moments
 /// between an answer and the next question; who was answered comes before the next moment, and who is asked
@@ -39,7 +39,7 @@ pub fn add_real_time(links: &mut Links, history: &History, committed: &Committed
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::consistency::arbitrary::{Chance, Shape, registers};
+    use crate::consistency::arbitrary::{Chance, Shape, registers};
 
     #[test]
     fn whoever_was_answered_reaches_whoever_was_asked_afterwards_and_nobody_else() {

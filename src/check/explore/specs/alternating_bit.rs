@@ -9,11 +9,11 @@
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Invalid, Value};
 
 use super::Spec;
 use super::packed::{mix, word};
-use crate::check::explore::{Model, Property};
-use crate::sim::{Invalid, Value};
+use crate::explore::{Model, Property};
 
 const KINDS: [&str; 7] = ["SndNewValue", "ReSndMsg", "RcvMsg", "SndAck", "RcvAck", "LoseMsg", "LoseAck"];
 const MOST: usize = 4;

@@ -3,6 +3,8 @@
 //! A state takes 16 bytes, whosever it is; only that of Paxos is larger and lies apart.
 use std::convert::Infallible;
 
+use distlab_sim::Value;
+
 use super::{
     AlternatingBit, ChangRoberts, Ewd840, Paxos, Peterson, Philosophers, Pings, PrimaryBackup, Spec,
     TwoPhase, Visitor,
@@ -10,14 +12,13 @@ use super::{
 use super::{
     alternating_bit, chang_roberts, ewd840, paxos, peterson, philosophers, pings, primary_backup, two_phase,
 };
-use crate::check::explore::{Model, Options, Progress, Property, Report, explore};
-use crate::sim::Value;
+use crate::explore::{Model, Options, Progress, Property, Report, explore};
 
 /// One of the specifications: they differ in type, this does not.
 ///
 /// ```
-/// use distlab_explore::Options;
-/// use distlab_explore::specs::Named;
+/// use distlab_check::explore::Options;
+/// use distlab_check::explore::specs::Named;
 /// let any = Named::Ewd840 { nodes: 3, flaw: None }.build().unwrap();
 /// assert_eq!(any.explore(&Options::default(), &mut |_| true).distinct, 302);
 /// ```

@@ -5,11 +5,11 @@
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Invalid, Value};
 
 use super::Spec;
 use super::packed::{has, mix, with_bit, word};
-use crate::check::explore::{Model, Property};
-use crate::sim::{Invalid, Value};
+use crate::explore::{Model, Property};
 
 const KINDS: [&str; 4] = ["InitiateProbe", "PassToken", "SendMsg", "Deactivate"];
 

@@ -44,6 +44,7 @@ use std::convert::Infallible;
 pub use alternating_bit::AlternatingBit;
 pub use any::Any;
 pub use chang_roberts::ChangRoberts;
+use distlab_sim::Value;
 pub use ewd840::Ewd840;
 pub use named::{Named, Published, Visitor, published};
 pub use paxos::Paxos;
@@ -54,7 +55,6 @@ pub use primary_backup::PrimaryBackup;
 pub use two_phase::TwoPhase;
 
 use super::model::Model;
-use crate::sim::Value;
 
 /// A model that never fails, and whose states and actions can be read.
 pub trait Spec: Model<Error = Infallible, State: Copy + Ord> {

@@ -1,5 +1,6 @@
 //! Specifications by name, with their constants: the way in for whoever does not know their types.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Invalid;
 
 use super::{
     AlternatingBit, Any, ChangRoberts, Ewd840, Paxos, Peterson, Philosophers, Pings, PrimaryBackup, Spec,
@@ -8,12 +9,11 @@ use super::{
 use super::{
     alternating_bit, chang_roberts, ewd840, paxos, peterson, philosophers, primary_backup, two_phase,
 };
-use crate::sim::Invalid;
 
 /// A specification, its constants, and what is wrong with it if anything is.
 ///
 /// ```
-/// use distlab_explore::specs::Named;
+/// use distlab_check::explore::specs::Named;
 /// let named: Named = serde_json::from_str(r#"{"ewd840": {"nodes": 3}}"#).unwrap();
 /// assert_eq!(named, Named::Ewd840 { nodes: 3, flaw: None });
 /// ```
@@ -146,7 +146,7 @@ pub struct Published {
     pub named: Named,
     /// Distinct states.
     pub distinct: u64,
-    /// States generated, as [`Report::generated`](crate::check::explore::Report::generated) counts them.
+    /// States generated, as [`Report::generated`](crate::explore::Report::generated) counts them.
     pub generated: u64,
     /// The length of the longest of the shortest paths to a state, in states.
     pub depth: u32,

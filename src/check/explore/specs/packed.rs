@@ -1,7 +1,7 @@
 //! Hashes of states that fit in a word or a few.
 use std::hash::Hasher;
 
-use crate::sim::Fingerprint;
+use distlab_sim::Fingerprint;
 
 const STEP: u64 = 0x9E37_79B9_7F4A_7C15;
 
@@ -47,8 +47,9 @@ pub const fn with_bit(set: u8, index: u8, one: bool) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::collections::BTreeSet;
+
+    use super::*;
 
     #[test]
     fn no_two_words_have_the_same_hash() {

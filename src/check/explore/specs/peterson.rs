@@ -6,11 +6,11 @@
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Value;
 
 use super::Spec;
 use super::packed::{mix, word};
-use crate::check::explore::{Model, Property};
-use crate::sim::Value;
+use crate::explore::{Model, Property};
 
 const KINDS: [&str; 6] = ["a0", "a1", "a2", "a3", "cs", "a4"];
 /// Where a process waits for its turn, where it has it, and where it is about to give it up.

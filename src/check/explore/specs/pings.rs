@@ -6,10 +6,11 @@
 //! loss, each ping adds a third place, (3m + 1)^k. Of clients that are all alike only how many are where counts.
 use std::convert::Infallible;
 
+use distlab_sim::{Invalid, Value};
+
 use super::Spec;
 use super::packed::mix;
-use crate::check::explore::{Model, Property};
-use crate::sim::{Invalid, Value};
+use crate::explore::{Model, Property};
 
 const KINDS: [&str; 3] = ["Ping", "Pong", "Lose"];
 const MOST: usize = 8;

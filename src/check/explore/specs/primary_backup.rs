@@ -7,11 +7,11 @@
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Value;
 
 use super::Spec;
 use super::packed::{mix, word};
-use crate::check::explore::{Model, Property};
-use crate::sim::Value;
+use crate::explore::{Model, Property};
 
 const KINDS: [&str; 5] = ["Cut", "Crash", "Suspect", "Ask", "Set"];
 const NAMES: [&str; 2] = ["primary", "backup"];

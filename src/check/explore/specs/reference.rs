@@ -2,7 +2,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
-use crate::check::explore::{Claim, Model};
+use crate::explore::{Claim, Model};
 
 /// Counts as an exploration reports them, and what was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ where
     let (mut generated, mut refused) = (0, 0);
     let mut depth = 0;
     let mut deadlock = false;
-    let mut numbers = crate::sim::SortedMap::new();
+    let mut numbers = distlab_sim::SortedMap::new();
     let mut graph = Graph { states: vec![], initial: 0, edges: vec![] };
     let mut level: Vec<M::State> = vec![];
     for state in model.initial().unwrap_or_else(|it| match it {}) {

@@ -2,7 +2,7 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
-use crate::check::explore::{Model, Property};
+use crate::explore::{Model, Property};
 
 pub struct Starting<M: Model, F> {
     model: M,

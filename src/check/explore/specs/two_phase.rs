@@ -11,11 +11,11 @@
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Invalid, Value};
 
 use super::Spec;
 use super::packed::mix;
-use crate::check::explore::{Model, Property};
-use crate::sim::{Invalid, Value};
+use crate::explore::{Model, Property};
 
 /// The most resource managers that fit.
 pub const MOST: u32 = 15;
@@ -243,9 +243,10 @@ impl Spec for TwoPhase {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::super::reference::explore;
     use super::*;
-    use std::collections::BTreeSet;
 
     #[test]
     fn each_flaw_is_found() {

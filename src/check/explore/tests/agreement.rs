@@ -1,7 +1,7 @@
 //! The report is the same as that of the slow search, whatever the number of threads and the size of batches.
 use super::graph::{Arrow, Chance, Drawn, Summary, Told, explored, explored_by};
 use super::reference::reference;
-use crate::check::explore::*;
+use crate::explore::*;
 
 const CLAIMS: [Claim; 4] = [Claim::Always, Claim::Sometimes, Claim::Always, Claim::Sometimes];
 

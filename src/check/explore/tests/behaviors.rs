@@ -1,7 +1,7 @@
 //! Fair behaviors: what is said of an `eventually` against a search through all sets of states.
 use super::agreement::check_path;
 use super::graph::{Drawn, Trail, explored, explored_by};
-use crate::check::explore::*;
+use crate::explore::*;
 
 /// The classes that are possible in a state: of actions that change something.
 fn possible(model: &Drawn, state: u32) -> Vec<u64> {

@@ -1,8 +1,9 @@
 //! Small random graphs as models, and what is compared of their reports.
 use std::hash::Hasher;
 
-use crate::check::explore::*;
-use crate::sim::Fingerprint;
+use distlab_sim::Fingerprint;
+
+use crate::explore::*;
 
 /// Numbers without end that hang on a seed.
 pub struct Chance(u64, u64);

@@ -1,6 +1,6 @@
 //! Options that make no sense, and who watches.
-use crate::check::explore::specs::TwoPhase;
-use crate::check::explore::*;
+use crate::explore::specs::TwoPhase;
+use crate::explore::*;
 
 fn complaint(options: Options) -> String {
     options.check().expect_err("it makes no sense").to_string()
@@ -89,7 +89,7 @@ fn a_panic_of_the_model_goes_through() {
             Ok(None)
         }
         fn fingerprint(&self, state: &u8, lane: u64) -> u64 {
-            crate::sim::Fingerprint::of(&(lane, state))
+            distlab_sim::Fingerprint::of(&(lane, state))
         }
         fn kind(&self, _: &u8) -> u32 {
             0

@@ -1,9 +1,10 @@
 //! Models of parts that are alike and independent: what symmetry and reduction leave out must not be missed.
 use std::hash::Hash;
 
+use distlab_sim::Fingerprint;
+
 use super::graph::{Chance, explored, explored_by};
-use crate::check::explore::*;
-use crate::sim::Fingerprint;
+use crate::explore::*;
 
 /// To which local state; and, if all can see it, what the number must be and becomes.
 type Move = (u8, Option<(u8, u8)>);

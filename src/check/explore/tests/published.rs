@@ -1,8 +1,8 @@
 //! Numbers that others have published, or that their programs print.
 use std::collections::BTreeSet;
 
-use crate::check::explore::specs::TwoPhase;
-use crate::check::explore::*;
+use crate::explore::specs::TwoPhase;
+use crate::explore::*;
 
 fn two_phase(managers: u32, options: Options) -> Report<TwoPhase> {
     let report = explore(&TwoPhase::new(managers), &options, &mut |_| true);

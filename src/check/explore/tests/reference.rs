@@ -2,7 +2,7 @@
 use std::collections::BTreeMap;
 
 use super::graph::{Arrow, Drawn, Summary, Told, Trail};
-use crate::check::explore::*;
+use crate::explore::*;
 
 struct Slow<'a> {
     model: &'a Drawn,

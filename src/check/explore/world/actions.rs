@@ -1,4 +1,6 @@
 //! What may happen in a state.
+use distlab_sim::{NodeId, Protocol, label};
+
 use super::hash::digest;
 use super::judge::Judge;
 use super::kinds::Kind;
@@ -6,7 +8,6 @@ use super::local::Phase;
 use super::state::{ANSWERED, CUT, OPEN, Spent, UNASKED, ends, left};
 use super::tables::{Happens, placed};
 use super::{Failure, Messages, Starts, Timing, Worlds};
-use crate::sim::{NodeId, Protocol, label};
 
 /// The most messages of which a crash tries every subset.
 const MOST_SUBSET: usize = 16;

@@ -1,11 +1,12 @@
 //! Fingerprints of states: sums of the hashes of their parts, each spread together with its place. A sum does not
 //! care for order, so that equal messages in flight on a link that keeps none add up to the same.
+use distlab_sim::Protocol;
+
 use super::hash::spread;
 use super::judge::Judge;
 use super::state::{ANSWERED, BROKEN, CUT, MONITOR, NODES, UNASKED};
 use super::tables::placed;
 use super::{Failure, Worlds};
-use crate::sim::Protocol;
 
 /// What a part is; the places of parts of different kinds differ.
 const MONITORS: u64 = 1 << 60;

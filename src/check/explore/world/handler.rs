@@ -2,12 +2,13 @@
 //!
 //! The order of effects holds as the simulator has it (`sim/world/port.rs`, `sim/disk.rs`): what is sent or answered
 //! after a write that is not durable is held back.
-use super::local::{self, Local};
 use std::collections::BTreeSet;
 
-use crate::sim::{
+use distlab_sim::{
     Backend, Choice, Cx, Effect, Held, Input, NodeId, Order, Protocol, Reading, Span, Storage, Work,
 };
+
+use super::local::{self, Local};
 
 /// What holds for all handlers of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -169,7 +170,7 @@ pub(super) fn next_answers(asked: &[(u32, u32)]) -> Option<Vec<u32>> {
 
 /// How a handler is called in an error.
 pub(super) fn name<P: Protocol>(input: &Input<P>) -> String {
-    use crate::sim::label;
+    use distlab_sim::label;
     match input {
         Input::Start => "on_start".into(),
         Input::Message(_, msg) => format!("on_message ({})", label(msg)),

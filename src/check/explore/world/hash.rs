@@ -1,7 +1,7 @@
 //! Hashes of content: two independent lanes at once, equal on every machine.
 use std::hash::{Hash, Hasher};
 
-use crate::sim::Fingerprint;
+use distlab_sim::Fingerprint;
 
 /// How many lanes there are.
 pub(super) const LANES: usize = 2;

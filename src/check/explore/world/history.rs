@@ -2,11 +2,12 @@
 //!
 //! A state does not know when something happened; it knows of every operation which others had been answered before
 //! it was asked. That is all that counts: the times here are made up to say just that.
+use distlab_sim::{History, NO_LOAD, Op, Protocol, Time};
+
 use super::hash::spread;
 use super::state::ANSWERED;
 use super::tables::placed;
 use super::view::View;
-use crate::sim::{History, NO_LOAD, Op, Protocol, Time};
 
 impl<P: Protocol> View<'_, P> {
     /// Every operation that was asked, those from before the exploration too, as a world would have recorded them.

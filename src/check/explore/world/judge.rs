@@ -1,9 +1,10 @@
 //! What a user claims of a world.
 use std::convert::Infallible;
 
+use distlab_sim::{NodeId, Protocol};
+
 use super::view::View;
-use crate::check::explore::Property;
-use crate::sim::{NodeId, Protocol};
+use crate::explore::Property;
 
 /// Claims about the states of a world, besides the invariants of its protocols.
 ///

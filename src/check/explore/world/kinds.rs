@@ -1,7 +1,8 @@
 //! Kinds of actions: what happens, and the kind of message, timer or call it happens to.
+use distlab_sim::Protocol;
+
 use super::judge::Judge;
 use super::{Failure, Worlds};
-use crate::sim::Protocol;
 
 /// What happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +59,7 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
     }
 
     /// Tells a user that `what` of a node's goes too far.
-    pub(super) fn name(&self, node: crate::sim::NodeId) -> String {
+    pub(super) fn name(&self, node: distlab_sim::NodeId) -> String {
         self.names[node.index()].clone()
     }
 

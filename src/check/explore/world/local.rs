@@ -2,7 +2,7 @@
 //! of events: nodes in the same situation are equal.
 use std::collections::BTreeSet;
 
-use crate::sim::{Held, NodeId, NodeMoment, Protocol, Span, Storage, Time};
+use distlab_sim::{Held, NodeId, NodeMoment, Protocol, Span, Storage, Time};
 
 /// The most timers of one node: which of them must go off first is a set in one word.
 pub(super) const MOST_TIMERS: usize = 64;
@@ -199,8 +199,9 @@ fn close(set: u64, at: usize) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     fn named<'a>(timers: &[Armed<&'a str>], name: &str) -> Vec<&'a str> {
         let it = timers.iter().find(|it| it.name == name).unwrap();

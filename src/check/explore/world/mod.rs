@@ -41,24 +41,23 @@ mod tests;
 
 use std::sync::OnceLock;
 
-use crate::check::explore::{Claim, Model, Property};
-use crate::sim::{History, NodeId, OpId, Protocol, Time};
-
 pub use actions::Action;
+use distlab_sim::{History, NodeId, OpId, Protocol, Time};
 pub use error::Failure;
+use handler::Machine;
 pub use judge::Judge;
+use reduce::Reach;
 pub use replay::{Replay, Stuck};
 pub use setup::{Budget, Clocks, Messages, Setup, Starts, Timing};
 pub use state::State;
-pub use step::Step;
-pub use view::{Asked, View};
-
-use handler::Machine;
-use reduce::Reach;
 use state::{Draft, Layout};
+pub use step::Step;
 use symmetry::Symmetry;
 use tables::Tables;
+pub use view::{Asked, View};
 use watch::Watched;
+
+use crate::explore::{Claim, Model, Property};
 
 /// A world that can be explored, from one of its moments on.
 pub struct Worlds<P: Protocol, J: Judge<P>> {

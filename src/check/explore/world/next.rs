@@ -1,11 +1,12 @@
 //! What comes of an action: the parts of the state that it touches are replaced.
+use distlab_sim::{NodeId, Protocol, StepKind};
+
 use super::actions::{Action, What, sent_by};
 use super::judge::Judge;
 use super::local::Phase;
 use super::state::{ANSWERED, CUT, Draft, NODES, OPEN, Spent, State, ends, left, link, spend};
 use super::tables::Outcome;
 use super::{Messages, Timing, Worlds};
-use crate::sim::{NodeId, Protocol, StepKind};
 
 impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
     pub(super) fn after(&self, before: &[u32], action: &Action) -> State {

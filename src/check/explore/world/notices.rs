@@ -1,12 +1,13 @@
 //! Notices of crashes: a node that watches another one is told some time after it has crashed, however long that takes.
+use distlab_sim::{NodeId, Protocol};
+
 use super::Worlds;
 use super::judge::Judge;
 use super::local::{Local, Phase};
 use super::state::{Draft, NODES};
-use crate::sim::{NodeId, Protocol};
 
 impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// How often a node has come up, as [`Cx::boots`](crate::sim::Cx::boots) tells it.
+    /// How often a node has come up, as [`Cx::boots`](distlab_sim::Cx::boots) tells it.
     pub(super) fn incarnation(&self, local: &Local<P>) -> u32 {
         self.incarnations[local.node.index()] + local.starts
     }

@@ -1,10 +1,11 @@
 //! What comes of an input of a node: worked out once, then remembered.
+use distlab_sim::{Held, Input, NodeId, Protocol, Storage};
+
 use super::handler::{self, Machine, Ran, next_answers};
 use super::judge::Judge;
 use super::local::{Local, MOST_TIMERS, Phase, remove};
 use super::tables::{Happens, Outcome};
 use super::{Clocks, Failure, Worlds};
-use crate::sim::{Held, Input, NodeId, Protocol, Storage};
 
 /// The most ways in which a handler may go on.
 const MOST_OUTCOMES: usize = 10_000;

@@ -30,13 +30,14 @@
 //! fails, there is no reduction.
 use std::collections::{BTreeMap, BTreeSet};
 
+use distlab_sim::{NodeId, Protocol};
+
 use super::actions::{Action, What};
 use super::judge::Judge;
 use super::local::Phase;
 use super::state::{CUT, ENDLESS, Spent, ends, left};
 use super::tables::Happens;
 use super::{Messages, Timing, Worlds};
-use crate::sim::{NodeId, Protocol};
 
 /// The most nodes: a set of them is one word.
 const MOST_NODES: usize = 64;

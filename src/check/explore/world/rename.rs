@@ -7,8 +7,7 @@ use std::cell::Cell;
 
 use distlab_data::source::Body;
 use distlab_data::{Desk, aside, take};
-
-use crate::sim::{Data, NodeId, OpId};
+use distlab_sim::{Data, NodeId, OpId};
 
 /// New names for nodes and operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,9 +57,9 @@ mod tests {
     use std::sync::Arc;
 
     use distlab_data::{Deserialize, Serialize};
+    use distlab_sim::Value;
 
     use super::*;
-    use crate::sim::Value;
 
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     enum Any {

@@ -1,11 +1,11 @@
 //! The way back: steps that an exploration found, gone by the simulator itself, so that they become an ordinary run
 //! with a trace.
+use distlab_sim::{Fault, NodeId, Pending, PendingKind, Protocol, TraceLevel, World};
 use thiserror::Error;
 
 use super::Worlds;
 use super::judge::Judge;
 use super::step::Step;
-use crate::sim::{self, Fault, NodeId, Pending, PendingKind, Protocol, TraceLevel, World};
 
 /// Why a step cannot be gone.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -28,7 +28,7 @@ pub enum Stuck {
         /// The step.
         what: String,
         /// What the world says.
-        error: sim::Error,
+        error: distlab_sim::Error,
     },
 }
 
@@ -41,11 +41,11 @@ pub struct Replay<P: Protocol> {
 /// Why one step cannot be gone.
 enum No {
     Why(&'static str),
-    Error(sim::Error),
+    Error(distlab_sim::Error),
 }
 
-impl From<sim::Error> for No {
-    fn from(error: sim::Error) -> Self {
+impl From<distlab_sim::Error> for No {
+    fn from(error: distlab_sim::Error) -> Self {
         Self::Error(error)
     }
 }
@@ -94,7 +94,7 @@ impl<P: Protocol> Replay<P> {
         let at = self.gone;
         match self.go(step) {
             Ok(()) => {}
-            Err(No::Error(sim::Error::Invariant(_))) => self.world.script([]),
+            Err(No::Error(distlab_sim::Error::Invariant(_))) => self.world.script([]),
             Err(No::Error(error)) => return Err(Stuck::Refused { at, what: format!("{step:?}"), error }),
             Err(No::Why(why)) => {
                 return Err(Stuck::Impossible { at, what: format!("{step:?}"), why: why.to_owned() });
@@ -217,7 +217,7 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         let mut replay = Replay::new(world, &self.setup.calls)?;
         if self.watched.is_some() && !self.was_watched {
             match replay.world.watch(self.setup.invariants.clone()) {
-                Ok(()) | Err(sim::Error::Invariant(_)) => {}
+                Ok(()) | Err(distlab_sim::Error::Invariant(_)) => {}
                 Err(error) => return Err(Stuck::Refused { at: 0, what: "invariants".into(), error }),
             }
         }

@@ -1,7 +1,6 @@
 //! What may happen in a world that is explored: budgets of faults, how time and messages behave, who asks what.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Error, Invariants, NodeId, Protocol};
+use distlab_sim::{Error, Invariants, NodeId, Protocol};
 
 /// The most of anything that a budget can count.
 pub(super) const MOST: u32 = u16::MAX as u32 - 1;
@@ -81,7 +80,7 @@ pub struct Budget {
     pub partitions: Option<u32>,
     /// Timers that go off.
     pub timeouts: Option<u32>,
-    /// Messages in whose place their sender says something slightly else ([`slight`](crate::sim::lie::slight)): to one
+    /// Messages in whose place their sender says something slightly else ([`slight`](distlab_sim::lie::slight)): to one
     /// node this, to another one that.
     pub lies: Option<u32>,
 }

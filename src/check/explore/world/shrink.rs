@@ -1,11 +1,12 @@
 //! Shorter ways to the same mistake: steps are left out as long as what is wrong stays wrong.
+use distlab_sim::Protocol;
+
 use super::actions::Action;
 use super::judge::Judge;
 use super::state::State;
 use super::step::Step;
 use super::{Failure, Worlds};
-use crate::check::explore::{Claim, Counterexample, Model};
-use crate::sim::Protocol;
+use crate::explore::{Claim, Counterexample, Model};
 
 /// States and the actions between them.
 type Way = (Vec<State>, Vec<Action>);

@@ -1,4 +1,5 @@
 //! Where an exploration begins: a moment of a world, with the nodes that have yet to start.
+use distlab_sim::{Error, Moment, NodeId, OpId, Protocol, StepKind, World, label};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
@@ -10,7 +11,6 @@ use super::symmetry::Symmetry;
 use super::tables::{Happens, Tables};
 use super::watch::Watched;
 use super::{Ask, Failure, Messages, Script, Setup, Starts, Way, Worlds, properties};
-use crate::sim::{Error, Moment, NodeId, OpId, Protocol, StepKind, World, label};
 
 /// The most operations whose order can be kept.
 const MOST_OPS: usize = 64;
@@ -44,7 +44,7 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         let all = |nodes: &Option<Vec<NodeId>>, node: u32| {
             nodes.as_ref().is_none_or(|some| some.contains(&NodeId(node)))
         };
-        let machine = |it: &crate::sim::NodeMoment<P>| Machine {
+        let machine = |it: &distlab_sim::NodeMoment<P>| Machine {
             now: it.now,
             instant_disk: it.instant_disk,
             fsync: moment.fsync,

@@ -5,7 +5,7 @@
 //! ```
 //! Messages are sorted by link. On a link that keeps order they stand in that order; on any other one by the hashes
 //! of their content: never by number, because numbers hang on which thread came first.
-use crate::sim::NodeId;
+use distlab_sim::NodeId;
 
 /// A state. Only [`Worlds`](super::Worlds) can read it.
 #[derive(Clone, Debug, PartialEq, Eq)]

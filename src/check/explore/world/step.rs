@@ -1,11 +1,11 @@
 //! What happened on the way to a state, as data that a person can read and that can be saved and replayed.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, OpId, Protocol};
 
 use super::actions::{Action, What, sent_by};
 use super::judge::Judge;
 use super::state::{State, ends};
 use super::{Failure, Worlds};
-use crate::sim::{NodeId, OpId, Protocol};
 
 /// Something that happened. `choices`: how the handler's questions were answered, in order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -194,7 +194,7 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
     /// A way through the states as steps: the nodes that start together, then the actions from `initial` on.
     ///
     /// # Errors
-    /// As [`initial`](crate::check::explore::Model::initial).
+    /// As [`initial`](crate::explore::Model::initial).
     pub fn steps(&self, states: &[State], actions: &[Action]) -> Result<Vec<Step<P>>, Failure<J::Error>> {
         let beginnings = self.beginnings()?;
         let begun = beginnings.into_iter().find(|it| states.first() == Some(&it.state));

@@ -8,6 +8,8 @@
 //! not choose by their order. What can be checked is checked before: under every renaming the nodes restart from the
 //! same values, are asked the same, may crash and be cut off alike. Invariants that remember earlier steps know nodes
 //! by places in lists, so they are refused as soon as they remember anything.
+use distlab_sim::{Error, Held, NodeId, Protocol};
+
 use super::hash::{Digest, digest};
 use super::intern::Interned;
 use super::judge::Judge;
@@ -15,7 +17,6 @@ use super::local::{Armed, Local};
 use super::rename::Renaming;
 use super::state::{MONITOR, ends, link};
 use super::{Failure, Worlds};
-use crate::sim::{Error, Held, NodeId, Protocol};
 
 /// The most renamings.
 const MOST: usize = 5_040;
@@ -201,7 +202,7 @@ fn orders(group: &[NodeId]) -> Vec<Vec<NodeId>> {
 
 /// A node under another name, with everything in it renamed.
 fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Local<P>> {
-    fn each<T: crate::sim::Data>(items: &[T], renaming: &Renaming) -> Option<Vec<T>> {
+    fn each<T: distlab_sim::Data>(items: &[T], renaming: &Renaming) -> Option<Vec<T>> {
         items.iter().map(|it| renaming.apply(it)).collect()
     }
     let state = match &local.state {
@@ -227,7 +228,7 @@ fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Lo
 }
 
 /// Timers are sorted by name, and know each other by place.
-fn rename_timers<T: crate::sim::Data>(timers: &[Armed<T>], renaming: &Renaming) -> Option<Vec<Armed<T>>> {
+fn rename_timers<T: distlab_sim::Data>(timers: &[Armed<T>], renaming: &Renaming) -> Option<Vec<Armed<T>>> {
     let mut names: Vec<(T, usize)> = Vec::with_capacity(timers.len());
     for (at, timer) in timers.iter().enumerate() {
         names.push((renaming.apply(&timer.name)?, at));

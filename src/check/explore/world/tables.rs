@@ -4,10 +4,11 @@
 //! A handler is a pure function of the node and the input. So it runs once for each pair of them (and for each way
 //! to answer its questions), however many states of the world the pair occurs in: a step of the world is a look into
 //! a table.
+use distlab_sim::{NodeId, Protocol, Storage, label};
+
 use super::hash::{Digest, digest, spread};
 use super::intern::{Arena, Interner, Memo};
 use super::local::Local;
-use crate::sim::{NodeId, Protocol, Storage, label};
 
 /// Everything that is remembered.
 pub(super) struct Tables<P: Protocol> {

@@ -1,10 +1,11 @@
 //! A state of the explored world, to look at.
+use distlab_sim::{History, NodeId, OpId, Protocol, Time};
+
 use super::judge::Judge;
 use super::local::{Local, Phase};
 use super::state::{ANSWERED, CUT, Layout, Spent, State, UNASKED, ends, left};
 use super::tables::Tables;
 use super::{Ask, Budget, Way, Worlds};
-use crate::sim::{History, NodeId, OpId, Protocol, Time};
 
 /// A look at one state of an explored world.
 pub struct View<'a, P: Protocol> {

@@ -2,12 +2,13 @@
 //!
 //! What a monitor remembers is part of the state. Which invariants a step has broken is, too, but only until the next
 //! step: an `always` for each of them reports it.
+use distlab_sim::{
+    Broken, Error, Invariants, Monitor, NodeId, NodeView, Protocol, Step, StepKind, Storage, View,
+};
+
 use super::Worlds;
 use super::judge::Judge;
 use super::state::{BROKEN, Draft, MONITOR, NODES};
-use crate::sim::{
-    Broken, Error, Invariants, Monitor, NodeId, NodeView, Protocol, Step, StepKind, Storage, View,
-};
 
 /// The invariants that are looked at.
 pub(super) struct Watched {

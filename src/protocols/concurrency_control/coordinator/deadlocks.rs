@@ -6,12 +6,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use distlab_components::locks::WaitGraph;
+use distlab_sim::{Cx, NodeId};
+
 use super::Coordinator;
-use crate::machines::locks::WaitGraph;
-use crate::protocols::concurrency_control::Node;
-use crate::protocols::concurrency_control::config::Deadlock;
-use crate::protocols::concurrency_control::message::{Msg, Report, TxnId};
-use crate::sim::{Cx, NodeId};
+use crate::concurrency_control::Node;
+use crate::concurrency_control::config::Deadlock;
+use crate::concurrency_control::message::{Msg, Report, TxnId};
 
 impl Coordinator {
     pub(super) fn on_waits(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, report: Arc<Report>) {

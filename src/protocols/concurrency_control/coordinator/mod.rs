@@ -17,16 +17,15 @@ mod validation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use distlab_components::serial::validate;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Cx, NodeId, OpId, Status};
+pub use rounds::Round;
 
 use super::Node;
 use super::config::{Config, Control};
 use super::disk::{Disk, Ended, Write};
 use super::message::{Body, Call, End, Msg, Reply, Report, Serial, Timer, TxnId};
-use crate::machines::serial::validate;
-use crate::sim::{Aside, Cx, NodeId, OpId, Status};
-
-pub use rounds::Round;
 
 /// A coordinator. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

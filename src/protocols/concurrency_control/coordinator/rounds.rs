@@ -2,15 +2,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use distlab_components::program::Reason;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId};
 
 use super::Coordinator;
-use crate::machines::program::Reason;
-use crate::protocols::concurrency_control::Node;
-use crate::protocols::concurrency_control::config::{Config, Mutant};
-use crate::protocols::concurrency_control::disk::{Decided, Write};
-use crate::protocols::concurrency_control::message::{Body, End, Item, Msg, Serial, Share, TxnId};
-use crate::sim::{Cx, NodeId};
+use crate::concurrency_control::Node;
+use crate::concurrency_control::config::{Config, Mutant};
+use crate::concurrency_control::disk::{Decided, Write};
+use crate::concurrency_control::message::{Body, End, Item, Msg, Serial, Share, TxnId};
 
 /// A round in which votes are missing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -6,14 +6,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use distlab_components::program::Reason;
+use distlab_components::serial::{Footprint, validate};
+use distlab_sim::{Cx, Span, Time};
+
 use super::Coordinator;
-use crate::machines::program::Reason;
-use crate::machines::serial::{Footprint, validate};
-use crate::protocols::concurrency_control::Node;
-use crate::protocols::concurrency_control::config::{Control, Mutant};
-use crate::protocols::concurrency_control::disk::{Decided, Disk, Write};
-use crate::protocols::concurrency_control::message::{Body, Item, Timer, TxnId};
-use crate::sim::{Cx, Span, Time};
+use crate::concurrency_control::Node;
+use crate::concurrency_control::config::{Control, Mutant};
+use crate::concurrency_control::disk::{Decided, Disk, Write};
+use crate::concurrency_control::message::{Body, Item, Timer, TxnId};
 
 impl Coordinator {
     pub(super) fn gather(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, body: Arc<Body>, window: Time) {

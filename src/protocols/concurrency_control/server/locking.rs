@@ -1,13 +1,14 @@
 //! Strict two-phase locking at a server: locks are taken one by one, and all given back at the end.
 use std::sync::Arc;
 
+use distlab_components::locks::{Changes, Mode, Prevention};
+use distlab_components::program::Reason;
+use distlab_sim::Cx;
+
 use super::Server;
-use crate::machines::locks::{Changes, Mode, Prevention};
-use crate::machines::program::Reason;
-use crate::protocols::concurrency_control::Node;
-use crate::protocols::concurrency_control::config::{Deadlock, Mutant};
-use crate::protocols::concurrency_control::message::{End, Msg, Report, Share, TxnId};
-use crate::sim::Cx;
+use crate::concurrency_control::Node;
+use crate::concurrency_control::config::{Deadlock, Mutant};
+use crate::concurrency_control::message::{End, Msg, Report, Share, TxnId};
 
 impl Server {
     /// A transaction needs a lock. It is answered when it has it.

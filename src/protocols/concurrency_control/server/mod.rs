@@ -13,16 +13,16 @@ mod timestamps;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use distlab_components::locks::LockTable;
+use distlab_components::program::Need;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Cx, NodeId, Status};
+use timestamps::ByKey;
 
 use super::Node;
 use super::config::{Config, Control, Mutant};
 use super::disk::{Disk, Prepared, Write};
 use super::message::{End, Item, Msg, Report, Serial, Share, Timer, TxnId};
-use crate::machines::locks::LockTable;
-use crate::machines::program::Need;
-use crate::sim::{Aside, Cx, NodeId, Status};
-use timestamps::ByKey;
 
 /// A server. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -2,13 +2,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use distlab_components::program::Reason;
+use distlab_sim::{Cx, SortedMap};
+
 use super::Server;
-use crate::machines::program::Reason;
-use crate::protocols::concurrency_control::Node;
-use crate::protocols::concurrency_control::config::Mutant;
-use crate::protocols::concurrency_control::disk::{Disk, Prepared};
-use crate::protocols::concurrency_control::message::{End, Serial, Share, TxnId};
-use crate::sim::{Cx, SortedMap};
+use crate::concurrency_control::Node;
+use crate::concurrency_control::config::Mutant;
+use crate::concurrency_control::disk::{Disk, Prepared};
+use crate::concurrency_control::message::{End, Serial, Share, TxnId};
 
 /// Up to this many prepared transactions are scanned. Explorations stay below it: they take equal states for one, whatever
 /// their disks hold, and so must not see an index of the disk.

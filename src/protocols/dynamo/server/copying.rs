@@ -1,9 +1,10 @@
 //! A write while all is well: there is one ring, and all owners can be reached. Whoever is not waited for has it, so there is
 //! little to keep in mind. As soon as an owner is silent, or has no room, it goes on as any other [write](super::writes).
+use distlab_sim::Hashed;
+
 use super::writes::{Homes, Writing};
 use super::*;
 use crate::dynamo::message::{Answer, Ask};
-use crate::sim::Hashed;
 
 /// A write that its coordinator has, and has sent to all other owners.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -10,7 +10,14 @@ mod writes;
 
 use std::sync::Arc;
 
+use distlab_components::answered::Answered;
+use distlab_components::versions::{Dot, Rule, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
+pub use moving::Fetching;
+pub use requests::{Asker, Home, Request, Work};
+pub use tombstones::Tombstones;
+pub use trees::Grown;
 
 use super::client::PATIENCE;
 use super::config::{Config, Mutant};
@@ -21,14 +28,6 @@ use super::reach::Silent;
 use super::ring::Place;
 use super::{GOSSIP, Node, Nodes, Table};
 use crate::gossip::{self, Style};
-use crate::machines::answered::Answered;
-use crate::machines::versions::{Dot, Rule, Siblings, Version};
-use crate::sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
-
-pub use moving::Fetching;
-pub use requests::{Asker, Home, Request, Work};
-pub use tombstones::Tombstones;
-pub use trees::Grown;
 
 /// So many versions of one key are noted: somebody writes without having read.
 const MANY: usize = 100;

@@ -8,6 +8,8 @@
 //! ```
 use std::borrow::Cow;
 
+use distlab_components::answered::{Memory, Session};
+
 use super::*;
 use crate::dynamo::config::Hints;
 use crate::dynamo::hints::stand_ins;
@@ -16,7 +18,6 @@ use crate::dynamo::ring::Ring;
 use crate::dynamo::server::copying::Copying;
 use crate::dynamo::server::reads::Reading;
 use crate::dynamo::server::writes::{Homes, Writing};
-use crate::machines::answered::{Memory, Session};
 
 /// Something that a server does for a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -6,11 +6,12 @@
 //! ```text
 //!  Compare (roots) --> Compare (below those that differ, from the other one) --> ... --> Leaf (its keys) --> Differs --> Store
 //! ```
+use distlab_components::versions::Stamp;
+use distlab_hashing::merkle::{Builder, Encoding, Hash, Key, Scheme, Shape, Tree};
+use distlab_hashing::ring;
+
 use super::*;
 use crate::dynamo::message::Spot;
-use crate::machines::hashing::merkle::{Builder, Encoding, Hash, Key, Scheme, Shape, Tree};
-use crate::machines::hashing::ring;
-use crate::machines::versions::Stamp;
 
 /// The tree of a part, and what has changed since.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -4,6 +4,8 @@
 //! its place, but nobody counts twice.
 use std::borrow::Cow;
 
+use distlab_components::versions::{Rule, Stamp, Version};
+use distlab_sim::{Aside, Hashed};
 use smallvec::SmallVec;
 
 use super::copying::told;
@@ -11,8 +13,6 @@ use super::requests::Involved;
 use super::*;
 use crate::dynamo::config::Quorum;
 use crate::dynamo::message::{Answer, Ask};
-use crate::machines::versions::{Rule, Stamp, Version};
-use crate::sim::{Aside, Hashed};
 
 /// Where a write belongs: by one ring, or by two while members change.
 pub type Homes = SmallVec<[Home; 1]>;

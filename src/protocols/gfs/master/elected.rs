@@ -6,12 +6,13 @@
 //! A master does what it puts in the log at once, as if that were committed; nobody is told of it before it is, and while somebody
 //! else could have been elected (`Master::shipped`). One that is deposed goes back to what was committed. Shadows follow, and may be
 //! a little behind.
+use distlab_components::store::{Machine, Op};
+use distlab_sim::Effect;
+
 use super::*;
 use crate::gfs::config::Config;
 use crate::gfs::message::Purpose;
-use crate::machines::store::{Machine, Op};
 use crate::raft;
-use crate::sim::Effect;
 
 /// What Raft is asked, by the numbers under which it answers.
 const PROPOSE: OpId = OpId(0);

@@ -3,10 +3,11 @@
 //! [`Call::Install`] sends the replicas over the network. [`Call::Allocate`] returns them to the caller instead, which passes
 //! them on as calls: these take no simulated time and cannot be lost. [`Call::Replicate`] and [`Call::Receive`] do the same
 //! for the log.
+use distlab_components::content::Content;
+use distlab_sim::Effect;
+
 use super::*;
 use crate::gfs::message::{Part, Stock};
-use crate::machines::content::Content;
-use crate::sim::Effect;
 
 /// The calls that the caller is to make next, each with its node.
 type Forwarded = Vec<(NodeId, Call)>;

@@ -3,9 +3,10 @@
 //! A version counts only if everybody answered who was asked to have it: if one is silent, the others are asked for yet another
 //! one, which the silent one can never have. So a replica of the latest version lacks nothing, and whoever comes back with an
 //! old one is known by it. Who has a lease and is silent may still lead: the master waits until that lease is over.
+use distlab_sim::Reading;
+
 use super::*;
 use crate::gfs::message::{Found, Grant, Lookup, Origin, Purpose, Tag};
-use crate::sim::Reading;
 
 /// How often a server is asked to have a new version.
 const ASKED: u32 = 3;

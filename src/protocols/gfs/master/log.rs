@@ -5,9 +5,10 @@
 //!
 //! A shadow that was away is sent everything, and then counts again. One that is promoted begins a new epoch: servers and the
 //! other masters obey nobody of an earlier one any more.
+use distlab_sim::{Reading, Time};
+
 use super::*;
 use crate::gfs::message::{Logs, Tag};
-use crate::sim::{Reading, Time};
 
 /// After so many records a checkpoint takes their place.
 pub const MOST_RECORDS: u64 = 4_096;

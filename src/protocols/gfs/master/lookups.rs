@@ -1,11 +1,12 @@
 //! What clients ask the master: where chunks are, and what is to become of names.
 //!
 //! Requests lock the paths that they are about. Most are done at once, and then nobody notices; a snapshot has to wait for leases.
+use distlab_components::answered::Session;
+use distlab_components::locks::{Mode, Prevention};
+
 use super::*;
 use crate::gfs::message::{Answer, Ask, Chunk, Found, Located, Lookup, Purpose, Tag, Told};
 use crate::gfs::names::{Change, Name, Verb, locks};
-use crate::machines::answered::Session;
-use crate::machines::locks::{Mode, Prevention};
 
 /// A request that has locks, or waits for them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -16,24 +16,23 @@ mod upkeep;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::locks::LockTable;
 use distlab_data::{Deserialize, Serialize};
-use smallvec::SmallVec;
-
-use super::Node;
-use super::config::{Config, LogKind, Mutant};
-use super::disk::{Disk, Journal, Write};
-use super::message::{Call, Msg, Place, Reply, Timer};
-use super::names::{Handle, Names, Reason, Record};
-use crate::machines::locks::LockTable;
-use crate::sim::{Aside, Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
-
+use distlab_sim::{Aside, Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
 use elected::Elected;
 pub use leases::Lease;
 use leases::{Asker, Round};
 pub use log::MOST_RECORDS;
 use log::{Progress, Remote};
 use lookups::Request;
+use smallvec::SmallVec;
 use upkeep::{Cloning, Known, Need};
+
+use super::Node;
+use super::config::{Config, LogKind, Mutant};
+use super::disk::{Disk, Journal, Write};
+use super::message::{Call, Msg, Place, Reply, Timer};
+use super::names::{Handle, Names, Reason, Record};
 
 /// A master, or a shadow of one. All but `config` and `servers` is volatile; its log is on its disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

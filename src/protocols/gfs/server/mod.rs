@@ -13,18 +13,17 @@ mod upkeep;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+pub use changes::Lead;
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Aside, Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
+use upkeep::Making;
 
 use super::Node;
 use super::config::Config;
 use super::disk::{Replica, Write};
 use super::message::{Call, Data, DataId, Grant, Msg, Origin, Pushing, Read, Reply, Tag, Timer};
 use super::names::{Handle, Reason};
-use crate::machines::content::Content;
-use crate::sim::{Aside, Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
-
-pub use changes::Lead;
-use upkeep::Making;
 
 /// How many pushes wait for what is to be done with them; the oldest are forgotten.
 const MOST_PUSHED: usize = 4_096;

@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Chunked, NodeId, OpId, Reading, SortedMap, SortedSet, Time};
 
 use crate::map_reduce::config::{Config, Mutant};
 use crate::map_reduce::job::Made;
@@ -10,7 +11,6 @@ use crate::map_reduce::machine::Had;
 use crate::map_reduce::message::{
     Attempt, AttemptId, Decided, Ended, Failure, How, Kind, News, RATES, Row, Summary,
 };
-use crate::sim::{Chunked, NodeId, OpId, Reading, SortedMap, SortedSet, Time};
 
 /// A job that is not over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,9 +1,10 @@
 //! What the coordinator has the file system do: where the input is, a folder for the output, names for what is in it.
 
+use distlab_sim::SortedSet;
+
 use super::*;
 use crate::gfs::{Call, Found, Located, Lookup, Place, Purpose, Tag, Verb};
 use crate::map_reduce::job::{Input, Output};
-use crate::sim::SortedSet;
 
 /// The lane of its own questions where chunks are: its client has others.
 pub const OWN: u32 = u32::MAX;
@@ -37,7 +38,7 @@ pub enum Asked {
 
 impl Coordinator {
     fn ask(&mut self, cx: &mut Cx<'_, Node>, asked: Asked, verb: Verb) {
-        use crate::sim::Protocol as _;
+        use distlab_sim::Protocol as _;
         self.last += 1;
         let op = OpId(self.last);
         self.asked.insert(op.0, asked);

@@ -9,7 +9,10 @@ mod files;
 
 use std::sync::Arc;
 
+pub use course::{Course, Live, Phase, Task, Won};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
+use files::Asked;
 
 use super::config::{Config, Mutant};
 use super::job::Job;
@@ -17,10 +20,6 @@ use super::known::Submitted;
 use super::message::{AttemptId, Ended, Failure, How, Kind, Msg, Open, Reply, Report, Tasks, Timer, Write};
 use super::{Node, with_client};
 use crate::gfs::{self, Reason};
-use crate::sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
-
-pub use course::{Course, Live, Phase, Task, Won};
-use files::Asked;
 
 /// The bits of a name that count within a life of the coordinator.
 const LIFE: u32 = 40;
@@ -132,7 +131,7 @@ impl Coordinator {
                 self.on_located(cx, &located);
             }
             Msg::Files(msg) => {
-                use crate::sim::Protocol as _;
+                use distlab_sim::Protocol as _;
                 let answers = with_client(&mut self.client, cx, |it, cx| it.on_message(cx, from, msg));
                 answers.into_iter().for_each(|(op, reply)| self.on_answer(cx, op, &reply));
             }
@@ -163,7 +162,7 @@ impl Coordinator {
                 }
             }
             Timer::Files(timer) => {
-                use crate::sim::Protocol as _;
+                use distlab_sim::Protocol as _;
                 let answers = with_client(&mut self.client, cx, |client, cx| client.on_timer(cx, timer));
                 answers.into_iter().for_each(|(op, reply)| self.on_answer(cx, op, &reply));
             }

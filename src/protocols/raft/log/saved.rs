@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize, shared};
+use distlab_sim::Chunked;
 use serde::Serializer;
 use serde::ser::SerializeStruct;
 
 use super::{Command, Entry};
-use crate::sim::Chunked;
 
 /// What is read: one form or the other.
 #[derive(Deserialize)]
@@ -98,10 +98,10 @@ impl Serialize for Commands<'_> {
 
 #[cfg(test)]
 mod tests {
+    use distlab_components::store::Op;
     use proptest::prelude::*;
 
     use super::super::{Command, Entry, Log};
-    use crate::machines::store::Op;
 
     fn log(first: u64, terms: &[u64]) -> Log {
         let entry = |(at, term): (usize, &u64)| {

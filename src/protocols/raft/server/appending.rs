@@ -1,6 +1,6 @@
 //! Replication, the follower's side: a log that becomes the leader's, and never loses what it promised.
 use super::*;
-use crate::protocols::raft::log::{Entries, Log};
+use crate::raft::log::{Entries, Log};
 
 /// What new entries mean for a log that has their predecessor.
 #[derive(Debug, PartialEq, Eq)]

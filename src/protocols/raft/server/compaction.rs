@@ -4,10 +4,11 @@
 //! Each server takes its own when its own log has grown: what is applied is committed, so nobody need agree. A
 //! snapshot shares the state machine's contents until the next command changes them, and is written like anything
 //! else; the log's beginning goes after it, so that a crash between the two leaves more than is needed, not less.
+use distlab_components::store::Answer;
+
 use super::*;
-use crate::machines::store::Answer;
-use crate::protocols::raft::log::{Entries, Log};
-use crate::protocols::raft::snapshot::{Snapshot, size};
+use crate::raft::log::{Entries, Log};
+use crate::raft::snapshot::{Snapshot, size};
 
 impl Server {
     /// A server comes up: what it has applied is what its snapshot says.

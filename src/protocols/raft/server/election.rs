@@ -1,7 +1,7 @@
 //! Elections: how a server comes to lead a term, and why no other does.
 use super::*;
-use crate::protocols::raft::log::Command;
-use crate::protocols::raft::quorum::{Tally, majority, reached_by};
+use crate::raft::log::Command;
+use crate::raft::quorum::{Tally, majority, reached_by};
 
 impl Server {
     /// Begins a new term and asks everybody for their vote, itself too.

@@ -1,8 +1,9 @@
 //! Reads at a follower: it asks the leader how far it must have come, and answers from its own state (thesis, 6.4).
 use std::sync::Arc;
 
+use distlab_components::store::Op;
+
 use super::*;
-use crate::machines::store::Op;
 
 /// Reads that wait for the leader's word, or for what it said.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -9,11 +9,12 @@
 //! one that crashes says so by the offset it wants next, and the leader begins again, with its latest snapshot.
 use std::sync::Arc;
 
+use distlab_sim::Bytes;
+
 use super::*;
-use crate::protocols::raft::message::Chunk;
-use crate::protocols::raft::progress::{Progress, Transmission};
-use crate::protocols::raft::snapshot::Snapshot;
-use crate::sim::Bytes;
+use crate::raft::message::Chunk;
+use crate::raft::progress::{Progress, Transmission};
+use crate::raft::snapshot::Snapshot;
 
 /// A snapshot that arrives in pieces.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

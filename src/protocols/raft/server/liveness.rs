@@ -12,10 +12,11 @@
 //! so are votes, if `leader_liveness` is on (section 4.2.3): a server that was removed, and does not know, disturbs
 //! nobody. Whether a leader is heard is a matter of one timer of the shortest election timeout, so no clock is
 //! read.
+use distlab_components::store::Answer;
+
 use super::election::Why;
 use super::*;
-use crate::machines::store::Answer;
-use crate::protocols::raft::quorum::Tally;
+use crate::raft::quorum::Tally;
 
 impl Server {
     /// The election timer has gone off.

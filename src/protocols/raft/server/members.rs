@@ -12,11 +12,12 @@
 //! who leave are told of the commit, after which they are silent.
 use std::sync::Arc;
 
+use distlab_components::membership::{Membership, Refused};
+
 use super::*;
-use crate::machines::membership::{Membership, Refused};
-use crate::protocols::raft::config::ConfEffective;
-use crate::protocols::raft::log::Command;
-use crate::protocols::raft::message::Way;
+use crate::raft::config::ConfEffective;
+use crate::raft::log::Command;
+use crate::raft::message::Way;
 
 /// A configuration of the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

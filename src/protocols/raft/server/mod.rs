@@ -17,7 +17,16 @@ mod transfer;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::answered::Session;
+use distlab_components::membership::quorum::Voters;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Reading, Span, Status};
+pub use forwarding::Forwarded;
+pub use install::Incoming;
+pub use lease::Lease;
+pub use members::{Adopted, Change};
+pub use reads::Reads;
+pub use transfer::Transfer;
 
 use super::Node;
 use super::config::{Config, Mutant};
@@ -26,15 +35,6 @@ use super::log::Entry;
 use super::message::{Call, Msg, Reply, Timer};
 use super::progress::Peer;
 use super::replica::Replica;
-use crate::machines::answered::Session;
-use crate::machines::membership::quorum::Voters;
-use crate::sim::{Cx, NodeId, OpId, Reading, Span, Status};
-pub use forwarding::Forwarded;
-pub use install::Incoming;
-pub use lease::Lease;
-pub use members::{Adopted, Change};
-pub use reads::Reads;
-pub use transfer::Transfer;
 
 /// A server. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

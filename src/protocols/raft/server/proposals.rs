@@ -1,12 +1,13 @@
 //! Commands: from whoever asks, through the log, into the state machine, and the answer back.
 use std::sync::Arc;
 
+use distlab_components::answered::Memory;
+use distlab_components::store::{Answer, Op};
+
 use super::*;
-use crate::machines::answered::Memory;
-use crate::machines::store::{Answer, Op};
-use crate::protocols::raft::log::Command;
-use crate::protocols::raft::message::Response;
-use crate::protocols::raft::snapshot::size;
+use crate::raft::log::Command;
+use crate::raft::message::Response;
+use crate::raft::snapshot::size;
 
 impl Server {
     /// Replicates operations asked for by a call.

@@ -2,10 +2,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::store::Op;
+
 use super::*;
-use crate::machines::store::Op;
-use crate::protocols::raft::config::ReadMode;
-use crate::protocols::raft::log::Command;
+use crate::raft::config::ReadMode;
+use crate::raft::log::Command;
 
 /// Reads at a leader (ReadIndex, thesis section 6.4). A read begins a round: the next message to every
 /// follower carries its number, and when a majority has answered it, no other server led a later term when

@@ -1,7 +1,7 @@
 //! Replication, the leader's side: what it sends, what it learns from the answers, when it commits.
 use super::*;
-use crate::protocols::raft::log::{Command, Entries, Log};
-use crate::protocols::raft::progress::Progress;
+use crate::raft::log::{Command, Entries, Log};
+use crate::raft::progress::Progress;
 
 /// A run of the log cut out for one follower: the next one mostly needs the same.
 struct Cut {

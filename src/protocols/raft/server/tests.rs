@@ -1,11 +1,12 @@
 //! Tables of the paper and of other implementations, on one server alone: what it is sent, what it answers.
+use distlab_components::membership::Membership;
+use distlab_components::store::{Answer, Op};
+use distlab_sim::{Bytes, PendingKind, World};
+
 use super::*;
-use crate::machines::membership::Membership;
-use crate::machines::store::{Answer, Op};
-use crate::protocols::raft::log::{Command, Entries};
-use crate::protocols::raft::message::Chunk;
-use crate::protocols::raft::snapshot::Snapshot;
-use crate::sim::{self, Bytes, PendingKind, World};
+use crate::raft::log::{Command, Entries};
+use crate::raft::message::Chunk;
+use crate::raft::snapshot::Snapshot;
 
 /// A world moved by hand, with the server in question as node 0 and other voters that are only names.
 struct Bench {
@@ -21,7 +22,7 @@ impl Bench {
     }
 
     fn with(voters: u32, change: impl Fn(&mut Config)) -> Self {
-        let mut world = World::new(sim::Config { manual: true, ..sim::Config::default() });
+        let mut world = World::new(distlab_sim::Config { manual: true, ..distlab_sim::Config::default() });
         let mut config = Config::new((0..voters).map(NodeId).collect());
         change(&mut config);
         for id in 0..voters {
@@ -104,7 +105,7 @@ impl Bench {
         }
     }
     /// Which of the subject's timers run, and until when.
-    fn timers(&self) -> Vec<(Timer, sim::Time)> {
+    fn timers(&self) -> Vec<(Timer, distlab_sim::Time)> {
         self.world.node(SUBJECT).timers().map(|(timer, at)| (*timer, at)).collect()
     }
 }
@@ -365,7 +366,7 @@ fn a_silent_follower_gets_no_more_than_its_window() {
     it.elect();
     it.send(LEADER, ack(1, 1));
     it.send(NodeId(2), ack(1, 1));
-    let op = || Call::Propose { op: crate::machines::store::Op::Get { key: "x".into() } };
+    let op = || Call::Propose { op: distlab_components::store::Op::Get { key: "x".into() } };
     let mut sent = Vec::new();
     for _ in 0..6 {
         sent.extend(it.call(op()));
@@ -559,8 +560,8 @@ fn a_restart_begins_at_the_snapshot() {
     it.send(LEADER, piece(1, &snapshot(3, 1, 7), 0..ALL));
     it.send(LEADER, append(1, (1, 3), &[1, 1], 5));
     assert_eq!((it.server().commit, it.server().applied), (5, 5));
-    it.world.apply(&sim::Fault::crash(SUBJECT)).unwrap();
-    it.world.apply(&sim::Fault::Recover { node: SUBJECT }).unwrap();
+    it.world.apply(&distlab_sim::Fault::crash(SUBJECT)).unwrap();
+    it.world.apply(&distlab_sim::Fault::Recover { node: SUBJECT }).unwrap();
     it.world.settle(100).unwrap();
     assert_eq!((it.server().commit, it.server().applied), (3, 3));
     assert_eq!(it.server().membership().voters.len(), 5);

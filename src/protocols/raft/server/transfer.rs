@@ -2,9 +2,10 @@
 //!
 //! It takes no more commands, brings the other's log up to its own, and tells it to run at once. If nothing has
 //! come of it after the shortest election timeout it goes on as before.
+use distlab_components::store::Answer;
+
 use super::election::Why;
 use super::*;
-use crate::machines::store::Answer;
 
 /// An office on its way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

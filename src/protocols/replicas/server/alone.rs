@@ -3,8 +3,9 @@
 //!
 //! Whoever has lost the primary asks the notes' flag, or nobody, and goes on as it is. Nobody is bound, so the old primary may
 //! go on, too; and nobody compares logs, so what reached only some is not made up for.
+use distlab_sim::OpId;
+
 use super::*;
-use crate::sim::OpId;
 
 impl Server {
     /// Begins to make itself heard, or to watch others.

@@ -7,7 +7,12 @@ mod requests;
 
 use std::sync::Arc;
 
+use distlab_components::answered::Memory;
+use distlab_components::configuration::{Configuration, Member};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, Status};
+pub use office::{Link, Office};
+pub use reads::Waiting;
 
 use super::config::{Acks, Config, Mutant};
 use super::disk::{BLANK, Disk, Kept, Write};
@@ -16,12 +21,6 @@ use super::state::{Entry, Replica};
 use super::{DETECTOR, Node};
 use crate::configuration::{self, Arbiter, Scheme, Told};
 use crate::detector;
-use crate::machines::answered::Memory;
-use crate::machines::configuration::{Configuration, Member};
-use crate::sim::{Cx, NodeId, OpId, Protocol, SortedMap, Status};
-
-pub use office::{Link, Office};
-pub use reads::Waiting;
 
 /// A server. All but `config` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -10,10 +10,11 @@
 //! | [`Waiting::version`] | a server that has unacknowledged writes | the tail has said how far it is |
 //! | [`Waiting::asked`] | under [`Authority::Confirm`](super::super::Authority::Confirm) | all others have answered |
 //! | [`Waiting::leased`] | under [`Authority::Lease`](super::super::Authority::Lease) | it has a lease |
+use distlab_components::answered::Session;
+use distlab_components::store::{Answer, Op, Refusal};
+
 use super::requests::tell;
 use super::*;
-use crate::machines::answered::Session;
-use crate::machines::store::{Answer, Op, Refusal};
 use crate::replicas::config::{Authority, Readers};
 use crate::replicas::state::{Command, Effect};
 

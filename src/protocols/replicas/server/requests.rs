@@ -5,9 +5,10 @@
 //!                                                   v
 //!  Answer <- carried out [advance] <- Ack [on_ack] <- stored [on_forward]
 //! ```
+use distlab_components::answered::Session;
+use distlab_components::store::Answer;
+
 use super::*;
-use crate::machines::answered::Session;
-use crate::machines::store::Answer;
 use crate::replicas::config::Replicate;
 use crate::replicas::state::{Command, Effect, Named, Snapshot};
 

@@ -5,15 +5,15 @@
 use std::fmt;
 use std::sync::Arc;
 
+use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 use serde::ser::Error as _;
 
 use super::{Here, Next};
-use crate::machines::content::Content;
-use crate::protocols::foreign::{Behavior, Shared, origin};
-use crate::protocols::shared_memory::diff::Diff;
-use crate::protocols::shared_memory::memory::{Frame, Memory};
+use crate::foreign::{Behavior, Shared, origin};
+use crate::shared_memory::diff::Diff;
+use crate::shared_memory::memory::{Frame, Memory};
 
 /// The program.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]

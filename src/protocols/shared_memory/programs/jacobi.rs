@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Time, Value};
 
 use super::{Here, Next, fault, part_of};
-use crate::protocols::shared_memory::memory::Memory;
-use crate::sim::{Time, Value};
+use crate::shared_memory::memory::Memory;
 
 /// The program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

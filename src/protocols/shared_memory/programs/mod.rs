@@ -11,17 +11,16 @@ mod sum;
 mod tsp;
 
 use distlab_data::{Deserialize, Serialize};
-
-use super::memory::Memory;
-use crate::sim::Time;
-
-pub use crate::protocols::foreign::{Here, Next};
+use distlab_sim::Time;
 pub use foreign::{Change as ToldChange, Foreign};
 pub use jacobi::Jacobi;
 pub use matmul::Matmul;
 pub use quicksort::Quicksort;
 pub use sum::Sum;
 pub use tsp::Tsp;
+
+use super::memory::Memory;
+pub use crate::foreign::{Here, Next};
 
 /// A program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! Sorts numbers: whoever has nothing to do takes a part from a stack that all share, and puts back what it splits off.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Time, Value};
 
 use super::{Here, Next, numbers, part_of, put};
-use crate::protocols::shared_memory::memory::Memory;
-use crate::sim::{Time, Value};
+use crate::shared_memory::memory::Memory;
 
 /// How long a machine waits before it looks for work again.
 const PAUSE: Time = 10_000_000;

@@ -1,9 +1,9 @@
 //! Adds up numbers: each machine its part, and then all of them what the others have found.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Time;
 
 use super::{Here, Next, numbers, part_of, put};
-use crate::protocols::shared_memory::memory::Memory;
-use crate::sim::Time;
+use crate::shared_memory::memory::Memory;
 
 /// How many numbers are added at a time.
 const SOME: u64 = 512;

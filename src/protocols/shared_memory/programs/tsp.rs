@@ -5,10 +5,10 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Time;
 
 use super::{Here, Next, numbers, put};
-use crate::protocols::shared_memory::memory::Memory;
-use crate::sim::Time;
+use crate::shared_memory::memory::Memory;
 
 /// After so many steps a machine looks at the best length again.
 const SOME: u64 = 500;

@@ -7,18 +7,18 @@ mod transacting;
 
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::store::tablet::Move;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, SortedMap, SortedSet, Status};
+use reading::Looking;
+pub use transacting::Work;
 
 use super::Node;
 use super::clock::Clock;
 use super::config::Config;
 use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer, When};
-use crate::machines::commitment::Txn;
-use crate::machines::store::tablet::Move;
-use crate::sim::{Cx, NodeId, OpId, SortedMap, SortedSet, Status};
-use reading::Looking;
-pub use transacting::Work;
 
 /// For how many rounds a leader may be silent before everybody is asked who leads.
 const SILENT: u32 = 4;

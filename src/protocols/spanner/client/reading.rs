@@ -1,13 +1,13 @@
 //! Reads without locks: of one group at its last commit, of several at one time, of the past at the nearest replica.
 use std::sync::Arc;
 
+use distlab_components::store::tablet::Stamp;
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, SortedMap, Value};
 
 use super::{Client, SILENT, is_due};
-use crate::machines::store::tablet::Stamp;
-use crate::protocols::spanner::Node;
-use crate::protocols::spanner::message::{Keys, Msg, Query, Reply, Seen};
-use crate::sim::{Cx, NodeId, OpId, SortedMap, Value};
+use crate::spanner::Node;
+use crate::spanner::message::{Keys, Msg, Query, Reply, Seen};
 
 /// A read under way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -14,15 +14,15 @@
 //! the age of the first: so the oldest is never in anybody's way for long.
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::program::{Next, Op, Reason, Run, Style};
+use distlab_components::store::tablet::{Owner, Stamp, Writes};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, OpId, SortedMap, Span, Time};
 
 use super::{Client, SILENT, group_of, is_due};
-use crate::machines::commitment::Txn;
-use crate::machines::program::{Next, Op, Reason, Run, Style};
-use crate::machines::store::tablet::{Owner, Stamp, Writes};
-use crate::protocols::spanner::Node;
-use crate::protocols::spanner::message::{Held, Msg, Reply, Share, Ticket, Timer};
-use crate::sim::{Cx, OpId, SortedMap, Span, Time};
+use crate::spanner::Node;
+use crate::spanner::message::{Held, Msg, Reply, Share, Ticket, Timer};
 
 /// A transaction under way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -11,17 +11,18 @@
 //! transaction ends; so whoever asks in vain has the abort written first, and a commit message that comes late finds it.
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::locks::{Mode, Prevention};
+use distlab_components::program::Reason;
+use distlab_components::store::tablet::{End, Owner, Prepared, Record, Stamp};
+use distlab_sim::{NodeId, Time};
+
 use super::moving::Whose;
 use super::office::{Member, Proposal, Stage};
 use super::{Group, Turn};
-use crate::machines::commitment::Txn;
-use crate::machines::locks::{Mode, Prevention};
-use crate::machines::program::Reason;
-use crate::machines::store::tablet::{End, Owner, Prepared, Record, Stamp};
-use crate::protocols::spanner::config::Mutant;
-use crate::protocols::spanner::message::{Msg, Share};
-use crate::protocols::spanner::rules::{Asked, asked, commit_stamp};
-use crate::sim::{NodeId, Time};
+use crate::spanner::config::Mutant;
+use crate::spanner::message::{Msg, Share};
+use crate::spanner::rules::{Asked, asked, commit_stamp};
 
 impl Group {
     /// A client wants to commit; or has waited long, and asks again.

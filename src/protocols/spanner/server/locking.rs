@@ -5,15 +5,16 @@
 //! a circle.
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::locks::{Changes, Mode, Prevention};
+use distlab_components::program::Reason;
+use distlab_components::store::tablet::{Owner, Stamp};
+
 use super::moving::Whose;
 use super::office::{Member, Stage};
 use super::{Group, Turn};
-use crate::machines::commitment::Txn;
-use crate::machines::locks::{Changes, Mode, Prevention};
-use crate::machines::program::Reason;
-use crate::machines::store::tablet::{Owner, Stamp};
-use crate::protocols::spanner::config::Mutant;
-use crate::protocols::spanner::message::{Held, Msg, Share, Ticket};
+use crate::spanner::config::Mutant;
+use crate::spanner::message::{Held, Msg, Share, Ticket};
 
 impl Group {
     /// A transaction wants to read a key. It is answered when it has the lock.

@@ -12,20 +12,20 @@ use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use distlab_components::clocks::Interval;
+use distlab_components::locks::Mode;
+use distlab_components::store::tablet::{Owner, Prepared, Stamp};
+use distlab_components::store::{Machine, Tablet};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, Effect, NodeId, OpId, SortedMap, Span, Status, Time, Value};
+pub use office::{Member, Office, Stage, Votes};
 
 use super::Node;
 use super::clock::Clock;
 use super::config::{Config, Mutant};
 use super::disk::{Disk, Write};
 use super::message::{Call, InDoubt, Keys, Look, Msg, Query, Reply, Timer};
-use crate::machines::clocks::Interval;
-use crate::machines::locks::Mode;
-use crate::machines::store::tablet::{Owner, Prepared, Stamp};
-use crate::machines::store::{Machine, Tablet};
 use crate::raft;
-use crate::sim::{Cx, Effect, NodeId, OpId, SortedMap, Span, Status, Time, Value};
-pub use office::{Member, Office, Stage, Votes};
 
 /// A server. All but `config` and `clock` is volatile: a new one needs nothing else.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -265,13 +265,13 @@ impl Server {
 }
 
 fn on_message(node: &mut raft::Node, cx: &mut Cx<'_, raft::Node>, from: NodeId, msg: raft::Msg) {
-    crate::sim::Protocol::on_message(node, cx, from, msg);
+    distlab_sim::Protocol::on_message(node, cx, from, msg);
 }
 fn on_timer(node: &mut raft::Node, cx: &mut Cx<'_, raft::Node>, timer: raft::Timer) {
-    crate::sim::Protocol::on_timer(node, cx, timer);
+    distlab_sim::Protocol::on_timer(node, cx, timer);
 }
 fn on_call(node: &mut raft::Node, cx: &mut Cx<'_, raft::Node>, op: OpId, call: raft::Call) {
-    crate::sim::Protocol::on_call(node, cx, op, call);
+    distlab_sim::Protocol::on_call(node, cx, op, call);
 }
 
 impl Group {
@@ -321,7 +321,7 @@ impl Group {
     }
 
     fn start(&mut self, turn: &mut Turn<'_, '_>) {
-        self.lift(turn, crate::sim::Protocol::on_start);
+        self.lift(turn, distlab_sim::Protocol::on_start);
         let disk = turn.cx.disk().groups.get(&turn.group);
         let is_new = disk.is_none_or(|disk| disk.term == 0);
         if is_new && turn.config.replicas(turn.group).first() == Some(&turn.cx.id) {

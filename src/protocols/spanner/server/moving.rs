@@ -11,14 +11,15 @@
 //! lost is replaced by one that finds in its log how far it has come.
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::program::Reason;
+use distlab_components::store::tablet::{Move, Owner, Record, Stamp, Taken};
+use distlab_sim::{NodeId, OpId, SortedSet};
+
 use super::committing::to_leader;
 use super::office::{Giving, Member, Proposal, Stage};
 use super::{Group, Turn};
-use crate::machines::commitment::Txn;
-use crate::machines::program::Reason;
-use crate::machines::store::tablet::{Move, Owner, Record, Stamp, Taken};
-use crate::protocols::spanner::message::{Msg, Reply, Share};
-use crate::sim::{NodeId, OpId, SortedSet};
+use crate::spanner::message::{Msg, Reply, Share};
 
 /// Whose a key is.
 #[derive(Clone, Debug)]

@@ -16,18 +16,18 @@
 //! ```
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::locks::{LockTable, Mode};
+use distlab_components::program::Reason;
+use distlab_components::store::Op;
+use distlab_components::store::tablet::{End, Move, Owner, Prepared, Record, Stamp};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, OpId, Reading, SortedMap, SortedSet, Span, Time};
 
 use super::{Group, Turn, on_call};
-use crate::machines::commitment::Txn;
-use crate::machines::locks::{LockTable, Mode};
-use crate::machines::program::Reason;
-use crate::machines::store::Op;
-use crate::machines::store::tablet::{End, Move, Owner, Prepared, Record, Stamp};
-use crate::protocols::spanner::config::Mutant;
-use crate::protocols::spanner::message::{Msg, Reply, Share, Timer};
 use crate::raft;
-use crate::sim::{NodeId, OpId, Reading, SortedMap, SortedSet, Span, Time};
+use crate::spanner::config::Mutant;
+use crate::spanner::message::{Msg, Reply, Share, Timer};
 
 /// What only a leader that serves knows; new with every term.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -4,16 +4,17 @@
 //! leader that has a lease can promise more by itself, since nobody else gives stamps until the lease is over.
 use std::sync::Arc;
 
+use distlab_components::commitment::Txn;
+use distlab_components::store::Op;
+use distlab_components::store::tablet::{Move, Record, Stamp};
+use distlab_sim::{NodeId, Reading, Span, Time};
+
 use super::moving::Whose;
 use super::office::{Proposal, Stage};
 use super::{Group, Shown, Turn};
-use crate::machines::commitment::Txn;
-use crate::machines::store::Op;
-use crate::machines::store::tablet::{Move, Record, Stamp};
-use crate::protocols::spanner::config::Mutant;
-use crate::protocols::spanner::message::{Msg, Query, Seen, Timer};
 use crate::raft;
-use crate::sim::{NodeId, Reading, Span, Time};
+use crate::spanner::config::Mutant;
+use crate::spanner::message::{Msg, Query, Seen, Timer};
 
 /// How far ahead of a leader's clock somebody may read at once, beside what clocks may differ.
 const AHEAD: Time = 100_000_000;

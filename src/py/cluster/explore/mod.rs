@@ -9,11 +9,10 @@ mod step;
 pub mod view;
 pub mod world;
 
+use distlab_check::explore::explore;
+use distlab_py_convert::bridge::from_python;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-
-use super::bridge::from_python;
-use crate::check::explore::explore;
 use run::{Lock, run};
 use settings::Settings;
 use spec::PySpec;

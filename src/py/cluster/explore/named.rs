@@ -1,14 +1,14 @@
 //! The specifications of the core, by name.
+use distlab_check::explore::Model;
+use distlab_check::explore::specs::{Any, Named};
+use distlab_py_convert::bridge::to_python;
+use distlab_py_convert::errors::from_invalid;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use super::run::{Lock, run};
 use super::settings::Settings;
 use super::show::{self, Show};
-use crate::check::explore::Model;
-use crate::check::explore::specs::{Any, Named};
-use crate::py::bridge::to_python;
-use crate::py::errors::from_invalid;
 
 impl Show<Self> for Any {
     fn state<'py>(&self, py: Python<'py>, state: &<Self as Model>::State) -> PyResult<Bound<'py, PyAny>> {

@@ -1,16 +1,16 @@
 //! Steps of a counterexample, gone again by the simulator.
 use std::mem::replace;
 
+use distlab_check::explore::world::{Replay, Stuck};
+use distlab_py_convert::errors::class::StepImpossible;
+use distlab_py_convert::errors::from_engine;
+use distlab_py_convert::fault;
+use distlab_sim::{Config, Error, World};
 use pyo3::prelude::*;
 
 use super::world::read_calls;
-use crate::check::explore::world::{Replay, Stuck};
-use crate::py::context::in_scene;
-use crate::py::errors::class::StepImpossible;
-use crate::py::errors::from_engine;
-use crate::py::fault;
-use crate::py::world::Inner;
-use crate::sim::{Config, Error, World};
+use crate::context::in_scene;
+use crate::world::Inner;
 
 type Object<'py> = Bound<'py, PyAny>;
 

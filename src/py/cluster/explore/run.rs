@@ -3,12 +3,12 @@
 #![expect(clippy::disallowed_types, reason = "a time limit is about the wall clock")]
 use std::time::{Duration, Instant};
 
+use distlab_check::explore::{Options, Progress};
+use distlab_py_convert::errors::from_invalid;
+use distlab_py_convert::guard::guarded;
 use pyo3::prelude::*;
 
 use super::settings::Settings;
-use crate::check::explore::{Options, Progress};
-use crate::py::errors::from_invalid;
-use crate::py::guard::guarded;
 
 /// How often to look for Ctrl-C, and to report.
 const PATIENCE: Duration = Duration::from_millis(20);

@@ -1,7 +1,6 @@
 //! How to explore, as Python says it.
+use distlab_check::explore::{Limits, Options, Strategy};
 use distlab_data::Deserialize;
-
-use crate::check::explore::{Limits, Options, Strategy};
 
 /// All of [`Options`], and what only somebody with a clock can keep.
 #[derive(Deserialize)]

@@ -1,9 +1,8 @@
 //! What an exploration found, as Python sees it.
+use distlab_check::explore::{Claim, Counterexample, Graph, Model, Outcome, Report, Stopped};
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyTuple};
-
-use crate::check::explore::{Claim, Counterexample, Graph, Model, Outcome, Report, Stopped};
 
 /// How states and actions of a model look in Python.
 pub trait Show<M: Model> {
@@ -48,7 +47,7 @@ pub fn report<'py, M: Model>(
     shown.set_item("symmetry", found.symmetry)?;
     shown.set_item("reduction", found.reduction)?;
     shown.set_item("stopped", found.stopped.map(|it| if timed_out { "time" } else { why(it) }))?;
-    let level = |of: fn(&crate::check::explore::Level) -> u64| {
+    let level = |of: fn(&distlab_check::explore::Level) -> u64| {
         PyArray1::from_iter(py, found.levels.iter().map(of).map(|it| it as i64))
     };
     shown.set_item("level_distinct", level(|it| it.distinct))?;

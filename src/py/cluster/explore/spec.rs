@@ -1,6 +1,10 @@
 //! Specifications written in Python: the states are the user's own values, told apart by their encoding.
 use std::sync::Arc;
 
+use distlab_check::explore::{Claim, Model, Property};
+use distlab_py_convert::errors::class::SpecError;
+use distlab_py_convert::plain::{Plain, order};
+use distlab_sim::Fingerprint;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use pyo3::intern;
@@ -9,10 +13,6 @@ use pyo3::types::{PyDict, PyString, PyTuple};
 use rustc_hash::FxBuildHasher;
 
 use super::show::Show;
-use crate::check::explore::{Claim, Model, Property};
-use crate::py::errors::class::SpecError;
-use crate::py::plain::{Plain, order};
-use crate::sim::Fingerprint;
 
 /// What the user's class is made of, taken apart by `distlab.spec`.
 #[derive(FromPyObject)]

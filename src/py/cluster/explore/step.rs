@@ -1,15 +1,15 @@
 //! Steps of a counterexample, out of the core and into it.
+use distlab_check::explore::world::Step;
+use distlab_py_convert::bridge::from_python;
+use distlab_py_convert::errors::bad_value;
+use distlab_sim::{NodeId, OpId};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString};
 
 use super::world::name;
-use crate::check::explore::world::Step;
-use crate::py::actor::{Actor, Msg};
-use crate::py::bridge::from_python;
-use crate::py::errors::bad_value;
-use crate::py::shown;
-use crate::py::world::Inner;
-use crate::sim::{NodeId, OpId};
+use crate::actor::{Actor, Msg};
+use crate::shown;
+use crate::world::Inner;
 
 type Object<'py> = Bound<'py, PyAny>;
 

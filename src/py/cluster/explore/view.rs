@@ -1,19 +1,19 @@
 //! A state of a cluster that is being explored, as properties written in Python see it.
+use distlab_check::explore::world::View;
+use distlab_py_convert::bridge::to_python;
+use distlab_py_convert::errors::bad_value;
+use distlab_py_convert::errors::class::HandlerError;
+use distlab_sim::{NodeId, Protocol, label};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyTuple};
 use scoped_tls_hkt::scoped_thread_local;
 
 use super::world::name;
-use crate::check::explore::world::View;
-use crate::py::actor::{Actor, Reply};
-use crate::py::bridge::to_python;
-use crate::py::context::Scene;
-use crate::py::errors::bad_value;
-use crate::py::errors::class::HandlerError;
-use crate::py::shown;
-use crate::py::world::history;
-use crate::sim::{NodeId, Protocol, label};
+use crate::actor::{Actor, Reply};
+use crate::context::Scene;
+use crate::shown;
+use crate::world::history;
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -180,9 +180,9 @@ impl PyView {
 
 fn outcome(reply: &Reply) -> &'static str {
     match Actor::outcome(reply) {
-        crate::sim::Outcome::Ok => "ok",
-        crate::sim::Outcome::Fail => "fail",
-        crate::sim::Outcome::Info => "info",
+        distlab_sim::Outcome::Ok => "ok",
+        distlab_sim::Outcome::Fail => "fail",
+        distlab_sim::Outcome::Info => "info",
     }
 }
 

@@ -1,7 +1,14 @@
 //! Worlds, explored from Python.
 use std::collections::BTreeSet;
 
+use distlab_check::explore::world::{Budget, Clocks, Failure, Judge, Messages, Setup, Timing, View, Worlds};
+use distlab_check::explore::{self, Claim, Counterexample, Failed, Model, Property, Stopped, Strategy};
 use distlab_data::Deserialize;
+use distlab_py_convert::bridge::from_python;
+use distlab_py_convert::errors::class::UnexplorableError;
+use distlab_py_convert::errors::from_engine;
+use distlab_py_convert::fault;
+use distlab_sim::{Error, Invariants, NodeId, Outcome, Protocol};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
@@ -10,16 +17,10 @@ use super::run::{Lock, run};
 use super::settings::Settings;
 use super::show::{self, Show};
 use super::view::{in_view, summary};
-use crate::check::explore::world::{Budget, Clocks, Failure, Judge, Messages, Setup, Timing, View, Worlds};
-use crate::check::explore::{self, Claim, Counterexample, Failed, Model, Property, Stopped, Strategy};
-use crate::py::actor::{Actor, Call};
-use crate::py::bridge::from_python;
-use crate::py::context::{Scene, in_scene};
-use crate::py::errors::class::UnexplorableError;
-use crate::py::errors::from_engine;
-use crate::py::world::{Inner, PyWorld};
-use crate::py::{fault, shown};
-use crate::sim::{Error, Invariants, NodeId, Outcome, Protocol};
+use crate::actor::{Actor, Call};
+use crate::context::{Scene, in_scene};
+use crate::shown;
+use crate::world::{Inner, PyWorld};
 
 type Object<'py> = Bound<'py, PyAny>;
 

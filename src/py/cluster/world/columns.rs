@@ -1,20 +1,20 @@
 //! Traces and histories as columns.
 
+use distlab_py_convert::bridge::{Names, to_python};
+use distlab_py_convert::plain::Plain;
+use distlab_py_convert::value::object;
+use distlab_sim::{
+    Believed, History, NO_LOAD, NOBODY, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
+    Trial,
+};
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
 use super::engine::Inner;
-use crate::py::actor::{Actor, Call};
-use crate::py::bridge::{Names, to_python};
-use crate::py::node::terms;
-use crate::py::plain::Plain;
-use crate::py::shown;
-use crate::py::value::object;
-use crate::sim::{
-    Believed, History, NO_LOAD, NOBODY, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
-    Trial,
-};
+use crate::actor::{Actor, Call};
+use crate::node::terms;
+use crate::shown;
 
 /// A node as a column shows it: its index; -1 for none.
 fn index(node: NodeId) -> i32 {

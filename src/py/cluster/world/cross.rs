@@ -1,19 +1,19 @@
 //! Nodes, states, messages, calls: out of Python, as the node they are for understands them, and back.
 use std::mem::discriminant;
 
+use distlab_py_convert::bridge::{self, Parts, from_python};
+use distlab_py_convert::errors::class::HandlerError;
+use distlab_py_convert::errors::{bad_type, bad_value};
+use distlab_py_convert::plain::Plain;
+use distlab_sim::{Input, NodeId, Op, Outcome, Pending, PendingKind, Plan, Protocol, Time, Whole, label};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use super::columns::values;
 use super::engine::Inner;
-use crate::py::actor::{Actor, Call, Disk, Msg, Timer};
-use crate::py::bridge::{self, Parts, from_python};
-use crate::py::errors::class::HandlerError;
-use crate::py::errors::{bad_type, bad_value};
-use crate::py::node::PyNode;
-use crate::py::plain::Plain;
-use crate::py::shown;
-use crate::sim::{Input, NodeId, Op, Outcome, Pending, PendingKind, Plan, Protocol, Time, Whole, label};
+use crate::actor::{Actor, Call, Disk, Msg, Timer};
+use crate::node::PyNode;
+use crate::shown;
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -161,7 +161,7 @@ impl Inner {
         });
         shown.set_item("id", id)?;
         shown.set_item("node", self.scene.names.get(op.node))?;
-        shown.set_item("load", (op.load != crate::sim::NO_LOAD).then_some(op.load))?;
+        shown.set_item("load", (op.load != distlab_sim::NO_LOAD).then_some(op.load))?;
         shown.set_item("call", shown::call(py, &self.scene.names, &op.call)?)?;
         shown.set_item("reply", op.reply().map(|it| shown::reply(py, &self.scene.names, it)).transpose()?)?;
         shown.set_item("outcome", outcome)?;

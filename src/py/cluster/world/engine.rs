@@ -2,18 +2,18 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use distlab_py_convert::errors::class::{ClusterBusy, ClusterHalted, InternalError};
+use distlab_py_convert::errors::from_engine;
+use distlab_py_convert::fault;
+use distlab_py_convert::guard::words;
+use distlab_sim::{Error, Fault, Time, World};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::intern;
 use pyo3::prelude::*;
 
 use super::interrupt::Deferred;
-use crate::py::actor::Actor;
-use crate::py::context::{Scene, in_scene};
-use crate::py::errors::class::{ClusterBusy, ClusterHalted, InternalError};
-use crate::py::errors::from_engine;
-use crate::py::fault;
-use crate::py::guard::words;
-use crate::sim::{Error, Fault, Time, World};
+use crate::actor::Actor;
+use crate::context::{Scene, in_scene};
 
 /// A world with what Python needs around it.
 pub struct Engine {
@@ -282,7 +282,7 @@ impl Inner {
         Err(fault.error)
     }
 
-    fn where_and_when(&self, node: crate::sim::NodeId) -> String {
+    fn where_and_when(&self, node: distlab_sim::NodeId) -> String {
         let (name, now, seed) =
             (self.world.node(node).name(), self.world.now() as f64 / 1e9, self.world.seed());
         format!("in a handler of node '{name}', at t = {now} s (seed {seed}); the node was stopped")

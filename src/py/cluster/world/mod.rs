@@ -8,32 +8,32 @@ mod snapshot;
 
 use std::collections::BTreeSet;
 
+pub use columns::history;
+use distlab_check::plans::Ordeal;
+use distlab_protocols::invariants_of;
+use distlab_py_convert::bridge::{self, Parts, from_python, to_python};
+use distlab_py_convert::duration;
+use distlab_py_convert::errors::{bad_type, bad_value, from_engine};
+use distlab_py_convert::fault;
+use distlab_py_convert::guard::guarded;
+use distlab_py_convert::patience::listening;
+use distlab_py_convert::plain::{Plain, give};
+use distlab_sim::workload::Workload;
+use distlab_sim::{
+    Config, Fault, Invariants, Nemesis, NodeId, OpId, Pending, PendingKind, Protocol, Service, Time, World,
+    cancellable_trials,
+};
+use engine::Engine;
+pub use engine::Inner;
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString};
 
 use super::actor::Actor;
-use super::bridge::{self, Parts, from_python, to_python};
 use super::context::Scene;
-use super::duration;
-use super::errors::{bad_type, bad_value, from_engine};
 use super::explore;
-use super::fault;
-use super::guard::guarded;
-use super::patience::listening;
-use super::plain::{Plain, give};
 use super::plans::{self, Planned, PyOrdeal};
 use super::shown;
-use crate::check::plans::Ordeal;
-use crate::protocols::invariants_of;
-use crate::sim::workload::Workload;
-use crate::sim::{
-    Config, Fault, Invariants, Nemesis, NodeId, OpId, Pending, PendingKind, Protocol, Service, Time, World,
-    cancellable_trials,
-};
-pub use columns::history;
-use engine::Engine;
-pub use engine::Inner;
 
 /// A deterministic world of nodes.
 #[pyclass(frozen, module = "distlab._core", name = "World")]

@@ -3,15 +3,15 @@ use std::hash::Hasher;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_data::{file, positional};
+use distlab_py_convert::errors::class::SaveFileError;
+use distlab_py_convert::fault;
+use distlab_py_convert::guard::guarded;
+use distlab_py_convert::plain::Plain;
+use distlab_py_convert::saved;
+use distlab_sim::{Fingerprint, World};
 use pyo3::prelude::*;
 
-use crate::py::actor::Actor;
-use crate::py::errors::class::SaveFileError;
-use crate::py::fault;
-use crate::py::guard::guarded;
-use crate::py::plain::Plain;
-use crate::py::saved;
-use crate::sim::{Fingerprint, World};
+use crate::actor::Actor;
 
 const KIND: &str = "cluster";
 

@@ -2,18 +2,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use distlab_protocols::snapshot::{Algorithm, Global, Id, Msg as Said, Snapshot};
+use distlab_py_convert::bridge::to_python;
+use distlab_py_convert::errors::{bad_value, from_engine};
+use distlab_py_convert::fault;
+use distlab_py_convert::guard::guarded;
+use distlab_sim::{Error, NodeId, Span, Time, World, label};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
 use super::engine::Inner;
-use crate::protocols::snapshot::{Algorithm, Global, Id, Msg as Said, Snapshot};
-use crate::py::actor::{Actor, Msg, Timer};
-use crate::py::bridge::to_python;
-use crate::py::errors::{bad_value, from_engine};
-use crate::py::fault;
-use crate::py::guard::guarded;
-use crate::py::shown;
-use crate::sim::{Error, NodeId, Span, Time, World, label};
+use crate::actor::{Actor, Msg, Timer};
+use crate::shown;
 
 type Object<'py> = Bound<'py, PyAny>;
 

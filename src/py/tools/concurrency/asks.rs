@@ -3,7 +3,9 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use distlab_scheduler::{MOST_CASES, Made, New, Request};
+use distlab_go::runtime::{MOST_CASES, Made, New, Request};
+use distlab_py_convert::duration::nanoseconds;
+use distlab_py_convert::errors::{bad_type, bad_value, class::HandlerError};
 use distlab_sim::Fingerprint;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
@@ -11,9 +13,7 @@ use pyo3::types::{PyDict, PyTuple};
 use pyo3::{PyClass, PyClassInitializer};
 use rustc_hash::FxHashMap;
 
-use super::super::errors::{bad_type, bad_value, class::HandlerError};
 use super::values::given;
-use distlab_py_border::duration::nanoseconds;
 
 /// Shared by `go`, by what it has made, and by whoever runs the program.
 #[derive(Default)]
@@ -192,7 +192,7 @@ impl PyGo {
     /// A variable.
     #[pyo3(signature = (name, value = None))]
     fn var(&self, py: Python<'_>, name: &str, value: Option<&Bound<'_, PyAny>>) -> PyResult<Py<PyVariable>> {
-        let value = value.map_or(Ok(distlab_scheduler::Given::Nothing), given)?;
+        let value = value.map_or(Ok(distlab_go::runtime::Given::Nothing), given)?;
         self.make(py, name, New::Variable(value), PyVariable)
     }
 

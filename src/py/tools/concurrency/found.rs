@@ -2,15 +2,15 @@
 #![expect(clippy::disallowed_types, reason = "a time limit is about the wall clock")]
 use std::time::{Duration, Instant};
 
+use distlab_check::explore::{Limits, Options, Progress, Stopped, Strategy};
+use distlab_check::interleavings::{Lots, Outcome, Shown, explore, sample, simplify};
 use distlab_data::{Deserialize, Serialize};
-use distlab_explore::{Limits, Options, Progress, Stopped, Strategy};
-use distlab_interleavings::{Lots, Outcome, Shown, explore, sample, simplify};
-use distlab_py_border::guard::guarded;
-use distlab_scheduler::{Error, Host, Nobody, State, Step};
+use distlab_go::runtime::{Error, Host, Nobody, State, Step};
+use distlab_py_convert::bridge::to_python;
+use distlab_py_convert::guard::guarded;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyTuple};
 
-use super::super::bridge::to_python;
 use super::ProgramError;
 use super::host::Exploring;
 use super::run::{Inner, stopped};
@@ -101,7 +101,7 @@ impl Inner {
         let limits = Limits { depth: how.depth, states: how.states, memory_bytes: how.memory_bytes };
         let threads = if self.python.is_some() { 1 } else { how.threads };
         let options = Options { strategy: Strategy::BreadthFirst, limits, threads, ..Options::default() };
-        options.check().map_err(|it| super::super::errors::from_invalid(py, &it))?;
+        options.check().map_err(|it| distlab_py_convert::errors::from_invalid(py, &it))?;
         let (program, interruptions) = (self.run.program(), how.interruptions);
         let mut watch = Watch::new(how.seconds, progress);
         let mut goes_on = |it: &Progress| watch.goes_on(Some(it));
@@ -204,7 +204,7 @@ impl Inner {
         if let Ok((_, told)) = self.after(py, &steps, synchronous)
             && !told.is_empty()
         {
-            let line = |it: &distlab_scheduler::Told| {
+            let line = |it: &distlab_go::runtime::Told| {
                 format!("goroutine {} {} (line {})", it.goroutine, it.what, it.line)
             };
             let last: Vec<String> = told.iter().rev().take(20).rev().map(line).collect();

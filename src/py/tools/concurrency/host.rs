@@ -3,12 +3,12 @@
 //! A generator cannot be copied. In a run each goroutine has one, and all answers are taken down: a fork tells them again
 //! to new ones. An exploration goes back and forth between orders, so it remembers what each goroutine asked for after
 //! which answers, and brings a new generator to where it needs one.
-use distlab_scheduler::{Answer, Asked, Foreign, Gone, Host, Request, told};
+use distlab_go::runtime::{Answer, Asked, Foreign, Gone, Host, Request, told};
+use distlab_py_convert::errors::class::LivelockError;
 use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
 use rustc_hash::FxHashMap;
 
-use super::super::errors::class::LivelockError;
 use super::log::{Log, check};
 use super::perform::{Performers, Worker};
 use super::surroundings::Surroundings;

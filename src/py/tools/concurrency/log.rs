@@ -1,6 +1,6 @@
 //! All that goroutines written in Python were told, in order: told again, they come to where they were.
 use distlab_data::{Deserialize, Serialize};
-use distlab_scheduler::{Answer, Asked, Given};
+use distlab_go::runtime::{Answer, Asked, Given};
 use distlab_sim::Fingerprint;
 
 use super::steps::{push, take};

@@ -9,12 +9,11 @@ mod steps;
 mod surroundings;
 mod values;
 
-use distlab_scheduler::threads::Work;
+use distlab_go::runtime::threads::Work;
+use distlab_py_convert::bridge::{from_python, to_python};
+use distlab_py_convert::errors::from_invalid;
 use pyo3::import_exception;
 use pyo3::prelude::*;
-
-use super::bridge::{from_python, to_python};
-use super::errors::from_invalid;
 
 import_exception!(distlab.errors, DistlabError);
 import_exception!(distlab.errors, ProgramError);

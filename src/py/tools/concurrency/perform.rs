@@ -1,7 +1,8 @@
 //! Functions written in Python, as goroutines: told what came of their last request, they make the next one.
 use std::sync::Arc;
 
-use distlab_scheduler::{Answer, Asked, Request};
+use distlab_go::runtime::{Answer, Asked, Request};
+use distlab_py_convert::errors::class::HandlerError;
 use distlab_sim::Fingerprint;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -9,7 +10,6 @@ use pyo3::types::iterator::PySendResult;
 use pyo3::types::{PyIterator, PyTuple};
 use rustc_hash::FxHashMap;
 
-use super::super::errors::class::HandlerError;
 use super::asks::{Expects, Maker, PyGo, PyRequest, Starts};
 use super::surroundings::own;
 use super::values::object;

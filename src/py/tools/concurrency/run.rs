@@ -2,21 +2,21 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_golang as golang;
-use distlab_py_border::guard::guarded;
-use distlab_scheduler::{Astray, End, Error, Nobody, Program, Run, Settings, Slice, Turn, outside};
+use distlab_go::compiler as golang;
+use distlab_go::runtime::{Astray, End, Error, Nobody, Program, Run, Settings, Slice, Turn, outside};
+use distlab_py_convert::bridge::{from_python, to_python};
+use distlab_py_convert::errors::class::{
+    BudgetExceeded, ClusterBusy, ClusterHalted, LivelockError, StepImpossible,
+};
+use distlab_py_convert::errors::from_invalid;
+use distlab_py_convert::guard::guarded;
+use distlab_py_convert::saved;
 use numpy::PyArray1;
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict};
 
-use super::super::bridge::{from_python, to_python};
-use super::super::errors::class::{
-    BudgetExceeded, ClusterBusy, ClusterHalted, LivelockError, StepImpossible,
-};
-use super::super::errors::from_invalid;
-use super::super::saved;
 use super::ProgramError;
 use super::host::Running;
 use super::log::Log;
@@ -356,9 +356,9 @@ impl Inner {
     pub(super) fn after(
         &self,
         py: Python<'_>,
-        steps: &[distlab_scheduler::Step],
+        steps: &[distlab_go::runtime::Step],
         synchronous: bool,
-    ) -> PyResult<(Self, Vec<distlab_scheduler::Told>)> {
+    ) -> PyResult<(Self, Vec<distlab_go::runtime::Told>)> {
         let mut python = match &self.python {
             Some((main, host)) => Some((main.clone_ref(py), Running::again(py, main.bind(py), &host.log)?)),
             None => None,
@@ -372,9 +372,9 @@ impl Inner {
             Astray::Fails(Error::Outside) => raised.unwrap_or_else(|| stopped(&Error::Outside)),
             Astray::Fails(error) => stopped(&error),
             Astray::Impossible(index, possible) => {
-                let shown = |it: &distlab_scheduler::Step| match *it {
-                    distlab_scheduler::Step::Go(number, way) => (u64::from(number), u64::from(way)),
-                    distlab_scheduler::Step::Timer(number) => (0, number),
+                let shown = |it: &distlab_go::runtime::Step| match *it {
+                    distlab_go::runtime::Step::Go(number, way) => (u64::from(number), u64::from(way)),
+                    distlab_go::runtime::Step::Timer(number) => (0, number),
                 };
                 let could: Vec<(u64, u64)> = possible.iter().map(shown).collect();
                 StepImpossible::new_err((index, shown(&steps[index]), could))

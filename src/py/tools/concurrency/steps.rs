@@ -1,9 +1,8 @@
 //! An order of steps, in a few bytes: explorations find many.
-use distlab_scheduler::Step;
+use distlab_go::runtime::Step;
+use distlab_py_convert::errors::class::SaveFileError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
-
-use super::super::errors::class::SaveFileError;
 
 /// Two numbers for each step: whose it is, and which way it goes; or 0, and which timer goes off.
 pub fn packed<'py>(py: Python<'py>, steps: &[Step]) -> Bound<'py, PyBytes> {

@@ -4,13 +4,13 @@
 //! long as goroutines share only what `go` has made; what else they share must not change.
 use std::hash::{Hash, Hasher};
 
+use distlab_py_convert::plain::Plain;
 use distlab_sim::Fingerprint;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple};
 
 use super::asks::{PyThing, Starts};
-use distlab_py_border::plain::Plain;
 
 /// How deep functions that refer to functions are looked into.
 const DEEPEST: u32 = 4;

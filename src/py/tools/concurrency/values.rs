@@ -1,13 +1,13 @@
 //! Values that goroutines written in Python give each other: data, and what `go` has made.
 use std::sync::Arc;
 
-use distlab_scheduler::{Given, MOST_SMALL};
+use distlab_go::runtime::{Given, MOST_SMALL};
+use distlab_py_convert::errors::class::SerializationError;
+use distlab_py_convert::plain::Plain;
 use pyo3::prelude::*;
 use pyo3::types::{PyInt, PyTuple};
 
-use super::super::errors::class::SerializationError;
 use super::asks::{Maker, PyThing};
-use distlab_py_border::plain::Plain;
 
 /// What the first byte says of the others.
 const DATA: u8 = 0;

@@ -1,10 +1,9 @@
 //! Keys as they come from Python: one, a numpy column, or a list.
+use distlab_hashing::ring::{Key, Keys};
+use distlab_py_convert::errors::{bad_type, bad_value};
 use numpy::{PyReadonlyArray1, PyUntypedArrayMethods};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyInt, PyList, PyString};
-
-use crate::machines::hashing::ring::{Key, Keys};
-use crate::py::errors::{bad_type, bad_value};
 
 /// How many keys are handled between two looks at Ctrl-C.
 pub const CHUNK: usize = 1 << 13;

@@ -4,11 +4,10 @@ mod merkle;
 mod ring;
 mod strategies;
 
+use distlab_py_convert::errors::class::SerializationError;
+use distlab_py_convert::saved;
 use pyo3::prelude::*;
 use serde::de::DeserializeOwned;
-
-use crate::py::errors::class::SerializationError;
-use crate::py::saved;
 
 /// What was pickled. Programs know damage here as a [`SerializationError`].
 fn opened<T: DeserializeOwned>(kind: &str, bytes: &[u8]) -> PyResult<T> {

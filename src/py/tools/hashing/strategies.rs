@@ -1,17 +1,17 @@
 //! Dynamo's strategies of placement.
+use distlab_hashing::ring::keys::{BLOCK, Hashing};
+use distlab_hashing::ring::{Hash, Keys};
+use distlab_hashing::strategies::{Cluster, EqualPartitions, Error, Move, Strategy};
+use distlab_py_convert::errors::{class, from_invalid};
+use distlab_py_convert::saved;
+use distlab_sim::Invalid;
 use numpy::{PyArray1, PyArray2, PyArrayMethods};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use super::keys::{Column, with_key};
-use crate::machines::hashing::ring::keys::{BLOCK, Hashing};
-use crate::machines::hashing::ring::{Hash, Keys};
-use crate::machines::hashing::strategies::{Cluster, EqualPartitions, Error, Move, Strategy};
-use crate::py::errors::{class, from_invalid};
-use crate::py::hashing::opened;
-use crate::py::saved;
-use crate::sim::Invalid;
+use crate::hashing::opened;
 
 fn complain(py: Python<'_>, error: Error, known: Vec<String>) -> PyErr {
     match error {

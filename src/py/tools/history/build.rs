@@ -1,13 +1,13 @@
 //! From Python's columns to a history.
+use distlab_check::consistency::history::formats::rank;
+use distlab_check::consistency::history::{Access, Builder, Kind, Malformed, NULL};
+use distlab_sim::{Outcome, Value};
 use numpy::{PyArray1, PyArrayMethods, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PySequence, PyString, PyTuple};
 
 use super::{HistoryError, Timed, Times};
-use crate::check::consistency::history::formats::rank;
-use crate::check::consistency::history::{Access, Builder, Kind, Malformed, NULL};
-use crate::py::value::value_of;
-use crate::sim::{Outcome, Value};
+use crate::value::value_of;
 
 /// A column of keys, arguments or results, as numbers of values.
 pub(super) struct Column(Vec<u32>);

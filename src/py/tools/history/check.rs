@@ -5,22 +5,22 @@ use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use distlab_check::consistency::judge::{Judgement, Objects, judge, judge_and_shrink};
+use distlab_check::consistency::spec::{Machine, Spec, StateMachine};
+use distlab_check::consistency::{Budget, Error, Flaw, History, Model, Verdict, Witness};
+use distlab_components::store::MachineKind;
+use distlab_py_convert::errors::class::{BudgetExceeded, HistoryError, ParameterError};
+use distlab_py_convert::errors::{bad_type, bad_value};
+use distlab_py_convert::fault;
+use distlab_py_convert::guard::guarded;
+use distlab_sim::Value;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyMapping};
 
 use super::PyHistory;
 use super::own::Own;
-use crate::check::consistency::judge::{Judgement, Objects, judge, judge_and_shrink};
-use crate::check::consistency::spec::{Machine, Spec, StateMachine};
-use crate::check::consistency::{Budget, Error, Flaw, History, Model, Verdict, Witness};
-use crate::machines::store::MachineKind;
-use crate::py::errors::class::{BudgetExceeded, HistoryError, ParameterError};
-use crate::py::errors::{bad_type, bad_value};
-use crate::py::fault;
-use crate::py::guard::guarded;
-use crate::py::value::value_of;
-use crate::sim::Value;
+use crate::value::value_of;
 
 /// The name for objects that have several values at a time.
 const SIBLINGS: &str = "siblings";

@@ -1,15 +1,15 @@
 //! Events of a log that Python has read, from JSON say, for the reader of logs.
 use std::borrow::Cow;
 
+use distlab_check::consistency::history::formats::edn::{DEEPEST, Form, What};
+use distlab_check::consistency::history::formats::jepsen::{Log, Reading, Unfinished};
+use distlab_check::consistency::history::formats::{Fault, Timed};
+use distlab_check::consistency::history::number::digits;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyDict, PyFloat, PyInt, PyList, PyString};
 
 use super::{HistoryError, unreadable};
-use crate::check::consistency::history::formats::edn::{DEEPEST, Form, What};
-use crate::check::consistency::history::formats::jepsen::{Log, Reading, Unfinished};
-use crate::check::consistency::history::formats::{Fault, Timed};
-use crate::check::consistency::history::number::digits;
-use crate::py::value::value_of;
+use crate::value::value_of;
 
 /// Reads the events of a text: pairs of where one begins in it, and the event as a dictionary.
 pub(super) fn read(
@@ -64,7 +64,7 @@ fn what(object: &Bound<'_, PyAny>, at: usize, depth: usize) -> PyResult<What<'st
         What::Map(pairs)
     } else if object.is_instance_of::<PyInt>() || object.is_instance_of::<PyFloat>() {
         match value_of(object)? {
-            crate::sim::Value::Int(it) => What::Int(it),
+            distlab_sim::Value::Int(it) => What::Int(it),
             other => digits(&other).map_or(What::Nil, |it| What::Number(Cow::Owned(it.to_owned()))),
         }
     } else {

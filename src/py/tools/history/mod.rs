@@ -9,19 +9,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use distlab_check::consistency::history::formats::jepsen::Reading;
+use distlab_check::consistency::history::formats::{self, Timed, Times};
+use distlab_check::consistency::history::{History, Kind};
+use distlab_check::consistency::judge::ladder;
+use distlab_check::consistency::{Budget, Model, siblings};
+use distlab_py_convert::errors::class::HistoryError;
+use distlab_py_convert::patience::listening;
+use distlab_sim::Outcome;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
-use super::errors::class::HistoryError;
-use super::patience::listening;
 use super::value::value_of;
-use crate::check::consistency::history::formats::jepsen::Reading;
-use crate::check::consistency::history::formats::{self, Timed, Times};
-use crate::check::consistency::history::{History, Kind};
-use crate::check::consistency::judge::ladder;
-use crate::check::consistency::{Budget, Model, siblings};
-use crate::sim::Outcome;
 
 /// A history that is well formed, with its times.
 #[pyclass(frozen, module = "distlab._core", name = "History")]

@@ -1,11 +1,10 @@
 //! Specifications written in Python.
+use distlab_check::consistency::spec::{Broken, Machine};
+use distlab_py_convert::errors::bad_type;
 use indexmap::IndexMap;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use rustc_hash::FxBuildHasher;
-
-use crate::check::consistency::spec::{Broken, Machine};
-use crate::py::errors::bad_type;
 
 /// An object with `initial()`, `step(state, row) -> (ok, state)` and `partition(row)`.
 ///

@@ -1,11 +1,11 @@
 //! From a history to Python's columns.
+use distlab_check::consistency::history::{Access, History, Kind, NEVER};
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString};
 
 use super::PyHistory;
-use crate::check::consistency::history::{Access, History, Kind, NEVER};
-use crate::py::value::object;
+use crate::value::object;
 
 type Objects<'py> = Vec<Bound<'py, PyAny>>;
 

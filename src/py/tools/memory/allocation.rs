@@ -1,11 +1,10 @@
 //! Memories that hand out pieces, contiguous or paged.
+use distlab_memory::allocation::{Contiguous, Error, Extent, Fit, Paged};
+use distlab_py_convert::errors::class::{AllocationError, ParameterError};
+use distlab_py_convert::errors::from_invalid;
+use distlab_py_convert::saved;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
-
-use crate::machines::memory::allocation::{Contiguous, Error, Extent, Fit, Paged};
-use crate::py::errors::class::{AllocationError, ParameterError};
-use crate::py::errors::from_invalid;
-use crate::py::saved;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -2,16 +2,16 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use distlab_data::Serialize;
+use distlab_memory::mmu::{Batch, Config, Error, Machine, Results, Usage, Why};
+use distlab_py_convert::bridge::{from_python, to_python};
+use distlab_py_convert::errors::{class, from_invalid};
+use distlab_py_convert::patience::listening;
 use numpy::PyReadonlyArray1;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use rayon::prelude::*;
 
 use super::mmu::Replayed;
-use crate::machines::memory::mmu::{Batch, Config, Error, Machine, Results, Usage, Why};
-use crate::py::bridge::{from_python, to_python};
-use crate::py::errors::{class, from_invalid};
-use crate::py::patience::listening;
 
 /// How many accesses are replayed before a machine looks whether to go on.
 const PIECE: usize = 1 << 18;

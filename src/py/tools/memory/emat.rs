@@ -1,11 +1,10 @@
 //! Effective access times over whole numpy arrays.
+use distlab_memory::emat::{Emat, Form, Parts, TERMS, Term, Unsolvable};
+use distlab_py_convert::errors::class::{ParameterError, ParameterTypeError};
+use distlab_py_convert::errors::from_invalid;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyString;
-
-use crate::machines::memory::emat::{Emat, Form, Parts, TERMS, Term, Unsolvable};
-use crate::py::errors::class::{ParameterError, ParameterTypeError};
-use crate::py::errors::from_invalid;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -1,17 +1,16 @@
 //! Page tables, MMUs, and their replay over arrays.
 use distlab_data::Serialize;
+use distlab_memory::mmu::{
+    Backing, Batch, Config, Counters, Denial, Error, Geometry, Job, Kind, Machine, Mapping, Range, Results,
+    Rights, Schedule, Stopped, Turns, Why,
+};
+use distlab_py_convert::bridge::{from_python, to_python};
+use distlab_py_convert::errors::{class, from_invalid};
+use distlab_sim::Invalid;
 use numpy::{PyArray1, PyArrayMethods, PyReadonlyArray1};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-
-use crate::machines::memory::mmu::{
-    Backing, Batch, Config, Counters, Denial, Error, Geometry, Job, Kind, Machine, Mapping, Range, Results,
-    Rights, Schedule, Stopped, Turns, Why,
-};
-use crate::py::bridge::{from_python, to_python};
-use crate::py::errors::{class, from_invalid};
-use crate::sim::Invalid;
 
 /// How many accesses are replayed before Ctrl-C is heard.
 const PIECE: usize = 1 << 18;

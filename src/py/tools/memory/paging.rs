@@ -1,17 +1,16 @@
 //! Replacement policies over numpy arrays.
 use std::sync::atomic::Ordering;
 
+use distlab_memory::paging::simulate::{self, Details, Error, References};
+use distlab_memory::paging::{Counts, Kind, Options, distances};
+use distlab_py_convert::bridge::from_python;
+use distlab_py_convert::errors::class::ParameterError;
+use distlab_py_convert::errors::from_invalid;
+use distlab_py_convert::patience::listening;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-
-use crate::machines::memory::paging::simulate::{self, Details, Error, References};
-use crate::machines::memory::paging::{Counts, Kind, Options, distances};
-use crate::py::bridge::from_python;
-use crate::py::errors::class::ParameterError;
-use crate::py::errors::from_invalid;
-use crate::py::patience::listening;
 
 /// Adds what is here to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -6,24 +6,23 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use distlab_memory::reference::csv::{Base, Column, Csv, Table};
+use distlab_memory::reference::error::Foreign;
+use distlab_memory::reference::generate::Generator;
+use distlab_memory::reference::lackey::{self, Lackey, Malformed, Modify};
+use distlab_memory::reference::oracle_general::{self, OracleGeneral, Requests};
+use distlab_memory::reference::pieces::{self, Uncut};
+use distlab_memory::reference::reader::{Format, Reader, Step};
+use distlab_memory::reference::stream::{Blocks, Packing, Sink};
+use distlab_memory::reference::{Pieces, Place, References, TraceError};
+use distlab_py_convert::errors::{bad_type, class, from_invalid};
+use distlab_py_convert::patience::listening;
+use distlab_sim::Invalid;
 use numpy::{PyArray1, PyReadonlyArray1};
 use parking_lot::Mutex;
 use pyo3::exceptions::{PyMemoryError, PyOSError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
-
-use crate::machines::memory::reference::csv::{Base, Column, Csv, Table};
-use crate::machines::memory::reference::error::Foreign;
-use crate::machines::memory::reference::generate::Generator;
-use crate::machines::memory::reference::lackey::{self, Lackey, Malformed, Modify};
-use crate::machines::memory::reference::oracle_general::{self, OracleGeneral, Requests};
-use crate::machines::memory::reference::pieces::{self, Uncut};
-use crate::machines::memory::reference::reader::{Format, Reader, Step};
-use crate::machines::memory::reference::stream::{Blocks, Packing, Sink};
-use crate::machines::memory::reference::{Pieces, Place, References, TraceError};
-use crate::py::errors::{bad_type, class, from_invalid};
-use crate::py::patience::listening;
-use crate::sim::Invalid;
 
 /// How long to wait for a trace before Ctrl-C is heard.
 const PATIENCE: Duration = Duration::from_millis(20);

@@ -14,12 +14,13 @@
 //! - A value that is a list of accesses (`[:r k v]`, `[:w k v]`, `[:append k v]`) is a transaction, whatever `:f` says.
 //! - Keys have a field `:key`, or stand in the value, `[key value]`: see `keys.rs`.
 //! - A `:drain` is the dequeues of what it returned, in their order.
+use distlab_sim::{Outcome, Value};
+
 use super::edn::{Form, Reader, What};
 use super::event::{Event, Stage};
 use super::keys::{self, Evidence};
 use super::{Fault, Timed, Times, Unreadable, tabs};
-use crate::check::consistency::history::{Access, Builder, Kind, Malformed, NULL, number};
-use crate::sim::{Outcome, Value};
+use crate::consistency::history::{Access, Builder, Kind, Malformed, NULL, number};
 
 /// How a log is to be understood where it does not say.
 #[derive(Clone, Debug, Default)]

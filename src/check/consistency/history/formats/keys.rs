@@ -3,9 +3,10 @@
 //! `jepsen.independent` runs a test on many keys at once and gives every operation the value `[key value]`, which is
 //! printed like any list. An operation that is given nothing tells: a read is invoked with `[key nil]`, and without keys
 //! with `nil`. So does a `cas`, whose value is `[old new]` or `[key [old new]]`.
+use distlab_sim::Value;
+
 use super::Fault;
-use crate::check::consistency::history::{Kind, NULL, Table};
-use crate::sim::Value;
+use crate::consistency::history::{Kind, NULL, Table};
 
 /// What the operations of a log say about whether their values are `[key value]`.
 #[derive(Debug, Default)]

@@ -12,10 +12,11 @@
 //! Lines may also be separated by `|`, names may be left out. An operation without an interval occupies
 //! `[2i, 2i+1]` where i is its column, or begins one after the operation before it, whichever is later. Registers
 //! begin as 0 unless said, and `nil` is the initial value.
+use distlab_sim::{Outcome, Value};
+
 use super::edn::DEEPEST;
 use super::{Timed, Times, Unreadable, rank};
-use crate::check::consistency::history::{Access, Builder, Kind, NULL, number};
-use crate::sim::{Outcome, Value};
+use crate::consistency::history::{Access, Builder, Kind, NULL, number};
 
 /// Reads a history; without another initial value, registers begin as 0.
 pub fn read(text: &str, initial: Option<Value>) -> Result<Timed, Unreadable> {

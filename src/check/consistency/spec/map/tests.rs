@@ -1,12 +1,12 @@
 //! Scans against a judge that tries all orders, and one example each of what they can tell.
 use super::*;
-use crate::check::consistency::arbitrary::{Chance, Shape};
-use crate::check::consistency::budget::Budget;
-use crate::check::consistency::history::Builder;
-use crate::check::consistency::shrink::smallest;
-use crate::check::consistency::spec::{Keeps, Spec, naive, parts};
-use crate::check::consistency::verdict::{Flaw, Verdict, Witness};
-use crate::check::consistency::{linearizable, sequential};
+use crate::consistency::arbitrary::{Chance, Shape};
+use crate::consistency::budget::Budget;
+use crate::consistency::history::Builder;
+use crate::consistency::shrink::smallest;
+use crate::consistency::spec::{Keeps, Spec, naive, parts};
+use crate::consistency::verdict::{Flaw, Verdict, Witness};
+use crate::consistency::{linearizable, sequential};
 
 /// Holds a verdict against the definition; says what it is.
 fn agree(history: &History, verdict: &Verdict, before: &dyn Fn(usize, usize) -> bool, seed: u64) -> bool {

@@ -1,7 +1,7 @@
 //! The links that known versions make: Adya's graph.
 use super::super::graph::{Dependency, Links};
 use super::versions::Versions;
-use crate::check::consistency::history::History;
+use crate::consistency::history::History;
 
 /// How many links between the readers of the last version of a key and those who overwrote it unseen are made
 /// one by one, for each of them.

@@ -2,8 +2,8 @@
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-use crate::check::consistency::Flaw;
-use crate::check::consistency::history::{Access, History};
+use crate::consistency::Flaw;
+use crate::consistency::history::{Access, History};
 
 /// Rows and accesses, each once, the first mentioned first.
 #[derive(Clone, Debug, Default)]

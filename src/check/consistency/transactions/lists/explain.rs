@@ -4,8 +4,8 @@ use super::super::graph::{Dependency, Link};
 use super::evidence::{Evidence, show_list};
 use super::group::list;
 use super::versions::{NOWHERE, Versions};
-use crate::check::consistency::history::{Access, History};
-use crate::check::consistency::{Edge, Flaw};
+use crate::consistency::history::{Access, History};
+use crate::consistency::{Edge, Flaw};
 
 /// Makes flaws of cycles.
 pub(super) struct Explainer<'a> {

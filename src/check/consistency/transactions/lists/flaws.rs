@@ -4,8 +4,8 @@ use std::ops::Range;
 use super::evidence::{Evidence, show_list};
 use super::group::list;
 use super::infer::Cell;
-use crate::check::consistency::Flaw;
-use crate::check::consistency::history::Access;
+use crate::consistency::Flaw;
+use crate::consistency::history::Access;
 
 /// An element that nobody appended, or only transactions that were aborted.
 pub(super) fn never_appended(cell: &Cell<'_>, reader: Option<u32>, element: u32) -> Flaw {

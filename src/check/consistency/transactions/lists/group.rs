@@ -1,8 +1,9 @@
 //! The accesses of a history, key by key.
 use std::ops::Range;
 
-use crate::check::consistency::history::{Access, History, NULL};
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
+
+use crate::consistency::history::{Access, History, NULL};
 
 /// Which accesses belong to which key.
 #[derive(Clone, Debug, Default)]

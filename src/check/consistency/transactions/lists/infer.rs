@@ -4,15 +4,15 @@
 //! it together and in order. Linear in the lengths of all lists.
 use std::ops::Range;
 
+use distlab_sim::Outcome;
 use rayon::prelude::*;
 
 use super::flaws;
 use super::group::{Grouped, list};
 use super::register::Register;
 use super::versions::{Found, NOWHERE, UNREAD, Versions};
-use crate::check::consistency::history::{Access, History};
-use crate::check::consistency::{Budget, Error, Flaw};
-use crate::sim::Outcome;
+use crate::consistency::history::{Access, History};
+use crate::consistency::{Budget, Error, Flaw};
 
 /// Why there are no versions.
 #[derive(Clone, Debug)]

@@ -9,8 +9,8 @@ use super::explain::Explainer;
 use super::snapshot;
 use super::versions::Versions;
 use super::weak;
-use crate::check::consistency::history::History;
-use crate::check::consistency::{Budget, Flaw, Model, Verdict, Witness};
+use crate::consistency::history::History;
+use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
 
 /// How it is found out.
 pub(super) const ALGORITHM: &str = "Adya's graph from known versions (Elle 2020)";

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use super::keys::Keys;
 use super::on_transactions;
-use crate::check::consistency::{Budget, Error, History, Model, Verdict};
+use crate::consistency::{Budget, Error, History, Model, Verdict};
 
 mod dependencies;
 mod evidence;

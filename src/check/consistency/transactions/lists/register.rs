@@ -1,10 +1,11 @@
 //! Registers of which the order of the versions is given.
+use distlab_sim::Outcome;
+
 use super::evidence::Evidence;
 use super::infer::Problem;
 use super::versions::{Found, NOWHERE, UNREAD};
-use crate::check::consistency::Error;
-use crate::check::consistency::history::{Access, History, NULL};
-use crate::sim::Outcome;
+use crate::consistency::Error;
+use crate::consistency::history::{Access, History, NULL};
 
 /// One key that holds a register.
 pub(super) struct Register<'a> {

@@ -1,9 +1,10 @@
 //! The versions of each key, in order, and which of them every transaction read and wrote.
 use std::ops::Range;
 
+use distlab_sim::Outcome;
+
 use super::super::Committed;
-use crate::check::consistency::history::History;
-use crate::sim::Outcome;
+use crate::consistency::history::History;
 
 /// The place of an access that neither reads a version from others nor is the write that counts.
 pub(super) const NOWHERE: u32 = u32::MAX;
@@ -151,6 +152,6 @@ fn range(starts: &[u32], cell: usize) -> Range<usize> {
 }
 
 fn is_write(history: &History, access: usize) -> bool {
-    use crate::check::consistency::history::Access;
+    use crate::consistency::history::Access;
     matches!(history.accesses.access[access], Access::Append(_) | Access::Write(_))
 }

@@ -6,7 +6,7 @@ use super::super::cycles;
 use super::super::graph::{Dependencies, Dependency, Graph, Layout, Link, Part};
 use super::super::{Exhausted, Meter};
 use super::versions::Versions;
-use crate::check::consistency::history::{History, NULL};
+use crate::consistency::history::{History, NULL};
 
 /// `by` had to see the write of `unseen` to a key, but read an older version.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 //!
 //! Where sessions count, they are the chains. Where they do not, every chain must follow from who read from whom.
 use super::reads_from::{FINAL, ReadsFrom};
-use crate::check::consistency::history::History;
+use crate::consistency::history::History;
 
 const NONE: u32 = u32::MAX;
 

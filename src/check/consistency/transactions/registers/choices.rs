@@ -15,8 +15,8 @@ use super::saturate::Saturation;
 use super::txns::Txns;
 use super::weak::reads_from;
 use super::{Judgement, events_of, judge as judge_one};
-use crate::check::consistency::history::{Access, History};
-use crate::check::consistency::{Flaw, Model};
+use crate::consistency::history::{Access, History};
+use crate::consistency::{Flaw, Model};
 
 /// Reads of one value that have one source.
 struct Group {

@@ -8,11 +8,10 @@
 //!
 //! A cycle of events is a cycle of `so ∪ wr ∪ ww ∪ rw`, of `(so ∪ wr ∪ ww) ; rw?`, of `((so ∪ wr) ; rw?) ∪
 //! ww`: whoever leaves a begin by `rw` arrives at a commit, which can only be left by another dependency.
-use crate::check::consistency::history::{History, NEVER};
-
 use super::graph::{Edge, Why};
 use super::reads_from::INITIAL;
 use super::txns::{Chunk, Txns};
+use crate::consistency::history::{History, NEVER};
 
 /// What the events of a transaction are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

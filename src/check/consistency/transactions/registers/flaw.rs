@@ -3,8 +3,8 @@ use super::events::Events;
 use super::graph::{CHAIN, Edge, Graph, Links, Step, Why};
 use super::reads_from::INITIAL;
 use super::search::Outcome;
-use crate::check::consistency::history::{Access, History};
-use crate::check::consistency::{self as consistency, Flaw};
+use crate::consistency::history::{Access, History};
+use crate::consistency::{self as consistency, Flaw};
 
 /// One step of a cycle of transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]

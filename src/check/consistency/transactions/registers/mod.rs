@@ -15,11 +15,6 @@
 //! The weak levels take time O(n^1.5) and O(n·k) for n accesses and k sessions. The others are NP-complete
 //! for registers (Papadimitriou 1979; Biswas and Enea 2019), but saturation, which is polynomial, decides
 //! most histories alone, and the search seldom meets more than a few contradictions.
-use super::isolation::{Isolation, keeps_sessions};
-use super::{Exhausted, Meter};
-use crate::check::consistency::history::{History, NEVER};
-use crate::check::consistency::{Budget, Error, Flaw, Model, Verdict, Witness};
-
 use self::chains::Chains;
 use self::events::{Events, Shape};
 use self::reads_from::{FINAL, ReadsFrom, Stop};
@@ -27,6 +22,10 @@ use self::saturate::Saturation;
 use self::search::Search;
 use self::txns::Txns;
 use self::weak::Saturated;
+use super::isolation::{Isolation, keeps_sessions};
+use super::{Exhausted, Meter};
+use crate::consistency::history::{History, NEVER};
+use crate::consistency::{Budget, Error, Flaw, Model, Verdict, Witness};
 
 mod chains;
 mod choices;

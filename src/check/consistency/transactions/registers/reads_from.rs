@@ -1,8 +1,9 @@
 //! Who wrote what a transaction read, and the flaws that are visible without any order: internal
 //! inconsistency, reads out of thin air, aborted reads (G1a), intermediate reads (G1b).
-use crate::check::consistency::history::{Access, History, NULL};
-use crate::check::consistency::{Error, Flaw};
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
+
+use crate::consistency::history::{Access, History, NULL};
+use crate::consistency::{Error, Flaw};
 
 /// The source of a read that returned the initial value.
 pub(super) const INITIAL: u32 = u32::MAX;

@@ -1,9 +1,10 @@
 //! The committed transactions of a history as dense arrays: chain by chain, reads and writes by number. Where
 //! sessions count, they are the [chains](super::chains), and so are they called here.
+use distlab_sim::Outcome;
+
 use super::chains::Chains;
 use super::reads_from::{FINAL, INITIAL, NOWHERE, ReadsFrom, group};
-use crate::check::consistency::history::History;
-use crate::sim::Outcome;
+use crate::consistency::history::History;
 
 /// Committed transactions, numbered session by session in session order.
 pub(super) struct Txns {

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use super::super::reference::{Explored, Found, explore};
 use super::*;
-use crate::check::explore::{Claim, Model, Options, Outcome};
+use crate::explore::{Claim, Model, Options, Outcome};
 
 struct Slowly;
 impl Visitor for Slowly {

@@ -9,13 +9,13 @@ mod state;
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Invalid, Value};
+pub use state::State;
+use state::{Client, GET, PUT, SERVERS};
 
 use super::Spec;
 use super::packed::{fold, has, with_bit};
-use crate::check::explore::{Model, Property};
-use crate::sim::{Invalid, Value};
-pub use state::State;
-use state::{Client, GET, PUT, SERVERS};
+use crate::explore::{Model, Property};
 
 /// More than half of the servers.
 const MAJORITY: usize = SERVERS / 2 + 1;

@@ -2,11 +2,11 @@
 use std::collections::BTreeSet;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, Span, Storage};
 
 use super::pings::Pinger;
 use super::*;
-use crate::check::explore::{Options, Outcome, explore};
-use crate::sim::{Cx, Span, Storage};
+use crate::explore::{Options, Outcome, explore};
 
 /// Says hello to all others, and remembers on disk who did. Votes once for the first that it hears.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -81,8 +81,8 @@ fn shown(worlds: &Worlds<Greeter, ()>, state: &State, names: &[u32], ops: &[u64]
         });
         let unsynced: Vec<_> = local.unsynced.iter().map(|it| set(&it.0)).collect();
         let held = local.held.iter().map(|(waits, held)| match held {
-            crate::sim::Held::Send(to, msg) => (*waits, name(to).0, name(msg).0),
-            crate::sim::Held::Reply(op, reply) => {
+            distlab_sim::Held::Send(to, msg) => (*waits, name(to).0, name(msg).0),
+            distlab_sim::Held::Reply(op, reply) => {
                 (*waits, ops[op.0 as usize] as u32, reply.map_or(99, |it| name(&it).0))
             }
         });

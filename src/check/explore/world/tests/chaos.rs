@@ -1,8 +1,7 @@
 //! A protocol that does a bit of everything, as its state and its input happen to say: sends, writes, answers, arms
 //! and cancels timers, makes choices, watches others.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{self, Broken, Cx, Fingerprint, NodeId, OpId, Protocol, Span, Step, View, Whole, Work};
+use distlab_sim::{Broken, Cx, Fingerprint, NodeId, OpId, Protocol, Span, Step, View, Whole, Work};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Chaos {
@@ -82,7 +81,7 @@ pub struct Watcher {
     last: Vec<u32>,
 }
 
-impl sim::Monitor<Chaos> for Watcher {
+impl distlab_sim::Monitor<Chaos> for Watcher {
     const INVARIANTS: &'static [&'static str] = &["Never", "NoFourInMoodThree"];
 
     fn check(&mut self, view: &View<'_, Chaos>, step: &Step<'_, Chaos>, report: &mut Vec<Broken>) {
@@ -92,7 +91,7 @@ impl sim::Monitor<Chaos> for Watcher {
         self.last[step.node.index()] = node.incarnation;
         let mut writes = 0_u64;
         (step.writes)(&mut |write| writes = Fingerprint::of(&(writes, write)));
-        let all = (self.seen, restarted, step.kind == sim::StepKind::Crash, writes, node.disk);
+        let all = (self.seen, restarted, step.kind == distlab_sim::StepKind::Crash, writes, node.disk);
         self.seen = (Fingerprint::of(&all) % 5) as u8;
         let moody = view.nodes().any(|(id, it)| id != step.node && it.state.is_some_and(|it| it.mood == 3));
         if node.disk.0 == 4 && moody {

@@ -1,9 +1,9 @@
 //! Numbers of states that can be worked out by hand.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, Span, Whole};
 
 use super::pings::Pinger;
 use super::*;
-use crate::sim::{Cx, NodeId, Span, Whole};
 
 fn pings(clients: u32, each: u32) -> World<Pinger> {
     let mut world = World::new(config());

@@ -1,8 +1,9 @@
 //! The key test: random walks through the explorer's states, each step gone by the simulator too, must agree on
 //! everything that both know after every step.
+use distlab_sim::{Invariants, Moment};
+
 use super::chaos::{Chaos, Watcher};
 use super::*;
-use crate::sim::{Invariants, Moment};
 
 /// A world of a few chaotic nodes, as `dice` have it, perhaps after it has run for a while.
 fn world(dice: &mut Dice) -> World<Chaos> {
@@ -36,7 +37,7 @@ fn world(dice: &mut Dice) -> World<Chaos> {
             let _ = world.step();
         }
         if dice.below(4) == 0 {
-            world.apply(&crate::sim::Fault::crash(NodeId(0))).ok();
+            world.apply(&distlab_sim::Fault::crash(NodeId(0))).ok();
         }
     }
     world

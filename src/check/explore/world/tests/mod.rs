@@ -10,8 +10,9 @@ mod ways;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use distlab_sim::{Config, DiskModel, Distribution, Fingerprint, Network, Time, World};
+
 use super::*;
-use crate::sim::{Config, DiskModel, Distribution, Fingerprint, Network, Time, World};
 
 const MS: Time = 1_000_000;
 

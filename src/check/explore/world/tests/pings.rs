@@ -1,7 +1,6 @@
 //! A client that pings a server a few times, one ping after the other, and a server that remembers nothing.
 use distlab_data::{Deserialize, Serialize};
-
-use crate::sim::{Cx, NodeId, Protocol};
+use distlab_sim::{Cx, NodeId, Protocol};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Pinger {

@@ -3,11 +3,11 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, Invariants, Span, Whole};
 
 use super::pings::Pinger;
 use super::*;
-use crate::check::explore::{Limits, Options, Strategy, explore};
-use crate::sim::{Cx, Invariants, Span, Whole};
+use crate::explore::{Limits, Options, Strategy, explore};
 
 /// A node that reacts as its nature says: to whom it sends, what it writes and arms, differs from node to node. What
 /// it can do becomes less with every step.

@@ -1,7 +1,8 @@
 //! What cannot be explored is refused, by name.
+use distlab_sim::{Error, Fault, Invariants, Probability, Weather};
+
 use super::pings::{Msg, Pinger};
 use super::*;
-use crate::sim::{Error, Fault, Invariants, Probability, Weather};
 
 fn world(config: Config) -> World<Pinger> {
     let mut world = World::new(config);

@@ -1,10 +1,10 @@
 //! Ways through the states: shrunk, judged, and the same whatever the number of threads.
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, Invariants, Op};
 
 use super::chaos::Chaos;
 use super::*;
-use crate::check::explore::{Claim, Limits, Options, Report, Strategy, explore};
-use crate::sim::{Cx, Invariants, Op};
+use crate::explore::{Claim, Limits, Options, Report, Strategy, explore};
 
 fn run<P: Protocol, J: Judge<P>>(worlds: &Worlds<P, J>, options: &Options) -> Report<Worlds<P, J>>
 where

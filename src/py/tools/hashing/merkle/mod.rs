@@ -3,20 +3,20 @@ mod read;
 
 use std::sync::Arc;
 
+use distlab_hashing::merkle::{
+    Builder, Content, Diff, Encoding, Error, Hash, Key, Order, Proof, Scheme, Shape, Tree,
+};
+use distlab_py_convert::errors::{bad_value, class, from_invalid};
+use distlab_py_convert::saved;
+use distlab_sim::Invalid;
 use numpy::PyArray1;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
+use read::{Chunk, Columns, Given, Values, key, read_keys, show, show_all};
 
 use super::keys::{CHUNK, Column};
-use crate::machines::hashing::merkle::{
-    Builder, Content, Diff, Encoding, Error, Hash, Key, Order, Proof, Scheme, Shape, Tree,
-};
-use crate::py::errors::{bad_value, class, from_invalid};
-use crate::py::hashing::opened;
-use crate::py::saved;
-use crate::sim::Invalid;
-use read::{Chunk, Columns, Given, Values, key, read_keys, show, show_all};
+use crate::hashing::opened;
 
 /// A Merkle tree. Readers share it; who changes it while somebody reads has a copy of his own.
 ///
@@ -354,7 +354,7 @@ fn merkle_positions<'py>(
     bits: u32,
     keys: Given<'py>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    use crate::machines::hashing::merkle::shape::position;
+    use distlab_hashing::merkle::shape::position;
     let hash = parsed(py, hash)?;
     let column = Column::new(&keys.0, &keys.1, keys.2)?;
     let (mut chunk, mut all) = (Vec::new(), Vec::with_capacity(column.len()));

@@ -1,11 +1,11 @@
 //! Keys and values of a tree on their way in and out.
+use distlab_hashing::merkle::{Form, Key, Value};
+use distlab_hashing::ring::{Key as RingKey, Keys};
+use distlab_py_convert::errors::{bad_type, bad_value};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyFloat, PyInt, PyList, PyString};
 
 use super::super::keys::Column;
-use crate::machines::hashing::merkle::{Form, Key, Value};
-use crate::machines::hashing::ring::{Key as RingKey, Keys};
-use crate::py::errors::{bad_type, bad_value};
 
 const KEYS: &str = "int, str, bytes, bytearray or uuid.UUID";
 const VALUES: &str = "int, float, str, bytes, bytearray or uuid.UUID";

@@ -2,17 +2,17 @@
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
+use distlab_hashing::ring::hashring::Settings;
+use distlab_hashing::ring::tokens::Rule;
+use distlab_hashing::ring::{
+    Alphabet, BoundedRing, Error, Hash, HashRing, Jump, Maglev, Modulo, MultiProbe, RandomTable, Rendezvous,
+    Scheme, Server,
+};
+use distlab_sim::Invalid;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
 use super::{Column, Placement, complain};
-use crate::machines::hashing::ring::hashring::Settings;
-use crate::machines::hashing::ring::tokens::Rule;
-use crate::machines::hashing::ring::{
-    Alphabet, BoundedRing, Error, Hash, HashRing, Jump, Maglev, Modulo, MultiProbe, RandomTable, Rendezvous,
-    Scheme, Server,
-};
-use crate::sim::Invalid;
 
 /// Servers of these names; Python has brought the lists to one length.
 pub fn servers(names: Vec<String>, weights: Vec<f64>, racks: Vec<Option<String>>) -> Vec<Server> {

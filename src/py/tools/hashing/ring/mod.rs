@@ -4,19 +4,17 @@ mod plan;
 
 use std::sync::Arc;
 
+use distlab_hashing::ring::{BoundedRing, Error, HashRing, Key, Keys, Placement as _, Scheme, Tally};
+use distlab_py_convert::errors::{class, from_invalid};
+use distlab_py_convert::saved;
+use distlab_sim::Invalid;
 use numpy::{PyArray1, PyArray2, PyArrayMethods};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use super::keys::{Column, with_key};
-use crate::machines::hashing::ring::{
-    BoundedRing, Error, HashRing, Key, Keys, Placement as _, Scheme, Tally,
-};
-use crate::py::errors::{class, from_invalid};
-use crate::py::hashing::opened;
-use crate::py::saved;
-use crate::sim::Invalid;
+use crate::hashing::opened;
 
 /// A numpy column of one type or another.
 type Numbers<'py, T> = Bound<'py, PyArray1<T>>;

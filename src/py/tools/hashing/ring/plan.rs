@@ -1,13 +1,13 @@
 //! What has to be copied when a ring changes.
 use std::sync::atomic::Ordering;
 
+use distlab_hashing::ring::plan::{Content, Moves, Order, Transfer, Wanted, moves, schedule_while};
+use distlab_py_convert::patience::listening;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use super::{Column, Numbers, Placement, complain, ring};
-use crate::machines::hashing::ring::plan::{Content, Moves, Order, Transfer, Wanted, moves, schedule_while};
-use crate::py::patience::listening;
 
 /// Transfers from one ring to another, as columns; `bytes` on the ring evenly, or keys with their sizes.
 #[pyfunction]

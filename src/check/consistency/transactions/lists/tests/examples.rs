@@ -1,12 +1,11 @@
 //! The anomalies of the literature, by name, as histories of lists.
-use super::{judge, show};
-use crate::check::consistency::history::{Access, Builder, History, Kind};
-
-use crate::check::consistency::transactions::{check, check_with_versions};
-use crate::check::consistency::{Budget, Error, Model, Witness};
-use crate::sim::{Outcome, Value};
-
 use Model::*;
+use distlab_sim::{Outcome, Value};
+
+use super::{judge, show};
+use crate::consistency::history::{Access, Builder, History, Kind};
+use crate::consistency::transactions::{check, check_with_versions};
+use crate::consistency::{Budget, Error, Model, Witness};
 
 /// Transactions as lines: a process, `@` and two times if they matter, and its accesses: `x+1` appends,
 /// `x=1,2` reads a list, `x=` an empty one. `!` after the process: it was aborted; `?`: nobody knows.

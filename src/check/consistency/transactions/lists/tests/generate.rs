@@ -1,7 +1,8 @@
 //! Small histories of list transactions from stores of all sorts.
-use crate::check::consistency::arbitrary::Chance;
-use crate::check::consistency::history::{Access, Accesses, Builder, History, NULL};
-use crate::sim::{Outcome, Value};
+use distlab_sim::{Outcome, Value};
+
+use crate::consistency::arbitrary::Chance;
+use crate::consistency::history::{Access, Accesses, Builder, History, NULL};
 
 /// What a store shows to a transaction.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -5,12 +5,13 @@ mod reference;
 
 use std::collections::BTreeMap;
 
+use distlab_sim::Outcome;
+
 use self::reference::{COUNT, Given, LEVELS, levels, satisfied};
 use super::{check, check_with_versions};
-use crate::check::consistency::arbitrary::Chance;
-use crate::check::consistency::history::{Access, History};
-use crate::check::consistency::{Budget, Flaw, Model, Verdict, Witness};
-use crate::sim::Outcome;
+use crate::consistency::arbitrary::Chance;
+use crate::consistency::history::{Access, History};
+use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
 
 fn judge(history: &History, model: Model, given: Option<&Given>) -> Verdict {
     let budget = Budget::default();

@@ -1,10 +1,11 @@
 //! The levels straight from their definitions: all orders of commits are tried.
 use std::collections::BTreeMap;
 
-use crate::check::consistency::Model;
-use crate::check::consistency::history::{Access, History, NULL};
-use crate::check::consistency::transactions::isolation::Isolation;
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
+
+use crate::consistency::Model;
+use crate::consistency::history::{Access, History, NULL};
+use crate::consistency::transactions::isolation::Isolation;
 
 /// Those that keep sessions, then those that do not, each from weak to strong.
 pub(super) const LEVELS: [Model; COUNT] = [

@@ -1,9 +1,10 @@
 //! The definitions, tried out on every commit order, every set of `info` transactions and all sources of
 //! reads.
-use crate::check::consistency::Model;
-use crate::check::consistency::history::{Access, History};
-use crate::check::consistency::transactions::isolation::{Isolation, keeps_sessions};
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
+
+use crate::consistency::Model;
+use crate::consistency::history::{Access, History};
+use crate::consistency::transactions::isolation::{Isolation, keeps_sessions};
 
 /// A transaction as the definitions see it.
 #[derive(Clone, Debug)]

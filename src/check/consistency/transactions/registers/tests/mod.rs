@@ -1,9 +1,10 @@
 //! The judges of registers against the definitions, on random histories and on those that everybody knows.
+use distlab_sim::Outcome;
+
 use super::check;
-use crate::check::consistency::arbitrary::Chance;
-use crate::check::consistency::history::{Access, Builder, History};
-use crate::check::consistency::{Budget, Model, Verdict, Witness};
-use crate::sim::Outcome;
+use crate::consistency::arbitrary::Chance;
+use crate::consistency::history::{Access, Builder, History};
+use crate::consistency::{Budget, Model, Verdict, Witness};
 
 mod brute;
 mod known;

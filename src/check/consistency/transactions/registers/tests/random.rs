@@ -1,7 +1,8 @@
 //! Random small histories of transactions on registers, from stores of every strength.
-use crate::check::consistency::arbitrary::Chance;
-use crate::check::consistency::history::{Access, Builder, History};
-use crate::sim::{Outcome, Value};
+use distlab_sim::{Outcome, Value};
+
+use crate::consistency::arbitrary::Chance;
+use crate::consistency::history::{Access, Builder, History};
 
 /// What histories to make.
 #[derive(Clone, Copy, Debug)]

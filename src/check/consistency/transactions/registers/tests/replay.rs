@@ -2,10 +2,11 @@
 //! over all runs that remembers the states it has been in, for histories too large to try out all orders.
 use std::collections::BTreeSet;
 
-use crate::check::consistency::Model;
-use crate::check::consistency::history::{Access, History};
-use crate::check::consistency::transactions::isolation::{Isolation, keeps_sessions};
-use crate::sim::Outcome;
+use distlab_sim::Outcome;
+
+use crate::consistency::Model;
+use crate::consistency::history::{Access, History};
+use crate::consistency::transactions::isolation::{Isolation, keeps_sessions};
 
 /// How many events of each session are over, what each key holds, and when it was last written.
 type State = (Vec<usize>, Vec<(u32, u32)>);

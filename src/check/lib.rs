@@ -1,0 +1,11 @@
+//! Checkers for one run and for all runs. No checker depends on a protocol.
+//!
+//! - [`consistency`] checks a history against a consistency model.
+//! - [`causality`] computes the happened-before relation of a trace.
+//! - [`explore`] is the model checker, and [`interleavings`] applies it to Go programs.
+//! - [`plans`] runs fault plans, and shrinks those that fail.
+pub mod causality;
+pub mod consistency;
+pub mod explore;
+pub mod interleavings;
+pub mod plans;

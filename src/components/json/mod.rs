@@ -1,0 +1,195 @@
+//! What programs hand each other: values as JSON has them, written as Go writes them, or in fewer bytes.
+//!
+//! ```
+//! use distlab_components::json::Json;
+//! let args = Json::from_text(br#"{"A": 7, "B": [0.50, "<x>"]}"#)?;
+//! assert_eq!(args.to_string(), r#"{"A":7,"B":[0.5,"\u003cx\u003e"]}"#);
+//! let mut bytes = Vec::new();
+//! args.write_compact(&mut bytes);
+//! assert_eq!((bytes.len(), Json::read_compact(&mut &bytes[..])?), (23, args));
+//! # Ok::<(), distlab_components::json::Damaged>(())
+//! ```
+mod compact;
+mod data;
+mod read;
+mod write;
+
+use std::fmt;
+use std::sync::Arc;
+
+pub use compact::{read_size, read_text, write_size, write_text};
+pub use read::Damaged;
+pub use write::{write_int, write_string};
+
+/// A value. Numbers with a fraction are kept as their bits, so that values are ordered and hashed without rounding.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Json {
+    /// Nothing.
+    #[default]
+    Null,
+    /// A truth value.
+    Bool(bool),
+    /// A whole number.
+    Int(i64),
+    /// Any other number.
+    Float(Real),
+    /// Text.
+    Text(Arc<str>),
+    /// A list.
+    List(Arc<[Json]>),
+    /// Names and values, in the order in which they were given: a struct.
+    Map(Arc<[(Arc<str>, Json)]>),
+}
+
+/// A finite number of 64 bits, by its bits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Real(u64);
+
+impl Real {
+    /// `None` for what is no number.
+    pub fn new(it: f64) -> Option<Self> {
+        it.is_finite().then(|| Self(it.to_bits()))
+    }
+    /// As a number.
+    pub fn get(self) -> f64 {
+        f64::from_bits(self.0)
+    }
+}
+
+/// How deep values may lie inside each other.
+pub(crate) const DEEPEST: u32 = 100;
+
+impl Json {
+    /// The value of a name, if this is a map that has it.
+    pub fn get(&self, name: &str) -> Option<&Self> {
+        match self {
+            Self::Map(entries) => entries.iter().find(|(it, _)| **it == *name).map(|(_, value)| value),
+            _ => None,
+        }
+    }
+}
+
+impl From<i64> for Json {
+    fn from(it: i64) -> Self {
+        Self::Int(it)
+    }
+}
+impl From<bool> for Json {
+    fn from(it: bool) -> Self {
+        Self::Bool(it)
+    }
+}
+impl From<&str> for Json {
+    fn from(it: &str) -> Self {
+        Self::Text(it.into())
+    }
+}
+impl FromIterator<Json> for Json {
+    fn from_iter<I: IntoIterator<Item = Json>>(items: I) -> Self {
+        Self::List(items.into_iter().collect())
+    }
+}
+impl<const N: usize> From<[(&str, Json); N]> for Json {
+    fn from(entries: [(&str, Json); N]) -> Self {
+        Self::Map(entries.into_iter().map(|(name, value)| (name.into(), value)).collect())
+    }
+}
+
+impl fmt::Display for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut text = Vec::new();
+        self.write_text(&mut text);
+        f.write_str(&String::from_utf8_lossy(&text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn any_json() -> impl Strategy<Value = Json> {
+        let leaf = prop_oneof![
+            Just(Json::Null),
+            any::<bool>().prop_map(Json::Bool),
+            any::<i64>().prop_map(Json::Int),
+            any::<f64>()
+                .prop_filter_map("finite", |it| Real::new(it).filter(|_| it.fract() != 0.0).map(Json::Float)),
+            ".{0,12}".prop_map(|it| Json::from(&*it)),
+        ];
+        leaf.prop_recursive(4, 40, 5, |inner| {
+            let entry = (".{0,5}", inner.clone()).prop_map(|(name, value)| (Arc::from(name), value));
+            prop_oneof![
+                prop::collection::vec(inner, 0..5).prop_map(|it| Json::List(it.into())),
+                prop::collection::vec(entry, 0..5).prop_map(|it| Json::Map(it.into())),
+            ]
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn both_forms_read_back(value in any_json()) {
+            prop_assert_eq!(Json::from_text(value.to_string().as_bytes()).unwrap(), value.clone());
+            let mut bytes = Vec::new();
+            value.write_compact(&mut bytes);
+            let mut left = &bytes[..];
+            prop_assert_eq!(Json::read_compact(&mut left).unwrap(), value.clone());
+            prop_assert!(left.is_empty());
+            prop_assert_eq!(postcard::from_bytes::<Json>(&postcard::to_stdvec(&value).unwrap()).unwrap(), value.clone());
+            let theirs = serde_json::to_string(&value).unwrap();
+            prop_assert_eq!(Json::from_text(theirs.as_bytes()).unwrap(), value);
+        }
+
+        #[test]
+        fn damaged_bytes_are_an_error_and_nothing_worse(value in any_json(), at in 0usize..200, byte in any::<u8>()) {
+            let mut bytes = Vec::new();
+            value.write_compact(&mut bytes);
+            let mut text = value.to_string().into_bytes();
+            for bytes in [&mut bytes, &mut text] {
+                let at = at % bytes.len();
+                bytes[at] = byte;
+                let _ = Json::read_compact(&mut &bytes[..]);
+                let _ = Json::from_text(&bytes[..at]);
+                let _ = Json::from_text(bytes);
+            }
+        }
+    }
+
+    #[test]
+    fn numbers_are_written_as_go_writes_them() {
+        let cases = [
+            (1.0, "1"),
+            (-0.5, "-0.5"),
+            (1e20, "100000000000000000000"),
+            (1e21, "1e+21"),
+            (1.5e-7, "1.5e-7"),
+            (1e-6, "0.000001"),
+            (-2.5e-100, "-2.5e-100"),
+            (0.1 + 0.2, "0.30000000000000004"),
+        ];
+        for (number, text) in cases {
+            assert_eq!(Json::Float(Real::new(number).unwrap()).to_string(), text);
+        }
+        assert_eq!(Real::new(f64::NAN), None);
+    }
+
+    #[test]
+    fn text_is_written_as_go_writes_it() {
+        let text = "a\"b\\c\n\t\r\u{8}\u{c}\u{1}<&>\u{2028}é\u{7f}";
+        let expected = "\"a\\\"b\\\\c\\n\\t\\r\\b\\f\\u0001\\u003c\\u0026\\u003e\\u2028é\u{7f}\"";
+        assert_eq!(Json::from(text).to_string(), expected);
+        assert_eq!(Json::from_text(br#""\ud83d\ude00\/""#), Ok(Json::from("😀/")));
+    }
+
+    #[test]
+    fn what_is_no_json_is_refused() {
+        let deep = "[".repeat(200);
+        for text in
+            ["", "nul", "1 2", "{\"a\" 1}", "[1,]", "01", "1.", "\"\\ud800\"", "\"a", "{1:2}", "1e999", &deep]
+        {
+            assert!(Json::from_text(text.as_bytes()).is_err(), "{text}");
+        }
+        assert!(Json::from_text(b"\"\xff\"").is_err());
+    }
+}

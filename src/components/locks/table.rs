@@ -1,0 +1,586 @@
+//! The lock table of one server.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Aside;
+
+/// Up to this many waiters, the wait-for graph has all pairs of a queue.
+const SHORT_QUEUE: usize = 8;
+
+/// What a lock allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Mode {
+    /// To read: others may share it.
+    Shared,
+    /// To write: nobody else may have it.
+    Exclusive,
+}
+
+impl Mode {
+    /// Whether two owners cannot have these at once.
+    pub fn conflicts(self, other: Self) -> bool {
+        self == Self::Exclusive || other == Self::Exclusive
+    }
+}
+
+/// What keeps deadlocks from coming up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Prevention {
+    /// Nothing.
+    #[default]
+    Nothing,
+    /// Who would make an older one wait dies: only the young wait for the old. Queues are by seniority.
+    WoundWait,
+    /// Who would have to wait for an older one dies: only the old wait for the young.
+    WaitDie,
+}
+
+/// Locks, who has them, and who waits for them.
+///
+/// ```
+/// use distlab_components::locks::{LockTable, Mode, Prevention};
+/// let mut table = LockTable::default();
+/// let mut ask = |who: u32, mode| table.request(who, &"x".into(), mode, Prevention::WoundWait);
+/// assert_eq!(ask(2, Mode::Shared).granted.len(), 1);
+/// assert_eq!(ask(3, Mode::Exclusive).granted, []);       // the younger waits
+/// let changes = ask(1, Mode::Exclusive);                 // the older does not
+/// assert_eq!((changes.killed, changes.granted.len()), (vec![2], 1));
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Ord + Copy + Deserialize<'de>"))]
+#[serde(from = "Saved<T>")]
+pub struct LockTable<T> {
+    locks: BTreeMap<Arc<str>, Lock<T>>,
+    /// Those who can no longer be killed: they wait for nothing here.
+    pinned: BTreeSet<T>,
+    #[serde(skip)]
+    index: Aside<Index<T>>,
+    /// The changes since the last call of [`track`](Self::track); `None` before the first.
+    #[serde(skip)]
+    recent: Aside<Option<Recent<T>>>,
+}
+
+impl<T> Default for LockTable<T> {
+    fn default() -> Self {
+        let (index, recent) = (Aside::default(), Aside::default());
+        Self { locks: BTreeMap::new(), pinned: BTreeSet::new(), index, recent }
+    }
+}
+
+/// Indexes of the locks, so that no operation scans the whole table.
+#[derive(Clone, Debug)]
+struct Index<T> {
+    /// The keys that each owner holds or waits for.
+    keys: BTreeMap<T, BTreeSet<Arc<str>>>,
+    /// The keys whose queue is not empty.
+    contended: BTreeSet<Arc<str>>,
+}
+
+impl<T> Default for Index<T> {
+    fn default() -> Self {
+        Self { keys: BTreeMap::new(), contended: BTreeSet::new() }
+    }
+}
+
+/// A table as it is saved, without its indexes.
+#[derive(Deserialize)]
+#[serde(bound(deserialize = "T: Ord + Deserialize<'de>"))]
+struct Saved<T> {
+    locks: BTreeMap<Arc<str>, Lock<T>>,
+    pinned: BTreeSet<T>,
+}
+
+impl<T: Ord + Copy> From<Saved<T>> for LockTable<T> {
+    fn from(Saved { locks, pinned }: Saved<T>) -> Self {
+        let mut index = Index::default();
+        for (key, lock) in &locks {
+            for owner in lock.holders.keys().chain(lock.queue.iter().map(|(owner, _)| owner)) {
+                index.keys.entry(*owner).or_default().insert(key.clone());
+            }
+            if !lock.queue.is_empty() {
+                index.contended.insert(key.clone());
+            }
+        }
+        Self { locks, pinned, index: Aside(index), recent: Aside(None) }
+    }
+}
+
+/// The parts of a table that have changed since [`LockTable::track`] was called. Lists may have duplicates.
+#[derive(Clone, Debug)]
+pub struct Recent<T> {
+    /// The keys whose holders or queue may have changed.
+    pub keys: Vec<Arc<str>>,
+    /// The owners that have lost a lock.
+    pub released: Vec<T>,
+    /// Whether one of the keys has waiters, or had some.
+    pub contended: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Ord + Deserialize<'de>"))]
+struct Lock<T> {
+    holders: BTreeMap<T, Mode>,
+    queue: Vec<(T, Mode)>,
+}
+
+/// What a change of the table has brought about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Changes<T> {
+    /// Who has got which lock, in order.
+    pub granted: Vec<(T, Arc<str>)>,
+    /// Who was killed, to prevent a deadlock: it has lost every lock and waits for none.
+    pub killed: Vec<T>,
+}
+
+impl<T> Default for Changes<T> {
+    fn default() -> Self {
+        Self { granted: Vec::new(), killed: Vec::new() }
+    }
+}
+
+impl<T: Ord + Copy> Lock<T> {
+    /// Whom somebody who wants `mode`, with `ahead` before him in the queue, has to wait for.
+    fn blockers(&self, owner: T, mode: Mode, ahead: usize) -> impl Iterator<Item = T> + '_ {
+        let waiting = self.queue[..ahead].iter().map(|(owner, mode)| (owner, mode));
+        let all = self.holders.iter().chain(waiting);
+        all.filter(move |(other, held)| **other != owner && mode.conflicts(**held)).map(|(other, _)| *other)
+    }
+
+    /// Who waits for whom.
+    fn pairs(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        let waiting = self.queue.iter().enumerate();
+        waiting
+            .flat_map(|(at, &(owner, mode))| self.blockers(owner, mode, at).map(move |other| (owner, other)))
+    }
+
+    /// Returns the edges of the wait-for graph: all pairs of a short queue, and of a long one those that are needed.
+    fn edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        let is_short = self.queue.len() <= SHORT_QUEUE;
+        let (all, needed) = (is_short.then(|| self.pairs()), (!is_short).then(|| self.needed_edges()));
+        all.into_iter().flatten().chain(needed.into_iter().flatten())
+    }
+
+    /// Returns enough edges of the wait-for graph to find every deadlock: see [`LockTable::edges`].
+    fn needed_edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        let alone = self.holders.values().any(|held| *held == Mode::Exclusive);
+        self.queue.iter().enumerate().flat_map(move |(at, &(owner, mode))| {
+            let behind_head = at > 0 && (self.holders.contains_key(&owner) || mode == Mode::Shared && !alone);
+            let head = behind_head.then(|| self.queue[0].0);
+            let holders = (!behind_head).then(|| self.blockers(owner, mode, 0));
+            head.into_iter().chain(holders.into_iter().flatten()).map(move |other| (owner, other))
+        })
+    }
+
+    /// Returns the first of [`pairs`](Self::pairs) whose blocker is `eligible` and `outranks` its waiter, in one pass.
+    fn first_pair(&self, eligible: impl Fn(&T) -> bool, outranks: impl Fn(T, T) -> bool) -> Option<(T, T)> {
+        // The highest-ranking owner seen so far: in any mode, and in exclusive mode.
+        let (mut any, mut exclusive): (Option<T>, Option<T>) = (None, None);
+        let holders = self.holders.iter().map(|(owner, mode)| (None, *owner, *mode));
+        let waiters = self.queue.iter().enumerate().map(|(at, (owner, mode))| (Some(at), *owner, *mode));
+        for (position, owner, mode) in holders.chain(waiters) {
+            let rival = if mode == Mode::Exclusive { any } else { exclusive };
+            if let Some(ahead) = position.filter(|_| rival.is_some_and(|it| outranks(it, owner))) {
+                let blocker =
+                    self.blockers(owner, mode, ahead).find(|it| eligible(it) && outranks(*it, owner));
+                return Some((owner, blocker?));
+            }
+            let leads = |best: Option<T>| best.is_none_or(|it| outranks(owner, it));
+            if (leads(any) || mode == Mode::Exclusive && leads(exclusive)) && eligible(&owner) {
+                any = if leads(any) { Some(owner) } else { any };
+                exclusive = if mode == Mode::Exclusive && leads(exclusive) { Some(owner) } else { exclusive };
+            }
+        }
+        None
+    }
+
+    /// Where somebody new goes in the queue: who upgrades goes before all who do not.
+    fn place(&self, owner: T, prevention: Prevention) -> usize {
+        let upgrades = |owner: &T| self.holders.contains_key(owner);
+        let first = self.queue.iter().position(|(it, _)| !upgrades(it)).unwrap_or(self.queue.len());
+        match prevention {
+            _ if upgrades(&owner) => first,
+            Prevention::WoundWait => {
+                let younger = self.queue[first..].iter().position(|(it, _)| *it > owner);
+                younger.map_or(self.queue.len(), |at| first + at)
+            }
+            Prevention::Nothing | Prevention::WaitDie => self.queue.len(),
+        }
+    }
+}
+
+impl<T: Ord + Copy> LockTable<T> {
+    /// Somebody wants a lock, or, if he shares it, wants it alone. Asking again changes nothing.
+    pub fn request(&mut self, owner: T, key: &Arc<str>, mode: Mode, prevention: Prevention) -> Changes<T> {
+        let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
+        let lock = self.locks.entry(key.clone()).or_insert_with(fresh);
+        let is_new = self.index.keys.entry(owner).or_default().insert(key.clone());
+        let upgrades = lock.holders.get(&owner).is_some_and(|held| *held < mode);
+        if !is_new && (!upgrades || lock.queue.iter().any(|(it, _)| *it == owner)) {
+            return Changes::default();
+        }
+        let at = lock.place(owner, prevention);
+        lock.queue.insert(at, (owner, mode));
+        self.settle([key.clone()].into(), prevention)
+    }
+
+    /// Somebody gives back all his locks, and waits for none.
+    pub fn release(&mut self, owner: T, prevention: Prevention) -> Changes<T> {
+        let touched = self.remove(owner);
+        self.settle(touched, prevention)
+    }
+
+    /// Somebody gives back a lock that he shares. Two-phase locking does that only at the end.
+    pub fn release_shared(&mut self, owner: T, key: &Arc<str>, prevention: Prevention) -> Changes<T> {
+        if let Some(lock) = self.locks.get_mut(key)
+            && lock.holders.get(&owner) == Some(&Mode::Shared)
+        {
+            lock.holders.remove(&owner);
+            if let Some(recent) = &mut *self.recent {
+                recent.released.push(owner);
+            }
+            if let Some(keys) = self.index.keys.get_mut(&owner)
+                && lock.queue.iter().all(|(it, _)| *it != owner)
+            {
+                keys.remove(key);
+            }
+        }
+        self.settle([key.clone()].into(), prevention)
+    }
+
+    /// Somebody has a lock whoever else has it, as the disk says after a crash.
+    pub fn restore(&mut self, owner: T, key: &Arc<str>, mode: Mode) {
+        let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
+        let held = self.locks.entry(key.clone()).or_insert_with(fresh).holders.entry(owner).or_insert(mode);
+        *held = mode.max(*held);
+        self.index.keys.entry(owner).or_default().insert(key.clone());
+        if let Some(recent) = &mut *self.recent {
+            recent.keys.push(key.clone());
+            recent.contended |= self.index.contended.contains(key);
+        }
+    }
+
+    /// Starts a new record of changes. Call it before each step of a node: an invariant then need not check the whole table.
+    pub fn track(&mut self) {
+        *self.recent = Some(Recent { keys: Vec::new(), released: Vec::new(), contended: false });
+    }
+
+    /// Returns the changes since the last call of [`track`](Self::track); `None` if there was no such call.
+    pub fn recent(&self) -> Option<&Recent<T>> {
+        self.recent.as_ref()
+    }
+
+    /// From now on nobody may kill him: he has all his locks, and others have to wait.
+    pub fn pin(&mut self, owner: T) {
+        self.pinned.insert(owner);
+    }
+
+    /// What somebody has of a lock.
+    pub fn held(&self, owner: T, key: &str) -> Option<Mode> {
+        self.locks.get(key)?.holders.get(&owner).copied()
+    }
+
+    /// Who has a lock alone.
+    pub fn alone(&self, key: &str) -> Option<T> {
+        let (owner, mode) = self.locks.get(key)?.holders.first_key_value()?;
+        (*mode == Mode::Exclusive).then_some(*owner)
+    }
+
+    /// How many locks somebody has.
+    pub fn count(&self, owner: T) -> usize {
+        self.keys_of(owner).filter(|key| self.held(owner, key).is_some()).count()
+    }
+
+    /// Returns the keys that `owner` holds or waits for.
+    pub fn keys_of(&self, owner: T) -> impl Iterator<Item = &Arc<str>> + '_ {
+        self.index.keys.get(&owner).into_iter().flatten()
+    }
+
+    /// Returns the holders of one lock.
+    pub fn holders_of(&self, key: &str) -> Option<&BTreeMap<T, Mode>> {
+        self.locks.get(key).map(|lock| &lock.holders)
+    }
+
+    /// Whether nobody has or wants anything.
+    pub fn is_empty(&self) -> bool {
+        self.locks.is_empty()
+    }
+
+    /// Who has each lock.
+    pub fn holders(&self) -> impl Iterator<Item = (&Arc<str>, &BTreeMap<T, Mode>)> + '_ {
+        self.locks.iter().map(|(key, lock)| (key, &lock.holders))
+    }
+
+    /// Who waits for whom, in order, each pair once.
+    pub fn waits(&self) -> Vec<(T, T)> {
+        let mut pairs: Vec<_> = self.pairs().collect();
+        pairs.sort_unstable();
+        pairs.dedup();
+        pairs
+    }
+
+    /// Who waits for whom, by lock.
+    pub fn pairs(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        self.contended().flat_map(Lock::pairs)
+    }
+
+    /// Returns a subset of [`pairs`](Self::pairs) that is enough for deadlock detection, as (waiter, blocker).
+    ///
+    /// A queue of n waiters has n^2 / 2 pairs. But a waiter waits for nothing else, so a cycle through a queue also runs
+    /// through a holder of that lock. It is enough that each waiter points to the holders it conflicts with, or else to the
+    /// head of the queue. Further upgraders point only to the first one, which points to all other holders.
+    pub fn edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
+        self.contended().flat_map(Lock::edges)
+    }
+
+    /// Returns the [`edges`](Self::edges) of one lock.
+    pub fn edges_of(&self, key: &str) -> impl Iterator<Item = (T, T)> + '_ {
+        self.locks.get(key).into_iter().flat_map(Lock::edges)
+    }
+
+    /// Returns the owners for which an older one waits, with duplicates.
+    pub fn blocking_older(&self) -> Vec<T> {
+        let mut found = Vec::new();
+        for lock in self.contended() {
+            // The oldest waiter behind the current position: in any mode, and in exclusive mode.
+            let (mut any, mut exclusive): (Option<T>, Option<T>) = (None, None);
+            let waiters = lock.queue.iter().rev().map(|(owner, mode)| (true, *owner, *mode));
+            let holders = lock.holders.iter().map(|(owner, mode)| (false, *owner, *mode));
+            for (waits, owner, mode) in waiters.chain(holders) {
+                let oldest = if mode == Mode::Exclusive { any } else { exclusive };
+                found.extend(oldest.filter(|it| *it < owner).map(|_| owner));
+                if waits {
+                    any = any.into_iter().chain([owner]).min();
+                    exclusive = exclusive.into_iter().chain((mode == Mode::Exclusive).then_some(owner)).min();
+                }
+            }
+        }
+        found
+    }
+
+    fn contended(&self) -> impl Iterator<Item = &Lock<T>> + '_ {
+        self.index.contended.iter().filter_map(|key| self.locks.get(key))
+    }
+
+    fn remove(&mut self, owner: T) -> BTreeSet<Arc<str>> {
+        self.pinned.remove(&owner);
+        if let Some(recent) = &mut *self.recent {
+            recent.released.push(owner);
+        }
+        let touched = self.index.keys.remove(&owner).unwrap_or_default();
+        for key in &touched {
+            let Some(lock) = self.locks.get_mut(key) else { continue };
+            lock.queue.retain(|(it, _)| *it != owner);
+            lock.holders.remove(&owner);
+        }
+        touched
+    }
+
+    /// Grants what can be granted and kills who must be, until neither is left to do.
+    fn settle(&mut self, mut touched: BTreeSet<Arc<str>>, prevention: Prevention) -> Changes<T> {
+        let mut changes = Changes::default();
+        while let Some(key) = touched.pop_first() {
+            let Some(lock) = self.locks.get_mut(&key) else { continue };
+            while let Some(&(owner, mode)) = lock.queue.first()
+                && lock.blockers(owner, mode, 0).next().is_none()
+            {
+                lock.queue.remove(0);
+                lock.holders.insert(owner, mode);
+                changes.granted.push((owner, key.clone()));
+            }
+            let has_waiters = !lock.queue.is_empty();
+            let had_waiters = match has_waiters {
+                true => !self.index.contended.insert(key.clone()),
+                false => self.index.contended.remove(&key),
+            };
+            if let Some(recent) = &mut *self.recent {
+                recent.keys.push(key.clone());
+                recent.contended |= has_waiters || had_waiters;
+            }
+            if lock.holders.is_empty() && !has_waiters {
+                self.locks.remove(&key);
+            } else if let Some(owner) = has_waiters.then(|| self.must_die(&key, prevention)).flatten() {
+                touched.extend(self.remove(owner));
+                touched.insert(key);
+                changes.granted.retain(|(it, _)| *it != owner);
+                changes.killed.push(owner);
+            }
+        }
+        changes
+    }
+
+    /// Somebody who stands in the way of the rule at a lock.
+    fn must_die(&self, key: &str, prevention: Prevention) -> Option<T> {
+        let lock = &self.locks[key];
+        match prevention {
+            Prevention::Nothing => None,
+            Prevention::WoundWait => {
+                lock.first_pair(|it| !self.pinned.contains(it), |a, b| a > b).map(|(_, blocker)| blocker)
+            }
+            // Who is pinned waits for nobody, so to wait for him is no danger; but the rule is simple, and kept.
+            Prevention::WaitDie => lock.first_pair(|_| true, |a, b| a < b).map(|(waiter, _)| waiter),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use distlab_sim::{Purpose, Rng};
+
+    use super::*;
+    use crate::graph::Digraph;
+
+    const ALL: [Prevention; 3] = [Prevention::Nothing, Prevention::WoundWait, Prevention::WaitDie];
+
+    fn key(name: u64) -> Arc<str> {
+        format!("k{name}").into()
+    }
+
+    /// What must hold of every table.
+    fn check(table: &LockTable<u32>, prevention: Prevention) {
+        for (name, lock) in &table.locks {
+            let alone = lock.holders.values().any(|mode| *mode == Mode::Exclusive);
+            assert!(!alone || lock.holders.len() == 1, "{name} is shared and exclusive: {table:?}");
+            if let Some(&(owner, mode)) = lock.queue.first() {
+                assert!(lock.blockers(owner, mode, 0).next().is_some(), "{name}: {owner} waits for nobody");
+            }
+            assert!(!lock.holders.is_empty() || !lock.queue.is_empty(), "{name} is kept for nobody");
+        }
+        check_shortcuts(table);
+        for (waiter, blocker) in table.waits() {
+            match prevention {
+                Prevention::Nothing => {}
+                Prevention::WoundWait => assert!(waiter > blocker || table.pinned.contains(&blocker)),
+                Prevention::WaitDie => assert!(waiter < blocker),
+            }
+        }
+    }
+
+    /// The indexes and the one-pass searches agree with a scan of all pairs.
+    fn check_shortcuts(table: &LockTable<u32>) {
+        let pairs: Vec<_> = table.locks.values().flat_map(Lock::pairs).collect();
+        assert!(table.pairs().eq(pairs.iter().copied()));
+        let needed = || table.locks.values().flat_map(Lock::needed_edges);
+        assert!(needed().all(|it| pairs.contains(&it)), "{table:?}");
+        assert_eq!(has_cycle(needed()), deadlocked(table), "{table:?}");
+        let blocking = pairs.iter().filter(|(waiter, it)| waiter < it).map(|(_, it)| *it);
+        assert_eq!(BTreeSet::from_iter(table.blocking_older()), blocking.collect());
+        for lock in table.locks.values() {
+            let younger = lock.pairs().find(|(waiter, it)| waiter < it && it % 3 > 0);
+            assert_eq!(lock.first_pair(|it| it % 3 > 0, |a, b| a > b), younger);
+            assert_eq!(lock.first_pair(|_| true, |a, b| a < b), lock.pairs().find(|(a, b)| a > b));
+        }
+        let read: LockTable<u32> = distlab_data::read(&distlab_data::write(table).unwrap()).unwrap();
+        assert_eq!((&read.index.keys, &read.index.contended), (&table.index.keys, &table.index.contended));
+    }
+
+    fn has_cycle(edges: impl Iterator<Item = (u32, u32)>) -> bool {
+        let mut graph = Digraph::new(16);
+        edges.for_each(|(a, b)| graph.add(a as usize, b as usize));
+        graph.order().is_none()
+    }
+
+    fn deadlocked(table: &LockTable<u32>) -> bool {
+        has_cycle(table.pairs())
+    }
+
+    #[test]
+    fn a_queue_has_as_many_edges_as_waiters() {
+        let mut table = LockTable::default();
+        for owner in 0..=100 {
+            table.request(owner, &key(0), Mode::Exclusive, Prevention::Nothing);
+        }
+        assert_eq!((table.edges().count(), table.pairs().count()), (100, 5_050));
+    }
+
+    /// Owners ask at random, one thing at a time, and give everything back at some time.
+    #[test]
+    fn tables_keep_their_rules_whatever_is_asked() {
+        let mut deadlocks = [0; 3];
+        let mut kills = 0;
+        for (which, prevention) in ALL.into_iter().enumerate() {
+            for seed in 0..400 {
+                let mut rng = Rng::stream(seed, Purpose::Workload, which as u32, 0);
+                let mut table = LockTable::default();
+                for _ in 0..60 {
+                    let owner = rng.below(8) as u32;
+                    let waits = table.waits().iter().any(|(waiter, _)| *waiter == owner);
+                    let changes = match rng.below(8) {
+                        0 => table.release(owner, prevention),
+                        1 if !waits => {
+                            table.pin(owner);
+                            Changes::default()
+                        }
+                        _ if waits || table.pinned.contains(&owner) => Changes::default(),
+                        other => {
+                            let mode = if other < 5 { Mode::Shared } else { Mode::Exclusive };
+                            table.request(owner, &key(rng.below(4)), mode, prevention)
+                        }
+                    };
+                    for (owner, name) in &changes.granted {
+                        assert!(table.held(*owner, name).is_some());
+                    }
+                    for owner in &changes.killed {
+                        assert_eq!(table.count(*owner), 0);
+                        assert!(!table.pinned.contains(owner));
+                    }
+                    kills += changes.killed.len();
+                    check(&table, prevention);
+                    deadlocks[which] += usize::from(deadlocked(&table));
+                }
+                for owner in 0..8 {
+                    table.release(owner, prevention);
+                }
+                assert!(table.is_empty(), "{table:?}");
+            }
+        }
+        assert!(deadlocks[0] > 50, "without prevention there are deadlocks: {deadlocks:?}");
+        assert_eq!(deadlocks[1..], [0, 0], "with it there are none");
+        assert!(kills > 100);
+    }
+
+    #[test]
+    fn nobody_overtakes_in_a_queue_but_who_upgrades() {
+        let nobody: Vec<u32> = vec![];
+        let mut table = LockTable::default();
+        let mut ask = |who: u32, mode| {
+            let changes = table.request(who, &key(0), mode, Prevention::Nothing);
+            changes.granted.into_iter().map(|(who, _)| who).collect::<Vec<_>>()
+        };
+        assert_eq!(ask(1, Mode::Shared), [1]);
+        assert_eq!(ask(2, Mode::Shared), [2]);
+        assert_eq!(ask(3, Mode::Exclusive), nobody);
+        assert_eq!(ask(4, Mode::Shared), nobody, "it would overtake 3, who would then wait for it");
+        assert_eq!(ask(1, Mode::Exclusive), nobody, "2 still shares it");
+        assert_eq!(table.release(2, Prevention::Nothing).granted, [(1, key(0))]);
+        assert_eq!(table.release(1, Prevention::Nothing).granted, [(3, key(0))]);
+        assert_eq!(table.release(3, Prevention::Nothing).granted, [(4, key(0))]);
+    }
+
+    #[test]
+    fn two_who_share_and_both_want_it_alone_deadlock_unless_that_is_prevented() {
+        for (prevention, killed) in ALL.into_iter().zip([vec![], vec![2], vec![2]]) {
+            let mut table = LockTable::default();
+            for owner in [1, 2] {
+                table.request(owner, &key(0), Mode::Shared, prevention);
+            }
+            let mut dead = table.request(2, &key(0), Mode::Exclusive, prevention).killed;
+            dead.extend(table.request(1, &key(0), Mode::Exclusive, prevention).killed);
+            assert_eq!(dead, killed, "{prevention:?}");
+            assert_eq!(deadlocked(&table), prevention == Prevention::Nothing);
+        }
+    }
+
+    #[test]
+    fn who_is_pinned_is_waited_for() {
+        let mut table = LockTable::default();
+        table.request(2, &key(0), Mode::Exclusive, Prevention::WoundWait);
+        table.pin(2);
+        let changes = table.request(1, &key(0), Mode::Exclusive, Prevention::WoundWait);
+        assert_eq!(changes, Changes::default());
+        assert_eq!(table.waits(), [(1, 2)]);
+        assert_eq!(table.release(2, Prevention::WoundWait).granted, [(1, key(0))]);
+    }
+}

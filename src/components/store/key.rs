@@ -1,0 +1,106 @@
+//! A key of a store, which is mostly compared without a look at its text.
+use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Fingerprint;
+use serde::Serializer;
+
+/// Text, and its beginning as a number that is in the same order. It compares, hashes and is saved as its text.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(from = "Arc<str>")]
+pub(super) struct Key {
+    head: u64,
+    pub text: Arc<str>,
+}
+
+/// How many bytes of a text its head has.
+const SHORT: usize = 7;
+
+/// The first bytes of a text, and how many there are, up to one more: all of a short text.
+#[inline]
+fn head(text: &str) -> u64 {
+    let (bytes, length) = (text.as_bytes(), text.len());
+    if let Some(first) = bytes.first_chunk() {
+        return u64::from_be_bytes(*first) & !0xff | 8;
+    }
+    // In pieces that may overlap: the end of a loop over them could not be foreseen.
+    let word = |it: &[u8; 4]| u64::from(u32::from_be_bytes(*it));
+    let byte = |at: usize| u64::from(bytes[at]) << (56 - 8 * at);
+    length as u64
+        | match (bytes.first_chunk(), bytes.last_chunk()) {
+            (Some(first), Some(last)) => word(first) << 32 | word(last) << (64 - 8 * length),
+            _ if length > 0 => byte(0) | byte(length / 2) | byte(length - 1),
+            _ => 0,
+        }
+}
+
+/// A text that is looked for among keys.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    head: u64,
+    text: &'a str,
+}
+
+impl<'a> Wanted<'a> {
+    #[inline]
+    pub fn new(text: &'a str) -> Self {
+        Self { head: head(text), text }
+    }
+
+    /// How a key compares with it.
+    #[inline]
+    pub fn compare(self, key: &Key) -> Ordering {
+        let rest = || if self.text.len() <= SHORT { Ordering::Equal } else { (*key.text).cmp(self.text) };
+        key.head.cmp(&self.head).then_with(rest)
+    }
+
+    /// A number that few other texts have.
+    #[inline]
+    pub fn hash(self) -> u64 {
+        if self.text.len() <= SHORT { Fingerprint::of(&self.head) } else { Fingerprint::of(self.text) }
+    }
+}
+
+impl From<Arc<str>> for Key {
+    fn from(text: Arc<str>) -> Self {
+        Self { head: head(&text), text }
+    }
+}
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+    }
+}
+
+impl std::fmt::Debug for Key {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.text.fmt(f)
+    }
+}
+
+impl Serialize for Key {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.text.serialize(serializer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(5000))]
+
+        #[test]
+        fn keys_are_in_the_order_of_their_texts(both in "[\0aé]{0,9}", one in "[\0aé]{0,3}", other in "[\0aé]{0,3}") {
+            let [one, other] = [one, other].map(|it| Key::from(Arc::from(format!("{both}{it}"))));
+            prop_assert_eq!(one.cmp(&other), one.text.cmp(&other.text));
+            prop_assert_eq!(Wanted::new(&other.text).compare(&one), one.text.cmp(&other.text));
+        }
+    }
+}

@@ -1,0 +1,346 @@
+//! What states have in common that differ only in names: the numbers of goroutines and of what they made, places in
+//! clocks, and what nobody needs any more.
+//!
+//! A state is told as a text from which it could be made again, but for names, and the text is hashed: goroutines in the
+//! order of what they are doing, then what they refer to, each thing numbered when it is first met. So equal hashes mean
+//! states with the same future.
+//!
+//! If races are looked for, states also differ if one of them may still show a race and the other not. What counts of all
+//! clocks is who knows of which access, and only of accesses that not every goroutine knows of.
+use std::collections::VecDeque;
+use std::hash::{Hash, Hasher};
+
+use distlab_sim::Fingerprint;
+
+use super::channel::{Channel, Waiter};
+use super::goroutine::{Goroutine, Status, Waits};
+use super::heap::{Cells, Object};
+use super::lock::{Mutex, Semaphore};
+use super::machine::{Machine, Mode};
+use super::program::{Kind, Program};
+use super::races::{Access, Clock, Shadow};
+use super::state::State;
+use super::timer::Timer;
+use super::word::{NIL, Word, literal_index, object, place, refers};
+
+impl State {
+    /// A hash that states have in common which differ only in names; another `lane` gives one that is independent.
+    pub fn fingerprint(&self, program: &Program, lane: u64) -> u64 {
+        let mut telling = Telling::new(program, &self.machine, lane);
+        telling.hash.write_u8(u8::from(self.end.is_some()));
+        self.machine.output.text.hash(&mut telling.hash);
+        telling.goroutines();
+        telling.rest();
+        telling.who_knows();
+        telling.hash.finish()
+    }
+}
+
+/// A state that is being told.
+struct Telling<'a> {
+    program: &'a Program,
+    machine: &'a Machine,
+    hash: Fingerprint,
+    /// The goroutines in the order in which they are told, and of each its place there.
+    order: Vec<u32>,
+    ranks: Vec<u32>,
+    /// Of each object its number, from 1 on; 0: it has not been met.
+    numbers: Vec<u32>,
+    met: u32,
+    waiting: VecDeque<Word>,
+    /// What every goroutine knows.
+    knowing: Vec<&'a Clock>,
+    /// All clocks that were met, and all accesses that somebody may still race with.
+    clocks: Vec<&'a Clock>,
+    open: Vec<Access>,
+}
+
+impl<'a> Telling<'a> {
+    fn new(program: &'a Program, machine: &'a Machine, lane: u64) -> Self {
+        let mut order: Vec<(u64, u32)> =
+            machine.living().map(|(index, it)| (doing(program, it, lane), index)).collect();
+        order.sort_unstable();
+        let order: Vec<u32> = order.into_iter().map(|it| it.1).collect();
+        let mut ranks = vec![0; machine.goroutines.len()];
+        for (rank, index) in order.iter().enumerate() {
+            ranks[*index as usize] = rank as u32 + 1;
+        }
+        let knowing: Vec<&Clock> = machine.living().map(|(_, it)| &it.clock).collect();
+        Self {
+            program,
+            machine,
+            hash: Fingerprint::new(lane),
+            order,
+            ranks,
+            numbers: vec![0; machine.heap.len()],
+            met: 0,
+            waiting: VecDeque::new(),
+            clocks: Vec::new(),
+            knowing,
+            open: Vec::new(),
+        }
+    }
+
+    // --- words ----------------------------------------------------------------------------------------
+
+    fn word(&mut self, kind: Kind, word: Word) {
+        match kind {
+            Kind::Reference => self.reference(word),
+            Kind::Tagged if refers(word) => self.reference(word),
+            _ => self.hash.write_i64(word),
+        }
+    }
+
+    fn reference(&mut self, word: Word) {
+        if word < NIL {
+            return self.program.texts[literal_index(word)].hash(&mut self.hash);
+        }
+        if let Object::Text(text) = self.machine.heap.get(word) {
+            return text.hash(&mut self.hash); // the same text may be there twice
+        }
+        let id = object(word);
+        if word != NIL && self.numbers[id] == 0 {
+            self.met += 1;
+            self.numbers[id] = self.met;
+            self.waiting.push_back(word);
+        }
+        let number = if word == NIL { 0 } else { self.numbers[id] };
+        self.hash.write_u64(u64::from(number) << 32 | place(word) as u64);
+    }
+
+    fn who(&mut self, index: u32) {
+        let rank = self.ranks.get(index as usize).copied().unwrap_or(0);
+        self.hash.write_u32(rank);
+    }
+
+    /// An owner is the index of a goroutine, from 1 on.
+    fn owner(&mut self, owner: u32) {
+        if owner == 0 { self.hash.write_u32(0) } else { self.who(owner - 1) }
+    }
+
+    // --- goroutines -----------------------------------------------------------------------------------
+
+    fn goroutines(&mut self) {
+        for index in std::mem::take(&mut self.order) {
+            let goroutine = &self.machine.goroutines[index as usize];
+            self.hash.write_u64(doing(self.program, goroutine, 0));
+            for frame in &goroutine.frames {
+                let function = &self.program.functions[frame.function as usize];
+                for (register, kind) in function.registers.iter().enumerate() {
+                    if *kind != Kind::Plain && function.needs(frame.pc, register) {
+                        self.word(*kind, goroutine.stack[frame.base as usize + register]);
+                    }
+                }
+            }
+            for deferred in &goroutine.deferred {
+                let registers = &self.program.functions[deferred.function as usize].registers;
+                for (kind, word) in registers.iter().zip(&deferred.arguments) {
+                    self.word(*kind, *word);
+                }
+            }
+            if let Status::Waits(
+                Waits::Send(it)
+                | Waits::Receive(it)
+                | Waits::Group(it)
+                | Waits::Mutex(it)
+                | Waits::Reader(it)
+                | Waits::Writer(it)
+                | Waits::Once(it),
+            ) = goroutine.status
+            {
+                self.reference(it);
+            }
+            goroutine.lines.iter().for_each(|it| self.reference(*it));
+            if let Some(panic) = &goroutine.panic {
+                panic.text.hash(&mut self.hash);
+                self.reference(panic.value);
+            }
+            self.clocks.push(&goroutine.clock);
+        }
+    }
+
+    /// Timers, global variables, and all that can be reached.
+    fn rest(&mut self) {
+        for ((due, _), timer) in &self.machine.timers.set {
+            // If sleeps may be as short as they like, nobody cares how long this one is.
+            if self.machine.mode == (Mode::Explores { synchronous: true }) {
+                self.hash.write_u64(due.saturating_sub(self.machine.now));
+            }
+            match timer {
+                Timer::Wake(goroutine) => self.who(*goroutine),
+                Timer::Send { channel, every, clock } => {
+                    self.hash.write_u64(every.unwrap_or(0));
+                    self.reference(*channel);
+                    self.clocks.push(clock);
+                }
+                Timer::Call { function, clock, .. } => {
+                    self.reference(*function);
+                    self.clocks.push(clock);
+                }
+            }
+        }
+        if self.program.reads_time() {
+            self.hash.write_u64(self.machine.now);
+        }
+        for global in 1..=self.program.globals.len() as u32 {
+            self.reference(super::word::reference(global, 0));
+        }
+        for (handle, word) in &self.machine.handles {
+            self.hash.write_u64(*handle);
+            self.reference(*word);
+        }
+        while let Some(word) = self.waiting.pop_front() {
+            self.object(self.machine.heap.get(word));
+        }
+        for (at, clock) in &self.machine.atomics {
+            if self.numbers[object(*at)] != 0 {
+                self.reference(*at);
+                self.clocks.push(clock);
+            }
+        }
+    }
+
+    // --- what they refer to ---------------------------------------------------------------------------
+
+    fn object(&mut self, it: &'a Object) {
+        std::mem::discriminant(it).hash(&mut self.hash);
+        match it {
+            Object::Cells(it) => self.cells(it),
+            Object::Slice(it) => {
+                self.reference(it.array);
+                self.hash.write_u64(u64::from(it.length) << 32 | u64::from(it.capacity));
+            }
+            Object::Closure(it) => {
+                self.hash.write_u32(it.function);
+                let function = &self.program.functions[it.function as usize];
+                let kinds = &function.registers[usize::from(function.parameters)..];
+                kinds.iter().zip(&it.captured).for_each(|(kind, word)| self.word(*kind, *word));
+            }
+            Object::Any(of, word) => {
+                self.hash.write_u32(*of);
+                self.word(self.program.kind(*of), *word);
+            }
+            Object::Error(text, wraps) => [*text, *wraps].into_iter().for_each(|it| self.reference(it)),
+            Object::Map(it) => {
+                for (key, word) in &it.entries {
+                    key.hash(&mut self.hash);
+                    self.word(self.program.kind(it.value), *word);
+                }
+                self.shadow(&it.shadow);
+            }
+            Object::Channel(it) => self.channel(it),
+            Object::Mutex(it) => self.mutex(&it.1),
+            Object::RwMutex(it) => {
+                self.hash.write_u8(it.1.announced.into());
+                let mut inside: Vec<u32> = it.1.inside.iter().map(|it| self.ranks[*it as usize]).collect();
+                inside.sort_unstable();
+                inside.hash(&mut self.hash);
+                self.mutex(&it.1.writers);
+                self.clocks.extend([&it.1.written, &it.1.read]);
+            }
+            Object::WaitGroup(it) => {
+                self.hash.write_i32(it.1.count);
+                self.line(&it.1.line);
+                self.shadow(&it.1.shadow);
+                self.clocks.push(&it.1.clock);
+            }
+            Object::Once(it) => {
+                self.hash.write_u8(it.1.done.into());
+                self.mutex(&it.1.mutex);
+            }
+            Object::Data(data) => data.hash(&mut self.hash),
+            Object::Text(_) | Object::Free => {}
+        }
+    }
+
+    fn cells(&mut self, it: &'a Cells) {
+        self.hash.write_usize(it.words.len());
+        if it.shared {
+            self.hash.write_u8(1);
+        }
+        for (at, word) in it.words.iter().enumerate() {
+            self.word(it.kind_at(self.program, at), *word);
+        }
+        it.shadows.iter().for_each(|it| self.shadow(it));
+    }
+
+    fn channel(&mut self, it: &'a Channel) {
+        self.hash.write_u64(u64::from(it.capacity) << 1 | u64::from(it.closed));
+        self.hash.write_usize(it.buffer.len());
+        it.buffer.iter().for_each(|word| self.word(it.kind, *word));
+        for line in [&it.senders, &it.receivers] {
+            self.hash.write_usize(line.len());
+            for Waiter { goroutine, value, case, .. } in line {
+                self.who(*goroutine);
+                self.hash.write_u32(*case);
+                self.word(it.kind, *value);
+            }
+        }
+        self.shadow(&it.shadow);
+        if self.machine.races.on {
+            self.hash.write_u32(it.unused);
+            self.clocks.extend(it.sent.iter().chain(&it.taken).chain([&it.closing]));
+        }
+    }
+
+    fn mutex(&mut self, it: &'a Mutex) {
+        self.owner(it.owner);
+        self.clocks.push(&it.clock);
+    }
+
+    fn line(&mut self, it: &Semaphore) {
+        self.hash.write_u32(it.permits);
+        it.waiting.iter().for_each(|it| self.who(*it));
+    }
+
+    // --- races ----------------------------------------------------------------------------------------
+
+    fn shadow(&mut self, it: &Shadow) {
+        for (access, wrote) in it.open(&self.knowing) {
+            self.hash.write_u8(1 + u8::from(wrote));
+            self.open.push(access);
+        }
+        self.hash.write_u8(0);
+    }
+
+    /// Of each clock, of which open accesses it knows.
+    fn who_knows(&mut self) {
+        if self.open.is_empty() {
+            return;
+        }
+        for clock in &self.clocks {
+            for some in self.open.chunks(64) {
+                let known = some.iter().enumerate().map(|(bit, it)| u64::from(clock.covers(it)) << bit);
+                self.hash.write_u64(known.sum());
+            }
+        }
+    }
+}
+
+/// What a goroutine is doing, without what it refers to.
+fn doing(program: &Program, it: &Goroutine, lane: u64) -> u64 {
+    let mut hash = Fingerprint::new(lane);
+    for frame in &it.frames {
+        hash.write_u64(u64::from(frame.function) << 32 | u64::from(frame.pc));
+        let function = &program.functions[frame.function as usize];
+        for (register, kind) in function.registers.iter().enumerate() {
+            if *kind == Kind::Plain && function.needs(frame.pc, register) {
+                hash.write_i64(it.stack[frame.base as usize + register]);
+            }
+        }
+    }
+    for deferred in &it.deferred {
+        hash.write_u64(u64::from(deferred.depth) << 32 | u64::from(deferred.function));
+    }
+    if let Some(foreign) = &it.foreign {
+        hash.write_u64(foreign.key);
+        hash.write_u64(foreign.history);
+    }
+    match it.status {
+        Status::Ready => hash.write_u8(0),
+        Status::Waits(what) => what.words().hash(&mut hash),
+    }
+    it.attempt.hash(&mut hash);
+    hash.write_u8(u8::from(it.doomed) | u8::from(it.leaves) << 1 | u8::from(it.number == 1) << 2);
+    hash.finish()
+}

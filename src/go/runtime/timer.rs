@@ -1,0 +1,188 @@
+//! Timers: sleeping goroutines, channels that get the time, functions that are called later.
+
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::SortedMap;
+use distlab_sim::Time;
+
+use super::budget::words_of;
+use super::goroutine::Waits;
+use super::heap::Object;
+use super::interpret::{Flow, Stop};
+use super::machine::{Done, Here, Machine, Mode};
+use super::program::Program;
+use super::races::Clock;
+use super::word::{NIL, Word};
+
+/// All timers that are set, by when they go off. Those of one instant go off in the order in which they were set.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Timers {
+    pub(super) set: SortedMap<(Time, u64), Timer>,
+    /// When those go off that somebody may stop, by number.
+    stoppable: SortedMap<u64, Time>,
+    next: u64,
+}
+
+/// What happens when a timer goes off.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Timer {
+    /// A goroutine goes on.
+    Wake(u32),
+    /// A channel gets the time, if there is room; again and again after each period.
+    Send { channel: Word, every: Option<Time>, clock: Clock },
+    /// A function is called in a goroutine of its own.
+    Call { function: Word, parent: u32, location: u32, clock: Clock },
+}
+
+/// Where a timer of the program has its channel, and its number.
+const CHANNEL: usize = 0;
+const NUMBER: usize = 1;
+
+impl Timer {
+    /// Returns the words that it occupies, apart from those of a sleeping goroutine.
+    pub(super) fn words(&self) -> usize {
+        match self {
+            Self::Wake(_) => 0,
+            Self::Send { clock, .. } | Self::Call { clock, .. } => words_of::<Self>(1) + clock.words(),
+        }
+    }
+}
+
+impl Timers {
+    /// When the next one goes off.
+    #[inline]
+    pub(super) fn first(&self) -> Option<Time> {
+        self.set.first_key_value().map(|((due, _), _)| *due)
+    }
+
+    pub(super) fn references(&self, tell: &mut dyn FnMut(Word)) {
+        for timer in self.set.values() {
+            match timer {
+                Timer::Wake(_) => {}
+                Timer::Send { channel, .. } => tell(*channel),
+                Timer::Call { function, .. } => tell(*function),
+            }
+        }
+    }
+
+    fn add(&mut self, due: Time, timer: Timer) -> u64 {
+        self.next += 1;
+        if !matches!(timer, Timer::Wake(_)) {
+            self.stoppable.insert(self.next, due);
+        }
+        self.set.insert((due, self.next), timer);
+        self.next
+    }
+
+    fn remove(&mut self, number: u64) -> Option<Timer> {
+        let due = self.stoppable.remove(&number)?;
+        self.set.remove(&(due, number))
+    }
+}
+
+impl Machine {
+    fn after(&self, duration: Word) -> Time {
+        self.now.saturating_add(duration.max(0) as Time)
+    }
+
+    /// Lets a goroutine wait for a while. If all runs are explored and sleeps may be as short as they like, it is none.
+    pub(super) fn sleep(&mut self, me: u32, duration: Word, what: Waits) -> Flow {
+        if duration <= 0 || self.mode == (Mode::Explores { synchronous: false }) {
+            return Flow::Next;
+        }
+        let due = self.after(duration);
+        self.timers.add(due, Timer::Wake(me));
+        self.wait(me, what);
+        Flow::Stop(Stop::Waits)
+    }
+
+    /// Sets a timer or a ticker of the program.
+    pub(super) fn set_timer(&mut self, here: Here, timer: Word, duration: Word, every: bool) -> Done {
+        if every && duration <= 0 {
+            return Err(self.panic("non-positive interval for NewTicker"));
+        }
+        let channel = self.inner(timer, CHANNEL)?;
+        if let Object::Channel(it) = self.heap.get_mut(channel) {
+            it.timer = true;
+        }
+        let clock = self.goroutines[here.me as usize].clock.clone();
+        let every = every.then_some(duration as Time);
+        self.arm(timer, duration, Timer::Send { channel, every, clock })
+    }
+
+    pub(super) fn call_after(&mut self, here: Here, timer: Word, duration: Word, function: Word) -> Done {
+        if function == NIL {
+            return Err(self.nil_pointer());
+        }
+        self.share(here.program, function);
+        let goroutine = &self.goroutines[here.me as usize];
+        let (parent, clock) = (goroutine.number, goroutine.clock.clone());
+        self.arm(timer, duration, Timer::Call { function, parent, location: here.location, clock })
+    }
+
+    fn arm(&mut self, timer: Word, duration: Word, what: Timer) -> Done {
+        let due = self.after(duration);
+        self.heap.spend(what.words());
+        let number = self.timers.add(due, what);
+        match self.heap.get_mut(timer) {
+            Object::Cells(cells) => cells.words[NUMBER] = number as Word,
+            _ => return Err(self.nil_pointer()),
+        }
+        Ok(())
+    }
+
+    /// Stops a timer, and forgets what it has sent that nobody took; tells whether it was still to come.
+    pub(super) fn stop_timer(&mut self, timer: Word) -> Done<Option<Timer>> {
+        let (channel, number) = (self.inner(timer, CHANNEL)?, self.inner(timer, NUMBER)?);
+        if let Object::Channel(it) = self.heap.get_mut(channel) {
+            it.buffer.clear();
+            it.sent.clear();
+        }
+        Ok(self.timers.remove(number as u64))
+    }
+
+    /// Sets a timer anew, to do what it did.
+    pub(super) fn reset_timer(&mut self, here: Here, timer: Word, duration: Word) -> Done<bool> {
+        let channel = self.inner(timer, CHANNEL)?;
+        let stopped = self.stop_timer(timer)?;
+        let was_set = stopped.is_some();
+        let clock = self.goroutines[here.me as usize].clock.clone();
+        let what = match stopped {
+            Some(Timer::Send { every: Some(_), .. }) if duration <= 0 => {
+                return Err(self.panic("non-positive interval for Ticker.Reset"));
+            }
+            Some(Timer::Send { every: Some(_), .. }) => {
+                Timer::Send { channel, every: Some(duration as Time), clock }
+            }
+            Some(timer) => timer,
+            None => Timer::Send { channel, every: None, clock },
+        };
+        self.arm(timer, duration, what).map(|()| was_set)
+    }
+
+    /// One timer goes off.
+    pub(super) fn go_off(&mut self, program: &Program, key: (Time, u64)) -> Done {
+        let timer = self.timers.set.remove(&key).expect("it is set");
+        match timer {
+            Timer::Wake(goroutine) => self.wake(goroutine),
+            Timer::Send { channel, every, clock } => {
+                self.send_time(channel, &clock);
+                self.timers.stoppable.remove(&key.1);
+                if let Some(period) = every {
+                    // It keeps its number, so that it can still be stopped.
+                    let due = key.0.max(self.now.saturating_sub(period)).saturating_add(period);
+                    self.timers.stoppable.insert(key.1, due);
+                    self.timers.set.insert((due, key.1), Timer::Send { channel, every, clock });
+                }
+            }
+            Timer::Call { function, parent, location, clock } => {
+                self.timers.stoppable.remove(&key.1);
+                let me = self.start_closure(program, function)?;
+                let goroutine = &mut self.goroutines[me as usize];
+                goroutine.clock.join(&clock);
+                let birth = self.births.last_mut().expect("it has just started");
+                (birth.parent, birth.location) = (parent, location);
+            }
+        }
+        Ok(())
+    }
+}

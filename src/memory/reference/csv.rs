@@ -1,0 +1,329 @@
+//! Tables: a row for each reference, fields between delimiters, quoted or not. What is not told of a table is found out
+//! from its first rows, in `csv_head.rs`.
+use distlab_sim::Invalid;
+
+use super::csv_head::{self, Layout};
+use super::error::{Place, TraceError};
+use super::hexadecimal::slow_value;
+use super::reader::{Format, line_length, trimmed};
+use super::stream::{LONGEST_LINE, Unit};
+use super::{FETCH, Pieces, READ, References, WRITE};
+
+/// Which column.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Column {
+    /// The one of this number, from 0 on.
+    Number(usize),
+    /// The one under this name.
+    Name(String),
+}
+
+/// How addresses are written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Base {
+    /// Hexadecimal where `0x` comes before, and all of a column of which some can be nothing else; else decimal.
+    #[default]
+    Told,
+    /// Decimal.
+    Ten,
+    /// Hexadecimal, with or without `0x`.
+    Sixteen,
+}
+
+/// What stands where.
+#[derive(Clone, Debug)]
+pub struct Table {
+    /// Between the fields; None: what cuts the first rows into equally many.
+    pub delimiter: Option<u8>,
+    /// Whether a row names the columns; None: if there is no value where one should be.
+    pub header: Option<bool>,
+    /// The addresses; None: the column that is called so, or the only one that can be it.
+    pub address: Option<Column>,
+    /// The kinds of access; without, all read.
+    pub kind: Option<Column>,
+    /// The sizes in bytes; without, all are 1.
+    pub size: Option<Column>,
+    /// How addresses are written.
+    pub base: Base,
+    /// How references are cut.
+    pub pieces: Pieces,
+}
+
+/// A reader of tables.
+#[derive(Clone, Debug)]
+pub struct Csv {
+    table: Table,
+    /// Known once the first rows are read.
+    layout: Option<Layout>,
+    line: u64,
+    fields: Fields,
+}
+
+/// Where the fields of a row are, kept for their memory.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Fields {
+    ends: Vec<(usize, usize)>,
+    unquoted: Vec<u8>,
+}
+
+impl Fields {
+    /// Finds the fields of `row`. What is quoted is kept, without quotes, in a buffer behind the row itself.
+    #[inline]
+    pub fn split(&mut self, row: &[u8], delimiter: u8) -> Result<(), &'static str> {
+        self.ends.clear();
+        self.unquoted.clear();
+        let mut at = 0;
+        loop {
+            if row.get(at) == Some(&b'"') {
+                let start = row.len() + self.unquoted.len();
+                at += 1;
+                loop {
+                    match (row.get(at), row.get(at + 1)) {
+                        (None, _) => return Err("a closing quote on the same line"),
+                        (Some(b'"'), Some(b'"')) => at += 1,
+                        (Some(b'"'), _) => break,
+                        _ => {}
+                    }
+                    self.unquoted.push(row[at]);
+                    at += 1;
+                }
+                at += 1;
+                self.ends.push((start, row.len() + self.unquoted.len()));
+                if row.get(at).is_some_and(|it| *it != delimiter) {
+                    return Err("a delimiter behind the closing quote");
+                }
+            } else {
+                let rest = &row[at..];
+                let length = rest.iter().position(|it| *it == delimiter).unwrap_or(rest.len());
+                self.ends.push((at, at + length));
+                at += length;
+            }
+            if at >= row.len() {
+                return Ok(());
+            }
+            at += 1;
+        }
+    }
+
+    /// How many there are.
+    pub fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    /// A field of the row that was split last.
+    #[inline(always)]
+    pub fn get<'a>(&'a self, row: &'a [u8], number: usize) -> Option<&'a [u8]> {
+        let (start, end) = *self.ends.get(number)?;
+        let text = if start < row.len() || end <= row.len() {
+            &row[start..end]
+        } else {
+            &self.unquoted[start - row.len()..end - row.len()]
+        };
+        Some(text.trim_ascii())
+    }
+}
+
+const ADDRESS: &str =
+    "an address: a decimal integer, or hexadecimal after 0x (or with base=16), up to 64 bits";
+const NO_WORD: &str = "an address: hexadecimal ones need 0x before them, or base=16";
+const NO_BASE: &str = "an address: one that begins with 0 may be hexadecimal, so say base=16, or base=10";
+const NO_FIELD: &str = "an address alone in its field: is it another `delimiter`?";
+const GROUPED: &str = "an address without a mark that may be one of thousands or of decimals";
+const KIND: &str = "a kind of access: r, w, f, read, write, fetch, load, store, l, s, i, or 0, 1, 2";
+const SIZE: &str = "a size in bytes: an integer from 0 to 4294967295, within the 64-bit address space";
+
+impl Csv {
+    /// A reader of such a table.
+    pub fn new(table: Table) -> Result<Self, Invalid> {
+        if let Some(delimiter) = table.delimiter.filter(|it| !it.is_ascii() || b"\"\r\n".contains(it)) {
+            let given = format!("{:?}", char::from(delimiter));
+            return Err(Invalid::new(
+                "delimiter",
+                given,
+                "one ASCII character, no quote and no end of a line",
+            ));
+        }
+        Ok(Self { table, layout: None, line: 0, fields: Fields::default() })
+    }
+
+    fn error(&self, found: &[u8], allowed: &'static str) -> TraceError {
+        TraceError::malformed(Place::Line(self.line), found, allowed)
+    }
+
+    /// Why a field is no address.
+    #[cold]
+    fn no_address(&self, text: &[u8], layout: &Layout) -> TraceError {
+        let digits = text.iter().all(u8::is_ascii_digit);
+        let mut groups = text.split(|it| b".,".contains(it));
+        let grouped = groups.next().is_some_and(|it| it.len() <= 3) && groups.all(|it| it.len() == 3);
+        let allowed = match text {
+            [b'0', _, ..] if digits && layout.base == Base::Told => NO_BASE,
+            _ if looks_hexadecimal(text) && layout.base == Base::Told => NO_WORD,
+            [b'0'..=b'9', ..] if grouped && !digits => GROUPED,
+            [b'0'..=b'9', ..] if text.iter().any(|it| b" ,;\t|:".contains(it)) => NO_FIELD,
+            _ => ADDRESS,
+        };
+        self.error(text, allowed)
+    }
+
+    fn row(&mut self, line: &[u8], layout: &Layout, out: &mut References) -> Result<(), TraceError> {
+        let row = trimmed(line);
+        if row.len() > LONGEST_LINE {
+            return Err(self.error(row, "a shorter line"));
+        }
+        if row.trim_ascii().is_empty() {
+            return Ok(());
+        }
+        self.fields.split(row, layout.delimiter).map_err(|allowed| self.error(row, allowed))?;
+        let (places, delimiter) = (layout.places, layout.delimiter);
+        let wanted =
+            |number| self.fields.get(row, number).ok_or_else(|| self.error(row, "more fields in a row"));
+        let text = wanted(places.address)?;
+        if text.is_empty() && row.iter().all(|it| *it == delimiter || it.is_ascii_whitespace()) {
+            return Ok(()); // spreadsheets save an empty row so
+        }
+        let address = address(text, layout.base, delimiter).ok_or_else(|| self.no_address(text, layout))?;
+        let kind = places.kind.map_or(Ok(READ), |it| {
+            wanted(it).and_then(|text| kind(text).ok_or_else(|| self.error(text, KIND)))
+        })?;
+        let size = places.size.map_or(Ok(1), |it| {
+            wanted(it).and_then(|text| decimal(text, delimiter).ok_or_else(|| self.error(text, SIZE)))
+        })?;
+        let size = u32::try_from(size).map_err(|_| self.error(row, SIZE))?;
+        if self.table.pieces.count(address, size) > MOST_PIECES {
+            return Err(self.error(row, "a reference of at most 1048576 pages"));
+        }
+        if self.table.pieces.push(out, address, kind, size) { Ok(()) } else { Err(self.error(row, SIZE)) }
+    }
+
+    /// Finds out the layout, and passes over what comes before the references; how many bytes that is.
+    #[cold]
+    fn begin(&mut self, block: &[u8]) -> Result<usize, TraceError> {
+        self.layout = csv_head::find(&self.table, block, self.line)?;
+        let lines = self.layout.map_or(usize::MAX, |it| it.skipped_lines);
+        let mut at = 0;
+        for _ in 0..lines {
+            if at == block.len() {
+                break;
+            }
+            let length = line_length(&block[at..]);
+            self.line += 1;
+            if length > LONGEST_LINE {
+                return Err(self.error(&block[at..], "a shorter line"));
+            }
+            at += length;
+        }
+        Ok(at)
+    }
+}
+
+/// More pages than these are not touched at once.
+const MOST_PIECES: u64 = 1 << 20;
+
+impl Format for Csv {
+    type Columns = References;
+    const UNIT: Unit = Unit::Line;
+
+    fn parse(&mut self, block: &[u8], out: &mut References, limit: usize) -> Result<usize, TraceError> {
+        let mut at = 0;
+        if self.layout.is_none() {
+            at += self.begin(block)?;
+        }
+        let Some(layout) = self.layout else { return Ok(at) };
+        while at < block.len() && out.len() < limit {
+            self.line += 1;
+            let length = line_length(&block[at..]);
+            self.row(&block[at..at + length], &layout, out)?;
+            at += length;
+        }
+        Ok(at)
+    }
+
+    fn place(&self) -> Place {
+        Place::Line(self.line)
+    }
+
+    fn rows(columns: &References) -> usize {
+        columns.len()
+    }
+}
+
+/// The value of an address in a table with that delimiter.
+#[inline]
+pub(super) fn address(text: &[u8], base: Base, delimiter: u8) -> Option<u64> {
+    let marked = text.strip_prefix(b"0x").or_else(|| text.strip_prefix(b"0X"));
+    match (base, marked) {
+        (Base::Told | Base::Sixteen, Some(digits)) => slow_value(digits),
+        (Base::Sixteen, None) => slow_value(text),
+        (Base::Told, None) if text.len() > 1 && text[0] == b'0' => None,
+        (Base::Told | Base::Ten, None) => decimal(text, delimiter),
+        (Base::Ten, Some(_)) => None,
+    }
+}
+
+/// Whether a field without `0x` can only be a hexadecimal number: it has letters up to f, and digits or the usual width.
+/// (`12e4` may be a decimal one.)
+pub(super) fn looks_hexadecimal(text: &[u8]) -> bool {
+    let digits = text.iter().filter(|it| it.is_ascii_digit()).count();
+    let letters = text.len() - digits;
+    let exponent =
+        letters == 1 && text[0] != b'0' && text.len() < 8 && text[1..].iter().any(|it| it | 32 == b'e');
+    letters > 0
+        && (digits > 0 || letters >= 8)
+        && text.len() <= 16
+        && text.iter().all(u8::is_ascii_hexdigit)
+        && !exponent
+}
+
+#[inline]
+fn decimal(text: &[u8], delimiter: u8) -> Option<u64> {
+    let value = text.iter().try_fold(0u64, |value, digit| {
+        let digit = char::from(*digit).to_digit(10)?;
+        value.checked_mul(10)?.checked_add(u64::from(digit))
+    });
+    if text.is_empty() { None } else { value.or_else(|| grouped(text, delimiter)) }
+}
+
+/// A decimal number with marks between thousands, or with `.0` behind it, as tools write that keep columns as floats.
+#[cold]
+fn grouped(text: &[u8], delimiter: u8) -> Option<u64> {
+    let text = std::str::from_utf8(text).ok()?;
+    let whole =
+        text.strip_suffix(".0").filter(|it| it.len() <= 15 && it.bytes().all(|it| it.is_ascii_digit()));
+    if let Some(whole) = whole {
+        return whole.parse().ok();
+    }
+    let mark = text.chars().find(|it| !it.is_ascii_digit())?;
+    let mut groups = text.split(mark);
+    let first = groups.next().filter(|it| (1..=3).contains(&it.len()) && !it.starts_with('0'))?;
+    let (mut digits, mut count) = (first.to_owned(), 0);
+    for group in groups {
+        if group.len() != 3 || !group.bytes().all(|it| it.is_ascii_digit()) {
+            return None;
+        }
+        digits += group;
+        count += 1;
+    }
+    // One comma or point may as well begin decimals, but not the comma where commas stand between fields.
+    let plain = match mark {
+        ',' => delimiter == b',' || count > 1,
+        '.' => count > 1,
+        ' ' | '_' | '\'' | '\u{2019}' | '\u{a0}' | '\u{2009}' | '\u{202f}' => true,
+        _ => false,
+    };
+    if plain { digits.parse().ok() } else { None }
+}
+
+fn kind(text: &[u8]) -> Option<u8> {
+    let known = [
+        (READ, ["r", "read", "l", "load", "0", "rd"]),
+        (WRITE, ["w", "write", "s", "store", "1", "wr"]),
+        (FETCH, ["f", "fetch", "i", "instruction", "2", "x"]),
+    ];
+    let same = |words: &[&str; 6]| words.iter().any(|it| text.eq_ignore_ascii_case(it.as_bytes()));
+    known.iter().find(|(_, words)| same(words)).map(|(kind, _)| *kind)
+}
+
+#[cfg(test)]
+#[path = "tests_csv.rs"]
+mod tests;

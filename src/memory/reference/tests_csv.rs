@@ -1,0 +1,146 @@
+//! Tables as people write them, against the rows that were meant.
+use std::io::Cursor;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::reference::reader::Reader;
+use crate::reference::stream::Blocks;
+
+fn table(address: Column) -> Table {
+    Table {
+        delimiter: Some(b','),
+        header: None,
+        address: Some(address),
+        kind: None,
+        size: None,
+        base: Base::Told,
+        pieces: Pieces::WHOLE,
+    }
+}
+
+fn read(text: &str, table: Table) -> Result<Vec<(u64, u8, u32)>, String> {
+    let blocks = Blocks::inline(Box::new(Cursor::new(text.to_owned().into_bytes())), Unit::Line).unwrap();
+    let all = Reader::new(Csv::new(table).unwrap(), blocks).all().map_err(|it| it.to_string())?;
+    let rows = all.addresses.into_iter().zip(all.kinds).zip(all.sizes);
+    Ok(rows.map(|((address, kind), size)| (address, kind, size)).collect())
+}
+
+fn name(name: &str) -> Column {
+    Column::Name(name.into())
+}
+
+#[test]
+fn columns_are_found_by_name_and_by_number() {
+    let text = "time,addr,\"the kind\",size\r\n1,0x10,\"w\",4\n2, 17 ,Load,8\n\n3,18446744073709551615,2,1\n";
+    let mut by_name = table(name("addr"));
+    (by_name.kind, by_name.size) = (Some(name("the kind")), Some(name("size")));
+    let rows = vec![(16, WRITE, 4), (17, READ, 8), (u64::MAX, FETCH, 1)];
+    assert_eq!(read(text, by_name), Ok(rows.clone()));
+    let mut by_number = table(Column::Number(1));
+    (by_number.kind, by_number.size) = (Some(Column::Number(2)), Some(Column::Number(3)));
+    assert_eq!(read(text, by_number.clone()), Ok(rows.clone()));
+    let headless = text.split_once('\n').unwrap().1;
+    assert_eq!(read(headless, by_number), Ok(rows));
+}
+
+#[test]
+fn quotes_may_hold_delimiters_and_quotes() {
+    let text = "\"a,\"\"b\"\"\";x;\"0x20\"\n";
+    let mut it = table(Column::Number(2));
+    it.delimiter = Some(b';');
+    assert_eq!(read(text, it), Ok(vec![(32, READ, 1)]));
+    assert_eq!(read("1,\"\"\n2,\n", table(Column::Number(0))), Ok(vec![(1, READ, 1), (2, READ, 1)]));
+}
+
+#[test]
+fn bases_are_as_told() {
+    let sixteen = Table { base: Base::Sixteen, ..table(Column::Number(0)) };
+    assert_eq!(read("ff\n0x10\n", sixteen), Ok(vec![(255, READ, 1), (16, READ, 1)]));
+    let ten = Table { base: Base::Ten, header: Some(false), ..table(Column::Number(0)) };
+    assert!(read("0x10\n", ten).unwrap_err().starts_with("line 1: expected an address"));
+}
+
+#[test]
+fn what_is_wrong_is_said_with_its_line() {
+    let one = || table(Column::Number(0));
+    let sized = || Table { size: Some(Column::Number(1)), ..one() };
+    let cases = [
+        ("1\n2\nx\n", one(), "line 3: expected an address"),
+        ("1\n18446744073709551616\n", one(), "line 2: expected an address"),
+        ("1\n-1\n", one(), "line 2: expected an address"),
+        ("1\n\"2\n", one(), "line 2: expected a closing quote"),
+        ("1\n\"2\"3\n", one(), "line 2: expected a delimiter"),
+        ("1,2\n1\n", sized(), "line 2: expected more fields"),
+        ("1,4294967296\n", sized(), "line 1: expected a size"),
+        ("18446744073709551615,2\n", sized(), "line 1: expected a size"),
+        ("a,b\n", table(name("c")), "address is c; allowed: the name of a column in the header: 'a', 'b'"),
+    ];
+    for (text, table, wanted) in cases {
+        let error = read(text, table).unwrap_err();
+        assert!(error.starts_with(wanted), "{text:?}: {error}");
+    }
+    let vast = Table { pieces: Pieces::of(Some(0)).unwrap(), ..sized() };
+    assert!(read("0,4294967295\n", vast).unwrap_err().contains("at most 1048576 pages"));
+    assert!(Csv::new(Table { delimiter: Some(b'"'), ..one() }).is_err());
+}
+
+/// A table of random rows as one tool or another would save it, and what is in its column of addresses.
+fn saved() -> impl Strategy<Value = (String, Vec<u64>)> {
+    let values = prop::collection::vec((0u64..=u64::MAX, 0u32..64), 1..30);
+    let style = (0usize..4, 0usize..3, 0usize..3, any::<bool>(), any::<bool>(), any::<bool>());
+    (values, style).prop_map(|(values, (delimiter, place, base, quoted, title, windows))| {
+        let delimiter = [",", ";", "\t", "|"][delimiter];
+        let values: Vec<u64> = values.into_iter().map(|(value, shift)| value >> shift).collect();
+        let end = if windows { "\r\n" } else { "\n" };
+        let row = |address: String| {
+            let mut cells = vec!["time".to_owned(), "r".to_owned()];
+            if address != "vaddr" {
+                cells[0] = "17".into();
+            }
+            cells.insert(place, address);
+            let cells = cells.into_iter().map(|it| if quoted { format!("\"{it}\"") } else { it });
+            cells.collect::<Vec<_>>().join(delimiter) + end
+        };
+        let write = |value: &u64| match base {
+            0 => value.to_string(),
+            1 => format!("{value:#x}"),
+            _ => format!("{value:08x}"),
+        };
+        let mut text = if title { format!("Run 5: a title, of course{end}{end}") } else { String::new() };
+        text += &row("vaddr".into());
+        // One that can only be hexadecimal is among the first.
+        let first = if base == 2 { 0xabc1_2345 } else { 7 };
+        let values = [vec![first], values].concat();
+        values.iter().for_each(|it| text += &row(write(it)));
+        (text, values)
+    })
+}
+
+fn found_out() -> Table {
+    Table { delimiter: None, address: None, ..table(Column::Number(0)) }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(2000))]
+    #[test]
+    fn tables_of_many_tools_are_read_as_they_were_meant((text, values) in saved()) {
+        let read = read(&text, found_out());
+        prop_assert_eq!(read.map(|it| it.into_iter().map(|it| it.0).collect::<Vec<_>>()), Ok(values), "{}", text);
+    }
+
+    /// Whatever stands in a file: it is read, or refused with a reason.
+    #[test]
+    fn nothing_panics(
+        text in "([0-9a-fx]{0,9}|[,;\t|\"\n\r .']|addr|r|time){0,40}",
+        delimiter in prop::option::of(prop::sample::select(vec![b',', b';', b' '])),
+        header in any::<Option<bool>>(),
+        column in prop::option::of(prop_oneof![(0usize..4).prop_map(Column::Number), Just(name("addr"))]),
+        base in prop::sample::select(vec![Base::Told, Base::Ten, Base::Sixteen]),
+    ) {
+        let table = Table { delimiter, header, address: column.clone(), kind: column, base, ..found_out() };
+        if let Err(error) = read(&text, table) {
+            prop_assert!(error.contains("expected") || error.contains("allowed"), "{}", error);
+        }
+    }
+}

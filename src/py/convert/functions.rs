@@ -1,0 +1,109 @@
+//! Functions of the native module that convert single values: durations, encodings, saved data and text.
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use distlab_components::text;
+use pyo3::prelude::*;
+use pyo3::types::{PyBytes, PyType};
+
+use crate::{
+    duration,
+    errors::class::ParameterError,
+    plain::{Plain, give, known, order},
+    saved,
+};
+
+/// A duration in nanoseconds: float seconds, text like ``"150ms"``, or a ``timedelta``.
+#[pyfunction]
+#[pyo3(signature = (value, parameter = "duration"))]
+fn nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<u64> {
+    duration::nanoseconds(value, parameter)
+}
+
+/// A duration that may be negative, in nanoseconds.
+#[pyfunction]
+#[pyo3(signature = (value, parameter = "offset"))]
+fn signed_nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i64> {
+    duration::offset(value, parameter)
+}
+
+/// The encoding of a value: what a node written in Python may send, store and answer.
+#[pyfunction]
+fn encode<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
+    Ok(PyBytes::new(value.py(), Plain::encode(value, "value")?.bytes()))
+}
+
+/// The value of an encoding.
+#[pyfunction]
+fn decode<'py>(py: Python<'py>, encoding: &[u8]) -> PyResult<Bound<'py, PyAny>> {
+    Plain::from_bytes(encoding)?.decode(py)
+}
+
+/// Data as everything saved is. `kind` is what it is, in a word.
+#[pyfunction]
+fn save_data<'py>(kind: &str, value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
+    saved::bytes(value.py(), kind, &Plain::encode(value, kind)?)
+}
+
+/// The data of [`save_data`]; `nodes` are classes that it may be of.
+#[pyfunction]
+#[pyo3(signature = (kind, saved, nodes = Vec::new()))]
+fn load_data<'py>(
+    py: Python<'py>,
+    kind: &str,
+    saved: &[u8],
+    nodes: Vec<Bound<'py, PyAny>>,
+) -> PyResult<Bound<'py, PyAny>> {
+    give(&nodes, || saved::load_new::<Plain>(kind, saved)?.decode(py))
+}
+
+/// The version that saved this, if it is a later one than this.
+#[pyfunction]
+fn later_version(saved: &[u8]) -> Option<&str> {
+    saved::later_version(saved)
+}
+
+/// Returns the decompressed body of a saved file.
+#[pyfunction]
+fn saved_body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
+    saved::body(kind, saved)
+}
+
+/// Returns the users' classes that this process has encoded or was given, by the names that files use for them.
+#[pyfunction]
+fn known_classes(py: Python<'_>) -> BTreeMap<String, Py<PyType>> {
+    known().iter().map(|it| (it.key.clone(), it.object.clone_ref(py))).collect()
+}
+
+/// The text of a file, whatever encoding it was saved in; `parameter` is what an error calls it.
+#[pyfunction]
+#[pyo3(signature = (bytes, parameter = "text"))]
+fn decode_text(bytes: &[u8], parameter: &str) -> PyResult<String> {
+    text::decode(bytes).map(Cow::into_owned).map_err(|it| {
+        let begin = String::from_utf8_lossy(&bytes[..bytes.len().min(40)]).into_owned();
+        ParameterError::new_err((parameter.to_owned(), begin, "text in UTF-8 or UTF-16", it.to_string()))
+    })
+}
+
+/// Values in the order of their encodings.
+#[pyfunction]
+fn in_order(values: Vec<Bound<'_, PyAny>>) -> PyResult<Vec<Bound<'_, PyAny>>> {
+    order::in_order(values)
+}
+
+/// Adds these functions, the version and the class of contents to the native module.
+pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
+    m.add("__version__", env!("CARGO_PKG_VERSION"))?;
+    m.add_function(wrap_pyfunction!(nanoseconds, m)?)?;
+    m.add_function(wrap_pyfunction!(signed_nanoseconds, m)?)?;
+    m.add_function(wrap_pyfunction!(encode, m)?)?;
+    m.add_function(wrap_pyfunction!(decode, m)?)?;
+    m.add_function(wrap_pyfunction!(save_data, m)?)?;
+    m.add_function(wrap_pyfunction!(load_data, m)?)?;
+    m.add_function(wrap_pyfunction!(later_version, m)?)?;
+    m.add_function(wrap_pyfunction!(saved_body, m)?)?;
+    m.add_function(wrap_pyfunction!(known_classes, m)?)?;
+    m.add_function(wrap_pyfunction!(decode_text, m)?)?;
+    m.add_function(wrap_pyfunction!(in_order, m)?)?;
+    m.add_class::<crate::content::PyContent>()
+}
