@@ -273,7 +273,7 @@ def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome]]]) -> None:
 def _warn_if_known(outcome: Outcome, known: dict[tuple[int, int], int]) -> None:
     if known.setdefault((outcome.cluster.seed, outcome.cluster.fingerprint), outcome.seed) != outcome.seed:
         text = "runs of this swarm are the same: make(seed) must pass its seed on, as in dl.Raft(5, seed=seed)"
-        warnings.warn(text, RuntimeWarning, stacklevel=5)
+        warnings.warn(text, RuntimeWarning, stacklevel=4)
 
 
 def _wanted(sometimes: Any) -> dict[str, Callable[[Cluster], object] | None]:
