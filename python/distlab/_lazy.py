@@ -1,4 +1,8 @@
-"""Names of a package that are imported when they are first used."""
+"""Names of a package that are imported when they are first used.
+
+Written by hand, although ``lazy_loader`` does the same: numpy stays the only dependency, and ``import distlab`` loads
+only this module and ``_moved``. It also finds submodules that the stub does not list, and their old names.
+"""
 
 from __future__ import annotations
 

@@ -19,8 +19,12 @@ else:
 __all__ = ["MOVED", "SPLIT", "install", "keep_names", "stored_module"]
 
 MOVED = {
-    "_set_order": "_set_warnings",
-    "_sets": "_sorted_sets",
+    "_set_order": "_usercode.set_warnings",
+    "_set_warnings": "_usercode.set_warnings",
+    "_sets": "_usercode.sorted_sets",
+    "_shared_lists": "_usercode.shared_lists",
+    "_sorted_sets": "_usercode.sorted_sets",
+    "_watchdog": "_usercode.watchdog",
     "bank": "systems.bank",
     "by_hand": "cluster.by_hand",
     "causal": "checkers.causality",
@@ -108,6 +112,8 @@ def stored_module(module: str) -> str:
     package, _, last = module.removeprefix(_PREFIX).rpartition(".")
     if last in SPLIT.get(package, ()):
         return _PREFIX + package
+    if package == "_usercode":
+        return f"{_PREFIX}_{last}"
     return f"{_PREFIX}judging.{last}" if package == "checkers" else module
 
 

@@ -1,4 +1,8 @@
-"""Export results as Arrow tables, which polars, pyarrow, pandas, duckdb and nanoarrow can read directly."""
+"""Export results as Arrow tables, which polars, pyarrow, pandas, duckdb and nanoarrow can read directly.
+
+Written by hand, because the tables are flat and need only a few of Arrow's types: pyarrow would be a dependency many
+times the size of this package, and the Arrow crates would lengthen every build.
+"""
 
 from __future__ import annotations
 

@@ -19,8 +19,8 @@ from weakref import WeakKeyDictionary, WeakSet
 
 import numpy as np
 
-from .._shared_lists import functions_of, parsed
-from .._watchdog import time_limit
+from .._usercode.shared_lists import functions_of, parsed
+from .._usercode.watchdog import time_limit
 from ..errors import HandlerError, ParameterTypeError
 from .node import Node
 

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
+from .._usercode.digests import name_of
 from ..errors import ParameterError
 
 __all__ = ["begin", "give", "known", "preferring", "remember"]
@@ -24,7 +25,7 @@ _preferred: ContextVar[Mapping[str, Callable[..., Any]]] = ContextVar("preferred
 
 def remember(function: Callable[..., Any]) -> str:
     """Make a function known, and return its name."""
-    name = f"{function.__module__}:{function.__qualname__}"
+    name = name_of(function, ":")
     number = 1
     while (found := _known.setdefault(name, function)) is not function:
         number += 1

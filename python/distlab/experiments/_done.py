@@ -11,8 +11,8 @@ from typing import IO, Any, Self
 from .. import units
 from .._core import __version__
 from .._saved import write_whole, written
+from .._usercode.digests import identity_of, name_of, text_of
 from ..errors import ParameterError, SaveFileError
-from ._identity import identity_of, name_of, text_of
 from ._pool import Row
 
 FORMAT = "distlab sweep 1"

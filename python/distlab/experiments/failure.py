@@ -13,7 +13,7 @@ import numpy as np
 
 from .. import units
 from .._saved import Savable
-from .._watchdog import was_stopped
+from .._usercode.watchdog import was_stopped
 from ..checkers.verdict import Verdict
 from ..cluster import Cluster
 from ..cluster.invariants import Invariants

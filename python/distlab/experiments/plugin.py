@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from _pytest.runner import runtestprotocol
 
-from .._watchdog import was_stopped
+from .._usercode.watchdog import was_stopped
 from ..cluster.watching import Watcher, watching
 from ..errors import VacuousWarning
 from .artifacts import kept

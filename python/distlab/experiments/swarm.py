@@ -17,7 +17,7 @@ from .. import units
 from .._core import nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
 from .._saved import Savable
-from .._watchdog import was_stopped
+from .._usercode.watchdog import was_stopped
 from ..checkers.records import table
 from ..cluster import Cluster
 from ..cluster.invariants import Invariants, selection

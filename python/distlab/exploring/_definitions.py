@@ -21,7 +21,8 @@ from typing import Any
 
 import numpy as np
 
-from .._shared_lists import functions_of
+from .._usercode.digests import closure_of
+from .._usercode.shared_lists import functions_of
 
 _MAIN = ("__main__", "__mp_main__")
 """What no test can import: a notebook or a script."""
@@ -257,10 +258,7 @@ def _around(value: Any) -> dict[str, Any]:
     """What a class or function can name: what is in its module, and in the functions around it."""
     found = dict(vars(sys.modules[value.__module__])) if value.__module__ in sys.modules else {}
     for function in functions_of(value).values() if isinstance(value, type) else (value,):
-        found |= function.__globals__
-        for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-            with suppress(ValueError):  # not set yet
-                found[name] = cell.cell_contents
+        found |= function.__globals__ | closure_of(function)
     return found
 
 

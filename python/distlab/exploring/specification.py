@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any, ClassVar, TypeVar
 
 from .._expect import FLAG, LIST, TEXT, expect
-from .._set_warnings import look_at
-from .._sorted_sets import sorted_elements
+from .._usercode.set_warnings import look_at
+from .._usercode.sorted_sets import sorted_elements
 from ..errors import ParameterError, ParameterTypeError, SpecError, StepImpossible
 
 __all__ = ["Spec"]

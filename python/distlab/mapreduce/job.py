@@ -7,16 +7,15 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from itertools import takewhile
-from types import CodeType
 from typing import Any, NamedTuple, Self, TypeVar
-from zlib import crc32
 
 import numpy as np
 
 from .. import units
-from .._core import Content, encode, nanoseconds
+from .._core import Content, nanoseconds
 from .._saved import Savable
-from ..errors import ParameterError, ParameterTypeError, SerializationError
+from .._usercode.digests import saved_name
+from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .builtin import built_in
 from .inputs import FORMATS, MOST_TASKS, File, Split, check_input_size, given_pairs, splits_of
@@ -39,29 +38,15 @@ functions_by_name: dict[str, Callable[..., Any]] = {}
 """Functions of jobs, as saved clusters name them."""
 
 
-def name_of(function: Any) -> str:
-    """Return the name by which a saved cluster finds a function again, with a sum of its code and of what it holds."""
-    if isinstance(function, partial):
-        return f"{name_of(function.func)} of {crc32(repr(_held((function.args, function.keywords))).encode()):x}"
-    name = f"{getattr(function, '__module__', '')}:{getattr(function, '__qualname__', type(function).__qualname__)}"
-    code = getattr(function, "__code__", None)
-    own = getattr(function, "__self__", function if code is None else None)  # of a method, or of what is called itself
-    state = [] if own is None else sorted((at, _held(it)) for at, it in getattr(own, "__dict__", {}).items())
-    if code is None:
-        return f"{name}#{crc32(repr(state).encode()):x}" if state else name
-    held = (function.__defaults__, function.__kwdefaults__, [_content(it) for it in function.__closure__ or ()])
-    return f"{name}#{crc32(repr((_code(code), *map(_held, held), *state)).encode()):x}"
-
-
 def remember(functions: Iterable[Any], *, given: bool = False) -> None:
     """Have saved clusters find functions again: also those that have changed, if they have a name.
 
     Those that were ``given`` for a saved cluster may be from another module since.
     """
     for it in functions:
-        functions_by_name[name_of(it)] = it
+        functions_by_name[saved_name(it)] = it
         if "<lambda>" not in getattr(it, "__qualname__", "<lambda>"):
-            plain = name_of(it).partition("#")[0]
+            plain = saved_name(it).partition("#")[0]
             functions_by_name[plain] = it
             if given:
                 functions_by_name[plain.partition(":")[2]] = it
@@ -73,28 +58,6 @@ def _found(name: str) -> Callable[..., Any] | None:
         return functions_by_name.get(name)
     plain = name.partition("#")[0]
     return functions_by_name.get(plain) or functions_by_name.get(plain.partition(":")[2])
-
-
-def _code(code: CodeType) -> Any:
-    """What a function does, the same in every process."""
-    return code.co_code, code.co_names, [_code(it) if isinstance(it, CodeType) else _held(it) for it in code.co_consts]
-
-
-def _held(it: Any) -> Any:
-    """Data that a function holds; of anything else its name."""
-    if isinstance(it, list | tuple):
-        return [_held(inner) for inner in it]
-    try:
-        return encode(it)
-    except (SerializationError, ValueError):
-        return getattr(it, "__qualname__", type(it).__qualname__)
-
-
-def _content(cell: Any) -> Any:
-    try:
-        return cell.cell_contents
-    except ValueError:  # it has no value yet
-        return None
 
 
 class Model(NamedTuple):
@@ -238,7 +201,7 @@ class Job(Savable):
         self.attempts = units.count(attempts, "attempts", most=10_000)
         self.deterministic = units.flag(deterministic, "deterministic")
         self._saved = {
-            "functions": [None if not callable(it) else name_of(it) for it in own],
+            "functions": [None if not callable(it) else saved_name(it) for it in own],
             "built_in": by_name,
             "table": dict(partition) if isinstance(partition, Mapping) else None,
             "options": {

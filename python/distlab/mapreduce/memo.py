@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from .._core import encode
+from .._usercode.digests import closure_of
 from ..errors import SerializationError
 
 __all__ = ["Drawer", "drawer", "forget", "recalled"]
@@ -228,13 +229,8 @@ class _Look:
             raise ValueError(f"{it.__qualname__} depends on something else")
         self.found[where] = it.__code__
         self.at((it.__defaults__, it.__kwdefaults__, vars(it)), (*where, "its own"))
-        for name, cell in zip(it.__code__.co_freevars, it.__closure__ or (), strict=True):
-            try:
-                inner = cell.cell_contents
-            except ValueError:  # it has no value yet
-                self.found[(*where, name)] = None
-            else:
-                self.at(inner, (*where, name), _names(it.__code__))
+        for name, inner in closure_of(it).items():
+            self.at(inner, (*where, name), _names(it.__code__))
         for name in _names(it.__code__):
             if name in it.__globals__:
                 self.at(it.__globals__[name], (*where, name), _names(it.__code__))

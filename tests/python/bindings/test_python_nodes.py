@@ -16,9 +16,9 @@ from typing import Any, ClassVar
 import pytest
 
 import distlab as dl
-from distlab import _set_warnings, _shared_lists
 from distlab._core import World
-from distlab._sorted_sets import SortedFrozenSet, SortedSet, sorted_elements
+from distlab._usercode import set_warnings, shared_lists
+from distlab._usercode.sorted_sets import SortedFrozenSet, SortedSet, sorted_elements
 
 SECOND = 1_000_000_000
 
@@ -665,9 +665,9 @@ class Hasty:
 def test_handlers_that_go_through_their_own_sets_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
     lines, start = inspect.getsourcelines(Hasty)
     marked = [start + at for at, line in enumerate(lines) if line.rstrip().endswith("# !")]
-    assert sorted({place.line for place in _set_warnings.places(Hasty)}) == marked
-    monkeypatch.setattr(_set_warnings, "_hashes_differ", lambda: True)
-    _set_warnings._KNOWN.discard(Hasty)
+    assert sorted({place.line for place in set_warnings.places(Hasty)}) == marked
+    monkeypatch.setattr(set_warnings, "_hashes_differ", lambda: True)
+    set_warnings._KNOWN.discard(Hasty)
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         world({"a": Hasty(), "b": Hasty()})
@@ -675,8 +675,8 @@ def test_handlers_that_go_through_their_own_sets_are_named(monkeypatch: pytest.M
     said = [str(it.message) for it in caught]
     assert any(it.startswith("Hasty.tell iterates over self.peers, ") and "sorted(...)" in it for it in said)
     world({"a": Hasty()})  # once is enough: a warning would be an error here
-    monkeypatch.setattr(_set_warnings, "_hashes_differ", lambda: False)
-    _set_warnings._KNOWN.discard(Hasty)
+    monkeypatch.setattr(set_warnings, "_hashes_differ", lambda: False)
+    set_warnings._KNOWN.discard(Hasty)
     world({"a": Hasty()})
 
 
@@ -709,7 +709,7 @@ def test_lists_that_all_objects_of_a_class_share_are_named() -> None:
             make()
         assert [it.lineno for it in caught] == marked
         marked = []  # once is enough
-    assert sorted(_shared_lists.changes(Sharing)) == ["counts", "log"]
+    assert sorted(shared_lists.changes(Sharing)) == ["counts", "log"]
 
 
 def test_objects_without_an_order_are_named() -> None:

@@ -1,26 +1,86 @@
-"""What tells one experiment from another: its code, and the values that it holds."""
+"""Names and digests by which files recognize a user's function in another process.
+
+Two formats are stored, and neither may change, or files that users have would no longer match their functions:
+
+- :func:`identity_of`, in the file of a sweep. It covers all that the function holds, since a sweep must not mix the
+  rows of two experiments;
+- :func:`saved_name`, in a saved cluster. It only tells functions of the same name apart, such as lambdas.
+"""
 
 from __future__ import annotations
 
 import hashlib
 import inspect
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
+from zlib import crc32
 
+from .._core import encode
 from .._moved import stored_module
 from .._saved import Savable
-from .._shared_lists import functions_of
-from .._sorted_sets import SortedFrozenSet
+from ..errors import SerializationError
+from .shared_lists import functions_of
+from .sorted_sets import SortedFrozenSet
 
 PLAIN = (type(None), bool, int, float, complex, str)
 
 
-def name_of(experiment: Callable[..., Any]) -> str:
-    """Return where an experiment is defined; of an object, its class."""
-    qualified = getattr(experiment, "__qualname__", type(experiment).__qualname__)
-    return f"{stored_module(str(getattr(experiment, '__module__', '')))}.{qualified}"
+def name_of(function: Any, separator: str = ".") -> str:
+    """Return the module and the qualified name of a function; of a callable object, those of its class."""
+    module = stored_module(str(getattr(function, "__module__", "")))
+    return f"{module}{separator}{getattr(function, '__qualname__', type(function).__qualname__)}"
+
+
+def closure_of(function: FunctionType) -> dict[str, Any]:
+    """Return the variables of enclosing functions that a function uses, without those that have no value yet."""
+    found = {}
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):
+            found[name] = cell.cell_contents
+    return found
+
+
+# -- saved clusters -----------------------------------------------------------------------------------------
+
+
+def saved_name(function: Any) -> str:
+    """Return the name of a function in a saved cluster, with a checksum of its bytecode and of the data it holds."""
+    if isinstance(function, partial):
+        return f"{saved_name(function.func)} of {_checksum(_encoded((function.args, function.keywords)))}"
+    name = name_of(function, ":")
+    code = getattr(function, "__code__", None)
+    owner = getattr(function, "__self__", function if code is None else None)  # of a method, or a callable object
+    state = [] if owner is None else sorted((at, _encoded(it)) for at, it in getattr(owner, "__dict__", {}).items())
+    if code is None:
+        return f"{name}#{_checksum(state)}" if state else name
+    held = (function.__defaults__, function.__kwdefaults__, list(map(closure_of(function).get, code.co_freevars)))
+    return f"{name}#{_checksum((_bytecode(code), *map(_encoded, held), *state))}"
+
+
+def _checksum(parts: Any) -> str:
+    return f"{crc32(repr(parts).encode()):x}"
+
+
+def _bytecode(code: CodeType) -> Any:
+    """Return the instructions, names and constants of code in a form that is the same in every process."""
+    constants = [_bytecode(it) if isinstance(it, CodeType) else _encoded(it) for it in code.co_consts]
+    return code.co_code, code.co_names, constants
+
+
+def _encoded(value: Any) -> Any:
+    """Return the encoding of a value, or its name if it is not data."""
+    if isinstance(value, list | tuple):
+        return [_encoded(it) for it in value]
+    try:
+        return encode(value)
+    except (SerializationError, ValueError):
+        return getattr(value, "__qualname__", type(value).__qualname__)
+
+
+# -- sweeps -------------------------------------------------------------------------------------------------
 
 
 def text_of(experiment: Callable[..., Any]) -> str:
@@ -57,13 +117,13 @@ def identity_of(experiment: Callable[..., Any]) -> str:
 
 
 def _parts(value: Any) -> list[Any]:
-    """What a value is made of, in an order that is the same in every process."""
+    """Return the parts of a value, in an order that is the same in every process."""
     if isinstance(value, ModuleType):
         return [value.__name__]
     if isinstance(value, type) or (isinstance(value, FunctionType) and str(value.__module__).startswith("distlab.")):
         return [stored_module(str(value.__module__)), value.__qualname__]
     if isinstance(value, FunctionType):
-        return [value.__code__, value.__defaults__, value.__kwdefaults__, *_around(value)]
+        return [value.__code__, value.__defaults__, value.__kwdefaults__, *closure_of(value).values()]
     if isinstance(value, CodeType):
         return _code(value)
     if isinstance(value, MethodType):
@@ -82,7 +142,7 @@ def _parts(value: Any) -> list[Any]:
 
 
 def _pickled_parts(value: Any) -> list[Any]:
-    """What pickle would write of any other object; if it can be called, its methods too."""
+    """Return the parts that pickle would write of an object, and its methods if it is callable."""
     if hasattr(value, "__wrapped__"):  # such as a function with a cache, which does not count
         return [value.__wrapped__]
     methods = functions_of(type(value)).values() if callable(value) else ()
@@ -95,15 +155,8 @@ def _pickled_parts(value: Any) -> list[Any]:
     return [*found[1:3], *(list(it) for it in found[3:5] if it is not None), *methods]
 
 
-def _around(function: FunctionType) -> Iterator[Any]:
-    """The variables of the functions around one that it uses."""
-    for cell in function.__closure__ or ():
-        with suppress(ValueError):  # not set yet
-            yield cell.cell_contents
-
-
 def _code(code: CodeType) -> list[Any]:
-    """Its text; of a lambda what it compiles to, since its lines hold more than itself, such as the seeds."""
+    """Return the source of code; of a lambda the bytecode, since its lines hold other code too, such as the seeds."""
     if code.co_name != "<lambda>":
         with suppress(OSError, TypeError):
             return [inspect.getsource(code)]

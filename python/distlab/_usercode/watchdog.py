@@ -16,9 +16,9 @@ import traceback
 from dataclasses import dataclass
 from typing import Any
 
-from . import units
-from ._core import reset_watchdog, running_handlers
-from .errors import LivelockError
+from .. import units
+from .._core import reset_watchdog, running_handlers
+from ..errors import LivelockError
 
 __all__ = ["explained", "start", "time_limit", "was_stopped"]
 

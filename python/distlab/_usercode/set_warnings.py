@@ -1,6 +1,6 @@
 """Warn of handlers whose result depends on the order of a set that they create themselves.
 
-Sets that a node keeps, sends or reads have a fixed order (``_sorted_sets.py``). A set that a handler creates and
+Sets that a node keeps, sends or reads have a fixed order (``sorted_sets.py``). A set that a handler creates and
 iterates over at once is a plain one, whose order of text differs between processes. That cannot be changed from
 outside, but it can be found in the source code: ``for name in set(cx.nodes)``.
 """
@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from . import _shared_lists
-from ._shared_lists import functions_of, parsed
+from . import shared_lists
+from .shared_lists import functions_of, parsed
 
 __all__ = ["look_at"]
 
@@ -56,7 +56,7 @@ _KNOWN: set[type] = set()
 
 def look_at(owner: type) -> None:
     """Warn of every such place in the methods of a class, once for each class; and of lists that its objects share."""
-    _shared_lists.look_at(owner)
+    shared_lists.look_at(owner)
     if owner in _KNOWN or not _hashes_differ():
         return
     for place in places(owner):

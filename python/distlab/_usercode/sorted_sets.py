@@ -13,8 +13,8 @@ from collections.abc import Callable, Collection, ItemsView, Iterable, Iterator,
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any
 
-from ._core import in_order
-from .errors import SerializationError
+from .._core import in_order
+from ..errors import SerializationError
 
 __all__ = ["SortedFrozenSet", "SortedSet", "sorted_elements"]
 
