@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import io
-import json
-import math
 import pickle
-import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, repeat
 from pathlib import Path
@@ -21,8 +17,10 @@ from .._saved import Savable, savable, written
 from ..errors import HistoryError, ParameterTypeError
 from ..frames import Columns
 from . import _history_columns as tables
+from . import _history_jsonl as jsonl
+from . import _history_sources as sources
 from . import _history_text as texts
-from ._history_columns import COLUMNS, EXACT, MORE, ORDER, STATUS
+from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
 from .records import Latency, table
 
 if TYPE_CHECKING:
@@ -183,36 +181,8 @@ class History(Savable):
         cls, raw: Mapping[str, Any], chosen: NDArray[np.bool_] | None = None, spec: str | type | None = None
     ) -> History:
         """From the columns of a cluster."""
-        keep = np.arange(len(raw["called_ns"])) if chosen is None else np.flatnonzero(chosen)
-        nodes, lanes = raw["node"][keep], raw["process"][keep]
-        status = raw["outcome"][keep].astype(np.uint8)
-        answered = raw["replied_ns"][keep] >= 0
-        invoked = raw["called_ns"][keep] / units.SECOND
-        completed = np.where(answered, raw["replied_ns"][keep] / units.SECOND, np.nan)
-        numbered = _lane_numbers(nodes, lanes)
-        names = [
-            raw["nodes"][node] if lane == 0 else f"{raw['nodes'][node]}/{lane}"
-            for node, lane in zip(nodes.tolist(), numbered, strict=True)
-        ]
-        pick = {name: [raw[name][i] for i in keep.tolist()] for name in ("key", "argument", "result")}
-        kinds = [raw["kinds"][code] for code in raw["kind"][keep].tolist()]
-        for row, kind in enumerate(kinds):
-            # What a transaction was asked for gives way to what it did, once that is known.
-            if kind == "txn" and not isinstance(spec, type):
-                done = pick["result"][row]
-                pick["argument"][row] = [tuple(it) for it in (pick["argument"][row] if done is None else done)]
-                pick["result"][row] = None
-        columns = {
-            "process": names,
-            "kind": kinds,
-            **pick,
-            "status": status,
-            "invoked": invoked,
-            "completed": completed,
-            "invoked_index": raw["called_index"][keep],
-            "completed_index": raw["replied_index"][keep],
-        }
-        return cls(tables.settled(columns), spec=spec, questions=raw["reads"][keep] if raw["reads"].any() else None)
+        columns, questions = sources.of_cluster(raw, chosen, is_machine=isinstance(spec, type))
+        return cls(columns, spec=spec, questions=questions)
 
     # --- ways in ------------------------------------------------------------------------------------------
 
@@ -285,8 +255,8 @@ class History(Savable):
         """
         given = units.listed(ops, "ops", "operations: a list of Operation, tuples or dicts")
         rows = texts.rows((f"row {number}", op) for number, op in enumerate(given))
-        sources = {op._events and op._events[0] for op in given if isinstance(op, Operation)}
-        if rows and len(sources) == 1 and None not in sources and all(isinstance(op, Operation) for op in given):
+        origins = {op._events and op._events[0] for op in given if isinstance(op, Operation)}
+        if rows and len(origins) == 1 and None not in origins and all(isinstance(op, Operation) for op in given):
             for op, row in zip(given, rows, strict=True):
                 row.update(zip(ORDER, op._events[1:], strict=True))
         for op, row in zip(given, rows, strict=True):
@@ -360,37 +330,7 @@ class History(Savable):
         >>> h.check().ok
         True
         """
-        names = list(columns.keys() if isinstance(columns, Mapping) else _names(columns))
-        given = {str(name): _column(columns, name) for name in names}
-        for name in ("process", "kind", "invoked", "completed"):
-            if name not in given:
-                raise HistoryError(
-                    "columns", names, "the columns process, kind, invoked, completed", f"no column {name}"
-                )
-        if unknown := sorted(given.keys() - {*COLUMNS, *MORE, "value", "latency"}):
-            text = f"is ignored: a history has the columns {', '.join(COLUMNS)}"
-            warnings.warn(f"the column {unknown[0]} {text}", stacklevel=2)
-        length = len(given["process"])
-        kinds = _strings(given["kind"])
-        if "value" in given:
-            given = {**tables.told(kinds, given["value"]), **given}
-        full: dict[str, Any] = {
-            "process": given["process"],
-            "kind": kinds,
-            "key": given.get("key"),
-            "argument": given.get("argument"),
-            "result": given.get("result"),
-            "status": tables.statuses(given.get("status"), length),
-            "invoked": given["invoked"],
-            "completed": given["completed"],
-            **{name: given[name] for name in MORE if name in given},
-        }
-        for name, column in full.items():
-            if column is not None and len(column) != length:
-                raise HistoryError(name, len(column), f"as many rows as process has: {length}")
-            if name in ("key", "argument", "result"):
-                full[name] = tables.values(name, column)
-        return cls._made(full, initial)
+        return cls._made(sources.of_frame(columns), initial)
 
     @classmethod
     def from_transactions(cls, *, initial: Any = None, **columns: Any) -> History:
@@ -495,25 +435,7 @@ class History(Savable):
         True
         """
         expect(LIST, events=events)
-        rows: list[dict[str, Any]] = []
-        of: dict[Any, dict[str, Any]] = {}
-        for place, event in enumerate(events):
-            shape = "('call', id, process, kind, key, argument) or ('return', id, result)"
-            match tuple(event) if isinstance(event, Sequence) else event:
-                case ("call", id_, process, kind, key, argument) if id_ not in of:
-                    of[id_] = texts.row((process, kind, key, argument, None, "info", place, None), f"event {place}")
-                    rows.append(of[id_])
-                case ("return", id_, result, *status) if id_ in of and len(status) <= 1:
-                    row = of.pop(id_)
-                    code = tables.status((*status, "ok")[0], f"event {place}")
-                    row.update(result=result, status=code, completed=place)
-                case ("call", id_, *_) if id_ in of:
-                    raise HistoryError(f"event {place}", event, "an id without a call that waits for its return")
-                case ("return", id_, *_):
-                    raise HistoryError(f"event {place}", event, "the id of a call that waits for its return")
-                case _:
-                    raise HistoryError(f"event {place}", event, shape)
-        return cls._from_rows(rows, initial)
+        return cls._from_rows(sources.of_events(events), initial)
 
     @classmethod
     def from_jsonl(
@@ -547,16 +469,9 @@ class History(Savable):
         if "type" in first[1] and "kind" not in first[1]:
             events = ((place.at, event) for place, event in found)
             return cls._wrap(_core.History.from_log(text, events, initial, unknown, keyed))._beginning(initial)
-        if not unknown and (columns := texts.columns(text)) is not None:
-            columns["argument"] = list(map(_steps, columns["kind"], columns["argument"]))
+        if not unknown and (columns := jsonl.columns(text)) is not None:
             return cls._made(columns, initial, np.float64)
-        rows = texts.rows(found)
-        for row in rows:
-            row["argument"] = _steps(row["kind"], row["argument"])
-        for row in rows if unknown else ():
-            if row["kind"] in ("read", "r", "R", "get") and row["result"] is None and row["status"] == 0:
-                row["status"] = 1
-        return cls._from_rows(rows, initial)
+        return cls._from_rows(jsonl.rows(found, nil_is_unknown=unknown), initial)
 
     # --- ways out -----------------------------------------------------------------------------------------
 
@@ -746,16 +661,7 @@ class History(Savable):
             The file to write. By default nothing is written, and the text is returned.
         """
         expect(PATH, NONE, path=path)
-        out = io.StringIO()
-        column = self.columns
-        more = {
-            name: _listed(column[name]) for name in MORE if name in column and not (name in EXACT and self._is_whole())
-        }
-        for number, op in enumerate(self):
-            row = {name: _json(value) for name, value in op._asdict().items()}
-            row.update((name, _json(column[number])) for name, column in more.items())
-            out.write(json.dumps(row, ensure_ascii=False) + "\n")
-        return written(out.getvalue(), path)
+        return written(jsonl.lines(self.columns, self, skip=EXACT if self._is_whole() else ()), path)
 
     def to_edn(self, path: str | Path | None = None) -> str | None:
         """Write the history as a Jepsen log in EDN, for other checkers.
@@ -782,7 +688,7 @@ class History(Savable):
         expect(PATH, NONE, path=path)
         return written(log(self), path)
 
-    # --- judging ------------------------------------------------------------------------------------------
+    # --- checking------------------------------------------------------------------------------------------
 
     def check(self, model: str = "linearizable", spec: Any = None, **options: Any) -> Verdict:
         """Check the history against a consistency model: see :func:`distlab.check`.
@@ -856,62 +762,7 @@ def _plain(value: Any) -> Any:
     return value.item() if isinstance(value, np.generic) else value
 
 
-def _strings(column: Any) -> Any:
-    return column.tolist() if isinstance(column, np.ndarray) else column
-
-
-def _listed(column: Any) -> list[Any]:
-    return column.tolist() if isinstance(column, np.ndarray) else list(column)
-
-
-def _names(frame: Any) -> Iterable[Any]:
-    """The names of the columns of a data frame."""
-    names: Iterable[Any] | None = getattr(frame, "column_names", None) or getattr(frame, "columns", None)
-    if names is None:
-        raise ParameterTypeError("columns", frame, "a mapping of names to columns, or a data frame")
-    return names
-
-
-def _column(columns: Any, name: Any) -> Any:
-    """A column of a mapping or data frame."""
-    try:
-        return tables.array(columns[name])
-    except TypeError:
-        raise ParameterTypeError(f"columns[{name!r}]", columns[name], "an array or a list") from None
-
-
-def _json(value: Any) -> Any:
-    """A value of a history as JSON has it."""
-    if isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
-        return {key: _json(it) for key, it in value.items()}
-    simple = value is None or isinstance(value, bool | int | str) or (isinstance(value, float) and math.isfinite(value))
-    return value if simple else _core.History.plain(value)
-
-
 def _is_unknown(nil: Any) -> bool:
     if nil not in ("nothing", "unknown"):
         raise HistoryError("nil", nil, '"nothing" or "unknown"')
     return bool(nil == "unknown")
-
-
-def _lane_numbers(nodes: NDArray[Any], lanes: NDArray[Any]) -> list[int]:
-    """For each operation, which of its node's processes it belongs to, counted from 0."""
-    if not len(nodes):
-        return []
-    first: dict[int, int] = {}
-    order = np.unique(np.stack([nodes.astype(np.int64), lanes.astype(np.int64)]), axis=1)
-    numbers: dict[tuple[int, int], int] = {}
-    for node, lane in order.T.tolist():
-        numbers[node, lane] = first.get(node, 0)
-        first[node] = numbers[node, lane] + 1
-    return [numbers[key] for key in zip(nodes.tolist(), lanes.tolist(), strict=True)]
-
-
-# --- text -------------------------------------------------------------------------------------------------
-
-
-def _steps(kind: Any, argument: Any) -> Any:
-    """What an operation was asked for; of a transaction the steps as tuples, which JSON does not have."""
-    if kind != "txn" or not isinstance(argument, list):
-        return argument
-    return [tuple(it) if isinstance(it, list) and len(it) == 3 and isinstance(it[0], str) else it for it in argument]

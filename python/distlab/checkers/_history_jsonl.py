@@ -1,0 +1,63 @@
+"""Convert between the operations of a history and JSON objects, one for each operation."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from .. import _core
+from . import _history_text as texts
+from ._history_columns import MORE
+
+
+def lines(table: Mapping[str, Any], operations: Iterable[NamedTuple], *, skip: Collection[str]) -> str:
+    """Return a line of JSON for each operation, with the optional columns of ``table`` that are not in ``skip``."""
+    more = {name: _listed(table[name]) for name in MORE if name in table and name not in skip}
+    found = []
+    for number, op in enumerate(operations):
+        row = {name: _json(value) for name, value in op._asdict().items()}
+        row.update((name, _json(column[number])) for name, column in more.items())
+        found.append(json.dumps(row, ensure_ascii=False) + "\n")
+    return "".join(found)
+
+
+def columns(text: str) -> dict[str, list[Any]] | None:
+    """Return the columns of text that :func:`lines` wrote; None if it must be read row by row."""
+    found = texts.columns(text)
+    if found is not None:
+        found["argument"] = list(map(_steps, found["kind"], found["argument"]))
+    return found
+
+
+def rows(objects: Iterable[tuple[object, Any]], *, nil_is_unknown: bool) -> list[dict[str, Any]]:
+    """Return a row for each pair of a position and a JSON object. A read of null fails if ``nil_is_unknown``."""
+    found = texts.rows(objects)
+    for row in found:
+        row["argument"] = _steps(row["kind"], row["argument"])
+        is_read = row["kind"] in ("read", "r", "R", "get")
+        if nil_is_unknown and is_read and row["result"] is None and row["status"] == 0:
+            row["status"] = 1
+    return found
+
+
+def _listed(column: Any) -> list[Any]:
+    return column.tolist() if isinstance(column, np.ndarray) else list(column)
+
+
+def _json(value: Any) -> Any:
+    """Return a value of a history in a form that JSON can represent."""
+    if isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
+        return {key: _json(it) for key, it in value.items()}
+    simple = value is None or isinstance(value, bool | int | str) or (isinstance(value, float) and math.isfinite(value))
+    return value if simple else _core.History.plain(value)
+
+
+def _steps(kind: Any, argument: Any) -> Any:
+    """Return the argument of an operation; the steps of a transaction as tuples, which JSON does not have."""
+    if kind != "txn" or not isinstance(argument, list):
+        return argument
+    return [tuple(it) if isinstance(it, list) and len(it) == 3 and isinstance(it[0], str) else it for it in argument]

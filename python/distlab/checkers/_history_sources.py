@@ -1,0 +1,137 @@
+"""Convert a cluster's records, a data frame or a list of events to the columns or rows of a history."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .. import units
+from ..errors import HistoryError, ParameterTypeError
+from . import _history_columns as tables
+from . import _history_text as texts
+from ._history_columns import COLUMNS, MORE
+
+
+def of_cluster(
+    raw: Mapping[str, Any], chosen: NDArray[np.bool_] | None, *, is_machine: bool
+) -> tuple[dict[str, Any], NDArray[np.bool_] | None]:
+    """Return the columns of the chosen calls of a cluster, and which of them are read-only queries, if any are."""
+    keep = np.arange(len(raw["called_ns"])) if chosen is None else np.flatnonzero(chosen)
+    nodes, lanes = raw["node"][keep], raw["process"][keep]
+    status = raw["outcome"][keep].astype(np.uint8)
+    answered = raw["replied_ns"][keep] >= 0
+    invoked = raw["called_ns"][keep] / units.SECOND
+    completed = np.where(answered, raw["replied_ns"][keep] / units.SECOND, np.nan)
+    numbered = _lane_numbers(nodes, lanes)
+    names = [
+        raw["nodes"][node] if lane == 0 else f"{raw['nodes'][node]}/{lane}"
+        for node, lane in zip(nodes.tolist(), numbered, strict=True)
+    ]
+    pick = {name: [raw[name][i] for i in keep.tolist()] for name in ("key", "argument", "result")}
+    kinds = [raw["kinds"][code] for code in raw["kind"][keep].tolist()]
+    for row, kind in enumerate(kinds):
+        # The accesses that a transaction executed replace those that it requested, once they are known.
+        if kind == "txn" and not is_machine:
+            done = pick["result"][row]
+            pick["argument"][row] = [tuple(it) for it in (pick["argument"][row] if done is None else done)]
+            pick["result"][row] = None
+    columns = {
+        "process": names,
+        "kind": kinds,
+        **pick,
+        "status": status,
+        "invoked": invoked,
+        "completed": completed,
+        "invoked_index": raw["called_index"][keep],
+        "completed_index": raw["replied_index"][keep],
+    }
+    return tables.settled(columns), raw["reads"][keep] if raw["reads"].any() else None
+
+
+def _lane_numbers(nodes: NDArray[Any], lanes: NDArray[Any]) -> list[int]:
+    """Return for each operation the index of its process among those of its node."""
+    if not len(nodes):
+        return []
+    first: dict[int, int] = {}
+    order = np.unique(np.stack([nodes.astype(np.int64), lanes.astype(np.int64)]), axis=1)
+    numbers: dict[tuple[int, int], int] = {}
+    for node, lane in order.T.tolist():
+        numbers[node, lane] = first.get(node, 0)
+        first[node] = numbers[node, lane] + 1
+    return [numbers[key] for key in zip(nodes.tolist(), lanes.tolist(), strict=True)]
+
+
+def of_frame(columns: Any) -> dict[str, Any]:
+    """Return the columns of a mapping or data frame, checked for their names and lengths."""
+    names = list(columns.keys() if isinstance(columns, Mapping) else _names(columns))
+    given = {str(name): _column(columns, name) for name in names}
+    for name in ("process", "kind", "invoked", "completed"):
+        if name not in given:
+            raise HistoryError("columns", names, "the columns process, kind, invoked, completed", f"no column {name}")
+    if unknown := sorted(given.keys() - {*COLUMNS, *MORE, "value", "latency"}):
+        text = f"is ignored: a history has the columns {', '.join(COLUMNS)}"
+        warnings.warn(f"the column {unknown[0]} {text}", stacklevel=3)
+    length = len(given["process"])
+    kinds = given["kind"].tolist() if isinstance(given["kind"], np.ndarray) else given["kind"]
+    if "value" in given:
+        given = {**tables.told(kinds, given["value"]), **given}
+    full: dict[str, Any] = {
+        "process": given["process"],
+        "kind": kinds,
+        "key": given.get("key"),
+        "argument": given.get("argument"),
+        "result": given.get("result"),
+        "status": tables.statuses(given.get("status"), length),
+        "invoked": given["invoked"],
+        "completed": given["completed"],
+        **{name: given[name] for name in MORE if name in given},
+    }
+    for name, column in full.items():
+        if column is not None and len(column) != length:
+            raise HistoryError(name, len(column), f"as many rows as process has: {length}")
+        if name in ("key", "argument", "result"):
+            full[name] = tables.values(name, column)
+    return full
+
+
+def _names(frame: Any) -> Iterable[Any]:
+    """Return the names of the columns of a data frame."""
+    names: Iterable[Any] | None = getattr(frame, "column_names", None) or getattr(frame, "columns", None)
+    if names is None:
+        raise ParameterTypeError("columns", frame, "a mapping of names to columns, or a data frame")
+    return names
+
+
+def _column(columns: Any, name: Any) -> Any:
+    """Return a column of a mapping or data frame."""
+    try:
+        return tables.array(columns[name])
+    except TypeError:
+        raise ParameterTypeError(f"columns[{name!r}]", columns[name], "an array or a list") from None
+
+
+def of_events(events: Iterable[Any]) -> list[dict[str, Any]]:
+    """Return a row for each call in a list of calls and returns. An event's position is its time."""
+    rows: list[dict[str, Any]] = []
+    of: dict[Any, dict[str, Any]] = {}
+    for place, event in enumerate(events):
+        shape = "('call', id, process, kind, key, argument) or ('return', id, result)"
+        match tuple(event) if isinstance(event, Sequence) else event:
+            case ("call", id_, process, kind, key, argument) if id_ not in of:
+                of[id_] = texts.row((process, kind, key, argument, None, "info", place, None), f"event {place}")
+                rows.append(of[id_])
+            case ("return", id_, result, *status) if id_ in of and len(status) <= 1:
+                row = of.pop(id_)
+                code = tables.status((*status, "ok")[0], f"event {place}")
+                row.update(result=result, status=code, completed=place)
+            case ("call", id_, *_) if id_ in of:
+                raise HistoryError(f"event {place}", event, "an id without a call that waits for its return")
+            case ("return", id_, *_):
+                raise HistoryError(f"event {place}", event, "the id of a call that waits for its return")
+            case _:
+                raise HistoryError(f"event {place}", event, shape)
+    return rows
