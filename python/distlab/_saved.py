@@ -6,16 +6,19 @@ import dataclasses
 import itertools
 import os
 import pickle
+import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from functools import cached_property
+from importlib import import_module
 from pathlib import Path
 from shutil import copymode
 from threading import local
 from typing import Any, Self, TypeVar, cast
 
 from ._core import encode, later_version, load_data, save_data
+from ._moved import stored_module
 from .errors import SaveFileError
 
 __all__ = [
@@ -113,8 +116,11 @@ def savable(cls: _Tuple) -> _Tuple:
 def make_known() -> None:
     """Let saved clusters find the classes of this package that their data may hold.
 
-    The simulator knows a class as soon as it has encoded an instance.
+    The simulator knows a class as soon as it has encoded an instance. It looks for other classes in the modules that
+    are imported, under their stored names.
     """
+    for stored in {*map(stored_module, list(sys.modules))} - {*sys.modules}:
+        import_module(stored)
     kinds = [Savable]
     for kind in kinds:
         kinds += kind.__subclasses__()

@@ -213,7 +213,8 @@ pub fn state_machine(class_: &Bound<'_, PyAny>, state: Option<&[u8]>) -> PyResul
     }
     let known = plain::remember(class)?;
     let py = class.py();
-    py.import(intern!(py, "distlab._set_warnings"))?.call_method1(intern!(py, "look_at"), (class,))?;
+    py.import(intern!(py, "distlab._usercode.set_warnings"))?
+        .call_method1(intern!(py, "look_at"), (class,))?;
     let made = PyMachine::new(class.py(), known.clone(), state);
     made.and_then(|it| it.encode(class.py())).map_err(|cause| {
         let error = wrong();

@@ -94,7 +94,8 @@ impl PyNode {
         let (py, class) = (object.py(), object.get_type());
         py.import(INSPECT)?.call_method1(intern!(py, "validate"), (object,))?;
         plain::remember(&class)?;
-        py.import(intern!(py, "distlab._set_warnings"))?.call_method1(intern!(py, "look_at"), (class,))?;
+        py.import(intern!(py, "distlab._usercode.set_warnings"))?
+            .call_method1(intern!(py, "look_at"), (class,))?;
         Self::of(deepcopy(object)?, has)
     }
 

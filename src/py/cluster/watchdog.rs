@@ -1,4 +1,4 @@
-//! Tracks the running calls of users' handlers, so that a thread in `distlab._watchdog` can stop one that never returns.
+//! Tracks the running calls of users' handlers, so that a thread in `distlab._usercode.watchdog` can stop one that never returns.
 use std::cell::Cell;
 
 use parking_lot::Mutex;
@@ -6,7 +6,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple};
 
-const MODULE: &str = "distlab._watchdog";
+const MODULE: &str = "distlab._usercode.watchdog";
 
 /// A call of a handler that has not returned yet.
 struct Call {

@@ -152,7 +152,8 @@ impl PyView {
             };
             let recorded = seen.view.history().ok_or_else(missing)?;
             let columns = history(py, &seen.scene.names, &recorded, 0)?;
-            let class = py.import(intern!(py, "distlab.judging.history"))?.getattr(intern!(py, "History"))?;
+            let class =
+                py.import(intern!(py, "distlab.checkers.history"))?.getattr(intern!(py, "History"))?;
             class.call_method1("_of", (columns,))
         })
     }

@@ -143,7 +143,10 @@ fn own_name(key: &str) -> &str {
 }
 
 fn enter(class: &Bound<'_, PyType>, shape: Shape) -> PyResult<Arc<Class>> {
-    let key = format!("{}:{}", class.module()?.to_str()?, class.qualname()?.to_str()?);
+    // The key is saved and is part of fingerprints, so a class of the package keeps it when it moves to another module.
+    let moved = class.py().import("distlab._moved")?;
+    let module: String = moved.call_method1("stored_module", (class.module()?,))?.extract()?;
+    let key = format!("{module}:{}", class.qualname()?.to_str()?);
     let entry = Arc::new(Class { key: key.clone(), object: class.clone().unbind(), shape });
     let mut registry = REGISTRY.lock();
     registry.by_address.insert(class.as_ptr() as usize, entry.clone());

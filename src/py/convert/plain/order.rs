@@ -1,6 +1,6 @@
 //! Sets in an order of their own, in place of those whose order is another one in each process.
 //!
-//! The classes are Python's (`distlab/_sorted_sets.py`). Whatever is decoded has them. What handlers leave behind is looked
+//! The classes are Python's (`_usercode/sorted_sets.py`). Whatever is decoded has them. What handlers leave behind is looked
 //! through after each of them, where plain sets may be new.
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ static KINDS: PyOnceLock<Kinds> = PyOnceLock::new();
 
 fn kinds(py: Python<'_>) -> PyResult<&Kinds> {
     KINDS.get_or_try_init(py, || {
-        let module = py.import("distlab._sorted_sets")?;
+        let module = py.import("distlab._usercode.sorted_sets")?;
         let get = |name: &str| Ok::<_, PyErr>(module.getattr(name)?.cast_into::<PyType>()?.unbind());
         Ok(Kinds { set: get("SortedSet")?, frozen: get("SortedFrozenSet")? })
     })
