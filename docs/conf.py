@@ -18,7 +18,7 @@ author = "the distlab contributors"
 
 extensions = ["myst_nb", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinx_copybutton"]
 root_doc = "README"
-include_patterns = ["*.md", "docs/**", "benches/*.md", "python/distlab/notebooks/*.ipynb"]
+include_patterns = ["*.md", "docs/**", "benches/*.md", "notebooks/*"]
 exclude_patterns = ["target*", "out", "src", "tests", ".*", "**/.*", "docs/templates", "docs/style"]
 templates_path = ["templates"]
 nitpicky = True
@@ -54,7 +54,7 @@ toc_object_entries_show_parents = "hide"
 def add_menu(app: Any, name: str, source: list[str]) -> None:
     """Make the menu of the pages that a table links in its first column."""
     pages = re.findall(r"^\| *\[([^\]]+)\]\(([\w/.-]+)\) *\|", source[0], re.MULTILINE)
-    if pages and name in (root_doc, "docs/notebooks"):
+    if pages and name in (root_doc, "notebooks/README"):
         entries = "\n".join(f"{title} <{path.rsplit('.', 1)[0]}>" for title, path in pages)
         source[0] += f"\n```{{toctree}}\n:hidden:\n\n{entries}\n```\n"
 

@@ -38,7 +38,7 @@ def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[P
     folder = Path(folder)
     folder.mkdir(parents=True, exist_ok=True)
     copied, kept = [], []
-    for source in sorted(Path(__file__).parent.glob("*.ipynb")):
+    for source in sorted(_source_folder().glob("*.ipynb")):
         target = folder / source.name
         if target.exists() and not force and target.read_bytes() != source.read_bytes():
             kept.append(target)
@@ -46,6 +46,14 @@ def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[P
             write_whole(target, source.read_bytes())
             copied.append(target)
     return copied, kept
+
+
+def _source_folder() -> Path:
+    """Return the folder of the notebooks: ``notebooks/`` of a checkout, or this package if a wheel installed it."""
+    here = Path(__file__).resolve().parent
+    root = here.parent.parent.parent
+    is_checkout = here == root / "python" / "distlab" / "notebooks" and (root / "src" / "py").is_dir()
+    return root / "notebooks" if is_checkout else here
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -11,7 +11,12 @@ import distlab as dl
 from support.namespaces import NAMESPACES
 from support.paths import ROOT
 
-PAGES = [ROOT / "README.md", ROOT / "ARCHITECTURE.md", ROOT / "benches" / "README.md", *ROOT.glob("docs/*.md")]
+PAGES = [
+    ROOT / "README.md",
+    ROOT / "ARCHITECTURE.md",
+    *(ROOT / it / "README.md" for it in ("benches", "notebooks")),
+    *ROOT.glob("docs/*.md"),
+]
 
 
 def listed():

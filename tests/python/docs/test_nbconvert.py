@@ -1,16 +1,14 @@
 """What nbconvert makes of a notebook with moving pictures: a page with still ones, since nothing runs there."""
 
-from pathlib import Path
-
 import pytest
 
-from distlab import notebooks
+from support.paths import ROOT
 from support.pictures import launched
 
 nbconvert = pytest.importorskip("nbconvert")
 nbformat = pytest.importorskip("nbformat")
 
-FOLDER = Path(notebooks.__file__).parent
+FOLDER = ROOT / "notebooks"
 
 
 def stored(path):

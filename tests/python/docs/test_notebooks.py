@@ -6,19 +6,19 @@
 import base64
 import io
 import os
+import re
 import time
-from pathlib import Path
 
 import numpy as np
 import pytest
 
-from distlab import notebooks
 from distlab.__main__ import main
+from support.paths import ROOT
 
 nbclient = pytest.importorskip("nbclient")
 nbformat = pytest.importorskip("nbformat")
 
-FOLDER = Path(notebooks.__file__).parent
+FOLDER = ROOT / "notebooks"
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
 SECONDS = 240
 
@@ -72,6 +72,11 @@ def lighten(notebook):
 
 def test_there_are_notebooks():
     assert NOTEBOOKS
+
+
+def test_the_index_lists_every_notebook_with_a_question():
+    index = (FOLDER / "README.md").read_text(encoding="utf-8")
+    assert re.findall(r"^\| \[.+\]\((.+)\) \| .+\? \|$", index, re.MULTILINE) == [path.name for path in NOTEBOOKS]
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)

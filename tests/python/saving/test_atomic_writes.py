@@ -73,7 +73,7 @@ def test_a_full_disk_leaves_the_earlier_file(name, tmp_path):
 
 
 def test_a_full_disk_leaves_a_changed_notebook(tmp_path):
-    mine = tmp_path / min(it.name for it in (PACKAGE / "notebooks").glob("*.ipynb"))
+    mine = tmp_path / min(it.name for it in (ROOT / "notebooks").glob("*.ipynb"))
     mine.write_text("mine")
     with pytest.raises(OSError, match=mine.name), disk_full_at(100):
         notebooks.copy(tmp_path, force=True)
