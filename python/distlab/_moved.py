@@ -112,8 +112,6 @@ def stored_module(module: str) -> str:
     package, _, last = module.removeprefix(_PREFIX).rpartition(".")
     if last in SPLIT.get(package, ()):
         return _PREFIX + package
-    if package == "_usercode":
-        return f"{_PREFIX}_{last}"
     return f"{_PREFIX}judging.{last}" if package == "checkers" else module
 
 

@@ -1,13 +1,16 @@
-"""Modules are found by the names that 3a7d38f had for them."""
+"""Modules, and the names that files store, stay the same for users when code moves."""
 
 import pickle
 import subprocess
 import sys
+from functools import partial
 from importlib import import_module
 
 import pytest
 
 import distlab as dl
+from distlab._core import encode
+from distlab._usercode.digests import identity_of, name_of, saved_name
 
 PUBLIC = {
     "bank": "Bank",
@@ -80,3 +83,49 @@ def test_a_class_knows_its_source():
 
     for it in (dl.Raft, dl.Snapshot, dl.Cluster, dl.explore):
         assert f" {it.__name__}" in "".join(inspect.getsourcelines(it)[0][:2])
+
+
+@pytest.mark.parametrize("name", ["causality", "history", "records", "staleness", "verdict"])
+def test_the_checkers_are_found_in_judging(name):
+    assert import_module(f"distlab.judging.{name}") is import_module(f"distlab.checkers.{name}")
+    assert getattr(dl.judging, name) is getattr(dl.checkers, name)
+
+
+def test_an_unknown_module_is_reported_by_the_name_that_was_imported():
+    with pytest.raises(ModuleNotFoundError, match="'distlab.judging.nothing'"):
+        import_module("distlab.judging.nothing")
+
+
+def test_a_package_resolves_the_names_that_its_init_file_had():
+    from distlab.systems.gfs import MOST_SERVERS, cluster
+
+    assert MOST_SERVERS == cluster.MOST_SERVERS
+    with pytest.raises(AttributeError, match="module 'distlab.systems.gfs' has no attribute 'nothing'"):
+        dl.systems.gfs.nothing  # noqa: B018
+
+
+def test_stored_digests_do_not_change_when_code_moves():
+    """The expected values are those that 7ca00897 wrote into the files of sweeps and clusters."""
+    assert identity_of(partial(dl.Raft, 5)) == "86bed82d58622280"
+    assert identity_of(partial(dl.check, spec=dl.History)) == "1584414de0deb6c7"
+    assert name_of(dl.load) == "distlab.cluster.load"
+    assert saved_name(partial(max, [1, "a"], key=len)) == "builtins:max#a65c8e8 of 304829bb"
+
+
+def test_values_are_encoded_with_the_class_names_that_they_had():
+    """The encoding counts in fingerprints and in the size of messages."""
+    assert b"\x16distlab.clocks:Lamport" in encode(dl.clocks.Lamport(1, "a"))
+    assert b"!distlab.judging.history:Operation" in encode(dl.Operation("a", "read"))
+
+
+def test_a_new_process_loads_a_node_that_holds_values_of_moved_classes(tmp_path):
+    node = """
+import distlab as dl
+class Keeper(dl.Node):
+    def on_start(self, cx):
+        self.kept = [dl.clocks.Lamport(1, "a"), dl.Operation("a", "read", completed=1.0)]
+"""
+    save = "dl.Cluster.of([Keeper()]).run_for(1).save('saved')"
+    load = "dl.clocks; assert [*map(type, dl.load('saved', [Keeper]).node('n0').kept)] == [dl.clocks.Lamport, dl.Operation]"
+    for script in (save, load):
+        subprocess.run([sys.executable, "-c", node + script], cwd=tmp_path, check=True, timeout=100)
