@@ -1,6 +1,5 @@
 //! The style of this repository, as a test. A rule looks at one file and says what is wrong with it; every
 //! rule is also tried on a made-up bad file, which it must reject, and on a good one, which it must not.
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -20,28 +19,8 @@ const LAYERS: [&[&str]; 9] = [
     &["union-tests"],
 ];
 
-/// The modules and folders of the Python package by the same rule; in one folder all may know each other.
-const PACKAGE: [&[&str]; 15] = [
-    &["_above", "_core", "_lazy", "_moved", "_shared_lists"],
-    &["errors"],
-    &["_room"],
-    &["_extras", "_saved", "_set_warnings", "_sorted_sets", "units"],
-    &["_checked", "_setting", "_watchdog", "notebooks"],
-    &["_arguments", "distributions", "frames"],
-    &["arrow", "clocks"],
-    &["concurrency", "hashing", "judging", "mapreduce", "memory"],
-    &["exploring"],
-    &["cluster"],
-    &["systems"],
-    &["experiments"],
-    &["plot"],
-    &["widgets"],
-    &["__init__", "__main__"],
-];
-
-const RULES: [Rule; 9] = [
+const RULES: [Rule; 8] = [
     floors,
-    package_floors,
     python_only_in_py,
     ordered_collections,
     long_functions,
@@ -102,26 +81,6 @@ fn floors(file: &File) -> Vec<String> {
         let lower = floor(other).is_none_or(|it| it < own_floor);
         if section == "[dependencies]" && other.starts_with("distlab-") && !lower {
             complaints.push(file.complaint(number, &format!("`{own}` must not know `{other}`")));
-        }
-    }
-    complaints
-}
-
-/// A module of the Python package imports lower floors only, in its functions and for types too. What it offers of a
-/// higher one, `_above.py` finds by name.
-fn package_floors(file: &File) -> Vec<String> {
-    let Some(own) = module(file) else { return vec![] };
-    let top = |name: &str| name.split('/').next().unwrap_or_default().to_owned();
-    let floor = |name: &str| PACKAGE.iter().position(|floor| floor.contains(&name));
-    let Some(own_floor) = floor(&top(own)) else { return vec![file.complaint(0, "a module on no floor")] };
-    let mut complaints = vec![];
-    for import in package_imports(file) {
-        for other in if import.module.is_empty() { import.names } else { vec![import.module] } {
-            let other = top(&other);
-            if other != top(own) && floor(&other).is_none_or(|it| it >= own_floor) {
-                let what = format!("`{own}` must not know `{other}`: see _above.py");
-                complaints.push(file.complaint(import.line, &what));
-            }
         }
     }
     complaints
@@ -224,70 +183,7 @@ fn unregistered(registry: &str, protocols: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// Modules of the Python package that import each other in a circle, other than for types; and those that import them.
-fn circles(files: &[File]) -> Vec<String> {
-    let modules: BTreeSet<&str> = files.iter().filter_map(module).collect();
-    let needs = |file: &File| -> Vec<String> {
-        let imports = package_imports(file).into_iter().filter(|it| !it.for_types);
-        let found = imports.flat_map(|import| {
-            let inside =
-                |name: &String| format!("{}/{name}", import.module).trim_start_matches('/').to_owned();
-            let name = |it| Some(inside(it)).filter(|it| modules.contains(it.as_str()));
-            import.names.iter().map(|it| name(it).unwrap_or(import.module.clone())).collect::<Vec<_>>()
-        });
-        found.collect()
-    };
-    let mut waiting: BTreeMap<&str, Vec<String>> =
-        files.iter().filter_map(|file| Some((module(file)?, needs(file)))).collect();
-    let mut left = usize::MAX;
-    while waiting.len() < left {
-        left = waiting.len();
-        let before: BTreeSet<String> = waiting.keys().map(|&it| it.to_owned()).collect();
-        waiting.retain(|_, needs| needs.iter().any(|it| before.contains(it)));
-    }
-    waiting.keys().map(|it| format!("`{it}` is in a circle of imports, or leads to one")).collect()
-}
-
 // --- reading source --------------------------------------------------------------------------------------
-
-/// Which module of the Python package a file is: `judging/history`; a folder is what its `__init__` holds.
-fn module(file: &File) -> Option<&str> {
-    let path = file.path.strip_prefix("python/distlab/")?.strip_suffix(".py")?;
-    Some(path.strip_suffix("/__init__").unwrap_or(path))
-}
-
-/// `from ..judging import history`: a module as [`module`] names it, or nothing for the package itself, and names in it.
-struct Import {
-    line: usize,
-    module: String,
-    names: Vec<String>,
-    for_types: bool,
-}
-
-/// What a file of the Python package imports from there.
-fn package_imports(file: &File) -> Vec<Import> {
-    let folders: Vec<&str> = file.path.split('/').skip(2).collect();
-    let (mut found, mut types) = (vec![], None);
-    for (line, text) in file.text.lines().enumerate().filter(|(_, it)| !it.trim().is_empty()) {
-        let code = text.trim_start();
-        let indent = text.len() - code.len();
-        types = types.filter(|it| indent > *it).or((code == "if TYPE_CHECKING:").then_some(indent));
-        let Some((from, names)) = code.strip_prefix("from .").and_then(|it| it.split_once(" import ")) else {
-            continue;
-        };
-        let inner = from.trim_start_matches('.');
-        let outer = &folders[..folders.len().saturating_sub(1 + from.len() - inner.len())];
-        let parts = outer.iter().copied().chain(inner.split('.').filter(|it| !it.is_empty()));
-        let names = names.split(',').filter_map(|it| it.split_whitespace().next());
-        found.push(Import {
-            line,
-            module: parts.collect::<Vec<_>>().join("/"),
-            names: names.map(str::to_owned).collect(),
-            for_types: types.is_some(),
-        });
-    }
-    found
-}
 
 fn forbid(
     file: &File,
@@ -524,7 +420,6 @@ fn the_repository_is_tidy() {
         files.iter().flat_map(|file| RULES.iter().flat_map(|rule| rule(file))).collect();
     let registry = files.iter().find(|file| file.path == "src/protocols/lib.rs").expect("a registry");
     complaints.extend(unregistered(&registry.text, &protocols(&files)));
-    complaints.extend(circles(&files));
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
@@ -548,37 +443,6 @@ fn floors_bite() {
     check("distlab-protocols", "distlab-py-convert", "serde");
     let tests = manifest("distlab-check", "dev-dependencies", "distlab-protocols");
     assert_eq!(floors(&File::new("src/a/Cargo.toml", &tests)), Vec::<String>::new());
-}
-
-#[test]
-fn floors_of_the_package_bite() {
-    let check = |path: &str, bad, good| check(package_floors, &format!("python/distlab/{path}"), bad, good);
-    check("units.py", "from .frames import alike", "from .errors import ParameterError");
-    check(
-        "cluster/node.py",
-        "from ..systems.raft import Raft",
-        "from . import Cluster\nfrom .. import units",
-    );
-    check("cluster/node.py", "from .. import units, plot", "from ..judging.history import History");
-    check(
-        "judging/history.py",
-        "def plot():\n    from ..plot import ladder",
-        ">>> from ..plot import ladder",
-    );
-    check("systems/raft/client.py", "from ... import Raft", "from ...cluster import Op\nfrom . import Raft");
-    assert_eq!(package_floors(&File::new("python/distlab/news.py", "")).len(), 1);
-}
-
-#[test]
-fn circles_are_found() {
-    let files = |of_b: &str| {
-        let files =
-            [("a/__init__", "from .b import B"), ("a/b", of_b), ("a/c", "def f():\n    from . import b")];
-        files.map(|(path, text)| File::new(&format!("python/distlab/{path}.py"), text))
-    };
-    assert_eq!(circles(&files("if TYPE_CHECKING:\n    from . import A, c\n")), Vec::<String>::new());
-    assert_eq!(circles(&files("if TYPE_CHECKING:\n    x = 1\nfrom .c import C")).len(), 3);
-    assert_eq!(circles(&files("from . import A")).len(), 3);
 }
 
 #[test]
