@@ -180,4 +180,4 @@ def test_rust_writes_only_to_drafts_of_memory_traces():
     writing = re.compile(r"File::(create|options)|OpenOptions|\bfs::(write|copy)\b|Sink::(create|in_place)")
     code = {path: path.read_text(encoding="utf-8").split("#[cfg(test)]")[0] for path in SOURCES.rglob("*.rs")}
     found = {path.relative_to(SOURCES).as_posix() for path, text in code.items() if writing.search(text)}
-    assert found == {"machines/memory/reference/stream.rs", "py/tools/memory/reference.rs"}
+    assert found == {"memory/reference/stream.rs", "py/tools/memory/reference.rs"}
