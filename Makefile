@@ -14,7 +14,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 RUST := $(shell find src benches tests -name '*.rs' 2>/dev/null)
-PYTHON_CODE := python tests docs benches .ci/api .ci/licenses .ci/lowest .ci/try-wheel
+PYTHON_CODE := python tests docs benches .ci/api .ci/licenses .ci/versions .ci/try-wheel
 # Declared inside a macro, where cargo fmt does not look.
 PROTOCOLS := $(filter src/protocols/%,$(RUST))
 
@@ -105,7 +105,7 @@ test-python: $(VENV)/built
 
 # Plots, data frames and exports with the lowest versions that pyproject.toml allows.
 test-lowest: $(VENV)/built
-	$(BIN)/python .ci/lowest
+	$(BIN)/python .ci/versions lowest
 
 # What was built for the tests, as a wheel, where there is numpy and nothing else.
 test-wheel: $(VENV)/built

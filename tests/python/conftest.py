@@ -1,6 +1,54 @@
-"""A shell that starts the tests in the background makes them ignore Ctrl-C, which some of them are about."""
+"""Selects the tier of tests, and prepares the processes that run them."""
 
+import os
 import signal
 
+import pytest
+
+from support.tiers import FULL, TIER
+
+LEFT_OUT = pytest.StashKey[int]()
+
+# A shell that starts the tests in the background makes them ignore Ctrl-C, which some of them are about.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+# Each process that imports numpy would start a BLAS thread for each core, and these spin while they wait.
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+
+
+def pytest_configure():
+    if TIER and not FULL:
+        raise pytest.UsageError(f"DISTLAB_TESTS={TIER!r}: expected 'all', or no value for the default tier")
+
+
+def is_named(item):
+    """Whether the command line has the node id of this test, with or without its parameters."""
+    for path, _, name in (it.partition("::") for it in item.config.args):
+        own = item.nodeid.partition("::")[2]
+        if name in (own, own.partition("[")[0]) and (item.config.invocation_params.dir / path).resolve() == item.path:
+            return True
+    return False
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    """Deselects slow tests, unless the full tier, ``-m`` or a node id asks for them."""
+    if FULL or "slow" in config.option.markexpr:
+        return
+    left_out = {it: None for it in items if it.get_closest_marker("slow") and not is_named(it)}
+    items[:] = [it for it in items if it not in left_out]
+    config.hook.pytest_deselected(items=list(left_out))
+    config.stash[LEFT_OUT] = len(left_out)
+    if hasattr(config, "workeroutput"):  # xdist does not report what its workers deselect
+        config.workeroutput["left_out"] = len(left_out)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node):
+    node.config.stash[LEFT_OUT] = getattr(node, "workeroutput", {}).get("left_out", 0)
+
+
+def pytest_terminal_summary(terminalreporter, config):
+    if count := config.stash.get(LEFT_OUT, 0):
+        terminalreporter.write_line(f"slow tests left out: {count}; DISTLAB_TESTS=all runs them, and more seeds")
