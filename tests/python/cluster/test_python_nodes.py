@@ -414,7 +414,7 @@ def spinning(seed=0):
 )
 def test_a_handler_that_never_returns_is_stopped_and_named(run):
     with pytest.raises(
-        dl.LivelockError, match=r"Spins.on_call did not return within 0.05 s.*line \d+ of .*test_own"
+        dl.LivelockError, match=r"Spins.on_call did not return within 0.05 s.*line \d+ of .*test_python_nodes"
     ) as e:
         run()
     assert "node 'a'" in "".join(e.value.__notes__)

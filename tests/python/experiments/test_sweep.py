@@ -1,5 +1,6 @@
 """Sweeps: one row a run, the same wherever it runs, and nothing is lost that was done."""
 
+import importlib.util
 import inspect
 import json
 import os
@@ -8,8 +9,7 @@ import signal
 import subprocess
 import sys
 import textwrap
-from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from hashlib import sha256
 
@@ -17,38 +17,8 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from support import sweeps
+from support import executors, sweeps
 from support.paths import PYTHON_TESTS
-
-
-@contextmanager
-def loky():
-    executor = pytest.importorskip("loky").get_reusable_executor(max_workers=2)
-    yield executor
-    executor.shutdown()
-
-
-@contextmanager
-def dask():
-    distributed = pytest.importorskip("distributed")
-    options = {"host": "127.0.0.1", "dashboard_address": None, "n_workers": 2, "threads_per_worker": 1}
-    with distributed.LocalCluster(**options) as cluster, distributed.Client(cluster) as client:
-        yield client
-
-
-@contextmanager
-def dask_executor():
-    with dask() as client:
-        yield client.get_executor()
-
-
-EXECUTORS = {
-    "processes": lambda: ProcessPoolExecutor(2),
-    "threads": lambda: ThreadPoolExecutor(2),
-    "loky": loky,
-    "dask": dask,
-    "executor of dask": dask_executor,
-}
 
 
 @pytest.fixture(autouse=True)
@@ -58,13 +28,20 @@ def _importable(monkeypatch):
 
 
 @pytest.mark.filterwarnings("ignore")  # theirs
-@pytest.mark.parametrize("name", EXECUTORS)
+@pytest.mark.parametrize("name", [it for it in executors.EXECUTORS if "dask" not in it])
 def test_every_executor_gives_the_same_rows(name):
-    grid = {"nodes": [3, 5]}
-    expected = [sweeps.elected(nodes, seed) for nodes in grid["nodes"] for seed in range(20)]
-    with EXECUTORS[name]() as executor:
-        found = dl.sweep(sweeps.elected, grid, seeds=20, executor=executor)
-    assert found["value"].tolist() == expected and not found.errors
+    executors.assert_same_rows(name)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [it for it in executors.EXECUTORS if "dask" in it])
+def test_dask_gives_the_same_rows(name):
+    """In a child process: importing dask changes how all exceptions are pickled, which later tests would see."""
+    if importlib.util.find_spec("distributed") is None:
+        pytest.skip("dask is not installed")
+    code = f"from support import executors; executors.assert_same_rows({name!r})"
+    ran = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=300, check=False)
+    assert ran.returncode == 0, ran.stderr
 
 
 def test_by_default_it_runs_in_processes():

@@ -90,14 +90,14 @@ def made(kind):
 
 
 EXPORTED = exported()
-RELEASES_ONES = instances()
+RELEASED_ONES = instances()
 
 
 @pytest.mark.parametrize("kind", EXPORTED, ids=EXPORTED.get)
 def test_no_flipped_bit_of_a_pickle_loads(kind):
     if kind in TO_DERIVE_FROM or is_of_a_run(kind):
         return
-    value = RELEASES_ONES.get(kind)
+    value = RELEASED_ONES.get(kind)
     value = made(kind) if value is None else value
     assert value is not None, "nobody has made one: give its documentation an example"
     try:

@@ -127,7 +127,6 @@ def test_a_restored_cluster_keeps_its_own_history():
 
 NODE = """
 import distlab as dl
-from support.pickles import body
 
 class Counter(dl.Node):
     def __init__(self):
