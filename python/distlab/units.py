@@ -7,6 +7,7 @@ that names the parameter and says what is allowed.
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence, Set
 from contextlib import contextmanager
@@ -25,12 +26,32 @@ from .errors import ParameterError, ParameterTypeError
 Duration = float | str | timedelta | np.timedelta64
 """Seconds as a number, text such as ``"150ms"``, or a ``timedelta``, of Python, numpy or pandas."""
 
+Size = int | str
+"""Bytes as an integer, or text such as ``"64kB"`` or ``"1MiB"``."""
+
+Bandwidth = float | str
+"""Bytes per second as a number, or text such as ``"12.5MB/s"``, ``"100Mbit/s"`` or ``"1Gbps"``."""
+
+Rate = float | str
+"""Events per second as a number, or text such as ``"200/s"`` or ``"30/min"``."""
+
 SECOND = 1_000_000_000
 """A second in nanoseconds: what the core counts in."""
 
 _LONGEST = 2**63 - 1
+_FASTEST = 2.0**64 - 2_048  # the largest float that fits into 64 bits
 _SIZES = {"B": 1, "kB": 10**3, "KB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12}
 _SIZES |= {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
+_BANDWIDTHS: dict[str, Fraction | int] = {name + per: it for name, it in _SIZES.items() for per in ("/s", "")}
+_BANDWIDTHS |= {name[:-1] + bits: Fraction(it, 8) for name, it in _SIZES.items() for bits in ("bit/s", "b/s", "bps")}
+_RATES: dict[str, Fraction | int] = {
+    "/us": 10**6,
+    "/ms": 1_000,
+    "/s": 1,
+    "/min": Fraction(1, 60),
+    "/h": Fraction(1, 3_600),
+}
+_QUANTITY = re.compile(r"(\d{1,40}(?:\.\d{0,40})?|\.\d{1,40})\s*([A-Za-z/]+)")
 
 T = TypeVar("T")
 
@@ -116,23 +137,56 @@ def probability(value: Any, parameter: str) -> float:
     return real(value, parameter, "a number from 0 to 1", most=1.0)
 
 
-def size(value: Any, parameter: str, *, least: int = 1) -> int:
-    """Return a size in bytes, given as a number of at least ``least`` or as text such as ``"500MB"``."""
-    allowed = f'a number of bytes from {least} on, or text such as "500MB" or "2MiB"'
+# -- sizes and rates ----------------------------------------------------------------------------------------
+
+
+def size(value: Any, parameter: str, *, least: int = 1, most: int = _LONGEST) -> int:
+    """Return a size in bytes, given as a number or as text. A fraction of a byte in text is rounded down."""
+    bounds = f"from {least} on" if most == _LONGEST else f"from {least} to {most:,}"
+    allowed = f'a number of bytes {bounds}, or text such as "500MB" or "2MiB"'
     if isinstance(value, str):
-        digits = value.strip().rstrip("BKMGTik").strip()
-        unit = _SIZES.get(value.strip()[len(digits) :].strip())
-        if unit is None or not digits.replace(".", "", 1).isdecimal() or len(digits) > 40:
-            raise ParameterError(parameter, value, allowed)
-        found = int(Fraction(digits) * unit)
+        found = int(_quantity(value, parameter, allowed, _SIZES))
     elif isinstance(value, bool) or not isinstance(value, Real):
         raise ParameterTypeError(parameter, value, allowed)
     else:
         given: Any = value
-        found = int(given) if abs(given) <= _LONGEST and given == int(given) else -1  # NaN is above all bounds, too
-    if not least <= found <= _LONGEST:
+        found = int(given) if abs(given) <= most and given == int(given) else -1  # NaN is above all bounds, too
+    if not least <= found <= most:
         raise ParameterError(parameter, value, allowed)
     return found
+
+
+def bandwidth(value: Any, parameter: str, *, least: float = 1.0, most: float = _FASTEST) -> float:
+    """Return bytes per second, given as a number or as text. A size such as ``"6MB"`` means that much per second."""
+    bounds = f"{least:g} or more" if least else "above 0"
+    allowed = f'a finite number of bytes per second, {bounds}, or text such as "12.5MB/s", "100Mbit/s" or "1Gbps"'
+    found = _per_second(value, parameter, allowed, _BANDWIDTHS)
+    if not least <= found <= most:
+        raise ParameterError(parameter, value, allowed)
+    return found
+
+
+def rate(value: Any, parameter: str) -> float:
+    """Return events per second, given as a number or as text."""
+    allowed = 'a finite number per second, above 0, or text such as "200/s" or "30/min"'
+    return _per_second(value, parameter, allowed, _RATES)
+
+
+def _per_second(value: Any, parameter: str, allowed: str, factors: Mapping[str, Fraction | int]) -> float:
+    """Return a finite float above 0, given as a number or as text with one of these units."""
+    if not isinstance(value, str):
+        return number(value, parameter, allowed)
+    if not (found := float(_quantity(value, parameter, allowed, factors))):
+        raise ParameterError(parameter, value, allowed)
+    return found
+
+
+def _quantity(value: str, parameter: str, allowed: str, factors: Mapping[str, Fraction | int]) -> Fraction:
+    """Return the exact value of a decimal number that is followed by one of these units."""
+    found = _QUANTITY.fullmatch(value.strip())
+    if found is None or found[2] not in factors:
+        raise ParameterError(parameter, value, allowed)
+    return Fraction(found[1]) * factors[found[2]]
 
 
 # -- flags, words, names ------------------------------------------------------------------------------------
