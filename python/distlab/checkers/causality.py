@@ -28,7 +28,7 @@ BUDGET_BYTES = 512 << 20
 _NONE = 0xFFFFFFFF
 
 
-def causality(trace: Trace, *, memory_bytes: int = BUDGET_BYTES) -> Causality:
+def causality(trace: Trace, *, memory_bytes: units.Size = BUDGET_BYTES) -> Causality:
     """Compute the happens-before order of the events in a trace.
 
     An event is a row of the trace that belongs to a node: a message sent or delivered, a timer, a call, a reply, a
@@ -40,7 +40,7 @@ def causality(trace: Trace, *, memory_bytes: int = BUDGET_BYTES) -> Causality:
     ----------
     trace : Trace
         Recorded at level ``"full"``: without messages, only the order within each node is known.
-    memory_bytes : int
+    memory_bytes : int or str
         The most bytes that vector clocks may take (default: 512 MiB); those that do not fit are recomputed when needed.
 
     Returns
@@ -72,7 +72,7 @@ def causality(trace: Trace, *, memory_bytes: int = BUDGET_BYTES) -> Causality:
         raise ParameterTypeError("trace", trace, "a Trace: cluster.trace")
     if trace.gap is not None:
         warnings.warn(f"events of different nodes seem concurrent: {trace.gap}", stacklevel=3)
-    return Causality(trace, units.count(memory_bytes, "memory_bytes", least=0))
+    return Causality(trace, units.size(memory_bytes, "memory_bytes", least=0))
 
 
 @dataclass(frozen=True)

@@ -119,7 +119,10 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             raise ParameterTypeError("nodes", nodes, "a mapping of names to nodes")
         if not nodes:
             raise ParameterError("nodes", nodes, "at least one node")
-        self._begin(as_data(seed, network, disk, service, trace, manual, limits), nodes)
+        settings = as_data(seed, network, disk, service, trace, manual, limits)
+        if self._counts_kinds:
+            settings["network"]["count_kinds"] = True
+        self._begin(settings, nodes)
         if isinstance(service, Mapping):
             self._serve(service)
         if check_invariants is not False:

@@ -6,6 +6,7 @@ from typing import Self
 
 from .. import units
 from .._core import Content
+from ..units import Size
 
 __all__ = ["Content", "Generated", "Zeros"]
 
@@ -29,7 +30,7 @@ class Generated(Content):
     (64000000, True, False)
     """
 
-    def __new__(cls, size: int | str, seed: int = 0) -> Self:
+    def __new__(cls, size: Size, seed: int = 0) -> Self:
         return super().__new__(
             cls, Content.generated(units.size(size, "size", least=0), units.count(seed, "seed", least=0))
         )
@@ -50,5 +51,5 @@ class Zeros(Content):
     True
     """
 
-    def __new__(cls, size: int | str) -> Self:
+    def __new__(cls, size: Size) -> Self:
         return super().__new__(cls, Content.zeros(units.size(size, "size", least=0)))

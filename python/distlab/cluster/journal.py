@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import wraps
@@ -10,6 +9,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self, TypeVar, cast
 
 from .. import units
+from .._aliases import with_new_names
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
 from . import watching
 from .plan import Plan, brief, from_core
@@ -122,12 +122,8 @@ class Journal:
     _is_between: bool = False  # whether it may stand in the middle of an instant
 
     def __new__(cls, *arguments: Any, **options: Any) -> Self:
-        if "nodes" in options and cls.__module__.startswith("distlab"):
-            own = [name for name in inspect.signature(cls).parameters if name != "options"]
-            if "nodes" not in own:
-                raise TypeError(f"{cls.__name__}() has no argument 'nodes'; its own are {', '.join(own[:4])}, ...")
         self = super().__new__(cls)
-        self._made, self._deeds = (arguments, options), []
+        self._made, self._deeds = (arguments, with_new_names(cls, options)), []
         watching.made(self)
         return self
 
@@ -258,12 +254,15 @@ class Diary(NamedTuple):
             lines.insert(0, refusal(problem))
         return "\n".join(lines)
 
-    def again(self, events: int) -> Cluster:
+    def again(self, events: int, *, count_kinds: bool = False) -> Cluster:
         """Return a new cluster that has repeated the run up to ``events`` events; later calls are planned."""
         if self.made is None or self.left_out:
             raise ValueError("it was read from a file, or too much was done to it")
         arguments, options = self.made
-        cluster = self.kind(*arguments, **options)
+        cluster = self.kind.__new__(self.kind, *arguments, **options)
+        if count_kinds:
+            cluster._counts_kinds = True  # the constructor reads it
+        self.kind.__init__(cluster, *arguments, **options)
         if self.tolerance is not None:
             cluster.tolerance = self.tolerance
 

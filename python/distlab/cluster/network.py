@@ -25,7 +25,7 @@ from ..distributions import (
     plain_numbers,
 )
 from ..errors import ParameterError
-from ..units import Duration
+from ..units import Bandwidth, Duration
 
 __all__ = [
     "Constant",
@@ -44,11 +44,6 @@ __all__ = [
 ]
 
 
-def _rate(value: float, parameter: str) -> int:
-    """Bytes a second."""
-    return int(units.number(value, parameter, "bytes a second, 1 or more, or None", least=1))
-
-
 @dataclass(frozen=True)
 class Network(Setting):
     """The network: how long messages take, and how many are lost. Each pair of nodes has a link in each direction.
@@ -59,8 +54,9 @@ class Network(Setting):
         The time from sending to arrival; by default 0.5 to 1.5 ms.
     loss, duplicate : float
         The probability that a message is lost, or arrives twice.
-    bandwidth : float, optional
-        Bytes per second of each link; a message takes up its serialized size, and later ones queue. None: no limit.
+    bandwidth : float or str, optional
+        Bytes per second of each link, or text such as ``"12.5MB/s"`` or ``"1Gbps"``. A message takes up its serialized
+        size, and later ones queue. None: no limit.
     fifo : bool
         Whether the messages of a link arrive in the order in which they were sent.
     places : sequence of int, optional
@@ -69,12 +65,12 @@ class Network(Setting):
         The time from each place to each other, added to the latency.
     count_bytes : bool
         Whether ``metrics["bytes"]`` counts bytes even if no bandwidth is set.
-    interface : float, optional
+    interface : float or str, optional
         Bytes per second into each node, and the same out of it, shared by all its links. None: no limit.
-    backbone : float, optional
+    backbone : float or str, optional
         Bytes per second that all messages share; with ``places``, only those between different places. None: no limit.
     count_kinds : bool
-        Whether ``metrics["kinds"]`` counts messages by kind.
+        Whether ``metrics["kinds"]`` counts messages by kind, so that :meth:`Cluster.message_counts` needs no trace.
 
     Examples
     --------
@@ -97,13 +93,13 @@ class Network(Setting):
     latency: Any = ("0.5ms", "1.5ms")
     loss: float = 0.0
     duplicate: float = 0.0
-    bandwidth: float | None = None
+    bandwidth: Bandwidth | None = None
     fifo: bool = False
     places: Sequence[int] | None = None
     between: Sequence[Sequence[Duration]] | None = None
     count_bytes: bool = False
-    interface: float | None = None
-    backbone: float | None = None
+    interface: Bandwidth | None = None
+    backbone: Bandwidth | None = None
     count_kinds: bool = False
 
     def to_data(self) -> dict[str, Any]:
@@ -119,7 +115,7 @@ class Network(Setting):
             data["count_kinds"] = True
         for name in ("bandwidth", "interface", "backbone"):
             if (rate := getattr(self, name)) is not None:
-                data[name] = _rate(rate, f"network.{name}")
+                data[name] = int(units.bandwidth(rate, f"network.{name}"))
         for name in ("places", "between"):
             if getattr(self, name) is not None:
                 units.listed(getattr(self, name), f"network.{name}", "a list, one item for each place")
@@ -143,7 +139,7 @@ class Disk(Setting):
     fsync : bool
         Whether messages wait for earlier writes. If False, a write still becomes durable after the time of a sync, and
         a crash before that loses it.
-    speed : float, optional
+    speed : float or str, optional
         Bytes per second that it reads or writes, for protocols that use ``cx.work``; syncs queue with that work.
         None: no limit.
 
@@ -156,11 +152,11 @@ class Disk(Setting):
 
     sync: Any = 0.0
     fsync: bool = True
-    speed: float | None = None
+    speed: Bandwidth | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the settings as data for the simulator."""
         data = {"sync": distribution(self.sync, "disk.sync"), "fsync": units.flag(self.fsync, "disk.fsync")}
         if self.speed is not None:
-            data["speed"] = _rate(self.speed, "disk.speed")
+            data["speed"] = int(units.bandwidth(self.speed, "disk.speed"))
         return data

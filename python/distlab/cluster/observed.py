@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Self, cast
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 from .. import units
 from .._core import World
@@ -28,6 +29,10 @@ class Observed(Journal):
     _world: World
     _asked_before: int
     tolerance: Tolerance
+    _counts_kinds: bool = False  # whether messages are counted by kind whatever the network says
+    # The kinds that message_counts() shows, or None for all. A tuple also sets their order.
+    _request_kinds: ClassVar[Collection[str] | None] = None
+    _counts_from_trace: ClassVar[bool] = False  # whether clearing a full trace also resets message_counts()
 
     @property
     def seed(self) -> int:
@@ -168,6 +173,54 @@ class Observed(Journal):
     def metrics(self) -> dict[str, Any]:
         """Counters by name: events; messages sent, delivered and lost; bytes; timers; writes; notes by label."""
         return self._world.metrics()
+
+    def message_counts(self, *, all_kinds: bool = False) -> dict[str, int]:
+        """Count the messages that nodes have sent to each other, by kind.
+
+        Parameters
+        ----------
+        all_kinds : bool
+            Whether to also count background messages, such as heartbeats and view changes. ``PrimaryBackup``,
+            ``Chain``, ``ActiveReplication``, ``Pbft``, ``Dynamo``, ``Gfs`` and ``MapReduce`` otherwise count only the
+            messages of client requests. All other clusters always count every kind.
+
+        Notes
+        -----
+        Those systems and ``Swim`` count while they run, and so does any cluster with ``Network(count_kinds=True)`` or
+        ``trace="full"``. Otherwise each call repeats the run to count, as :meth:`again` does. That takes as long as the
+        run, and is not possible for a cluster that was loaded from a file.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pair = dl.PrimaryBackup(3)
+        >>> _ = pair.run_until(pair.client("ann").put("x", 1))
+        >>> pair.message_counts()
+        {'request': 1, 'forward': 2, 'ack': 2, 'answer': 1}
+        """
+        shown = None if units.flag(all_kinds, "all_kinds") else self._request_kinds
+        counts = self._sent_by_kind()
+        order = shown if isinstance(shown, tuple) else counts
+        return {kind: counts[kind] for kind in order if kind in counts and (shown is None or kind in shown)}
+
+    def _sent_by_kind(self) -> Mapping[str, int]:
+        """Count all messages: from the counters or the trace if one of them is complete, else in a repeated run."""
+        if self._counts_from_trace and (trace := self.trace).level == "full" and not trace.dropped:
+            return self._traced_kinds()
+        metrics = self._world.metrics()
+        if sum(metrics["kinds"].values()) == metrics["sent"]:
+            return dict(metrics["kinds"])
+        if sum((traced := self._traced_kinds()).values()) >= metrics["sent"]:
+            return traced
+        try:
+            return dict(cast("Cluster", self)._repeated({}, count_kinds=True).metrics["kinds"])
+        except ParameterError as error:
+            problem = "messages were not counted by kind, and the run cannot be repeated: use Network(count_kinds=True)"
+            raise ParameterError("network.count_kinds", False, "True", problem) from error
+
+    def _traced_kinds(self) -> Mapping[str, int]:
+        """Count the messages in the trace."""
+        return Counter(row["label"] for row in self.trace.rows("send"))
 
     @property
     def trace(self) -> Trace:

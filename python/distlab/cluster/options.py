@@ -85,7 +85,7 @@ def spell_out(facade: Any) -> None:
     base = next(it for it in facade.__mro__[1:] if "__init__" in vars(it))
     added = hand_on(facade.__init__, base.__init__)
     if added and facade.__doc__ and base.__doc__:
-        facade.__doc__ = _documented(inspect.cleandoc(facade.__doc__), inspect.cleandoc(base.__doc__), added)
+        facade.__doc__ = documented(inspect.cleandoc(facade.__doc__), entries(inspect.cleandoc(base.__doc__)), added)
 
 
 def hand_on(function: Any, target: Callable[..., Any]) -> list[str]:
@@ -101,15 +101,15 @@ def hand_on(function: Any, target: Callable[..., Any]) -> list[str]:
     return [it.name for it in added]
 
 
-def _documented(doc: str, base: str, added: Iterable[str]) -> str:
-    """A docstring that says in the place of ``**options`` what another one says of each."""
-    own, known = _entries(doc), _entries(base)
+def documented(doc: str, known: Mapping[str, str], added: Iterable[str]) -> str:
+    """Return a docstring in which the known entries of the added parameters replace the entry ``**options``."""
+    own = entries(doc)
     texts = dict.fromkeys(known[it] for it in added if it in known and it not in own)
     return doc.replace(own["**options"], "\n".join(texts)) if "**options" in own else doc
 
 
-def _entries(doc: str) -> dict[str, str]:
-    """What a docstring says of each parameter."""
+def entries(doc: str) -> dict[str, str]:
+    """Return the entry of each parameter in a docstring."""
     text = doc.partition("Parameters\n----------\n")[2]
     found: dict[str, str] = {}
     for entry in re.split(r"\n(?=\S)", re.split(r"\n\n(?=\S)", text)[0]):

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
 from numbers import Integral
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Unpack, cast
 
-from .. import units
 from .._core import World
 from ..errors import ParameterError
-from ..units import Duration
 from .inspection import takes_calls
-from .journal import Journal, journaled
-from .workload import Keys, Load, Workload
+from .journal import Journal
+from .workload import Load
+from .workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
+
+if TYPE_CHECKING:
+    from .base import Cluster
 
 __all__ = ["OwnNodes"]
 
@@ -23,48 +24,24 @@ VALUES_APART = 10_000_000
 """Distance between the first values that two workloads write."""
 
 
-def _overridable(method: Callable[..., Load]) -> Callable[..., Load]:
-    """Hide a signature from type checkers: each built-in system overrides the method with parameters of its own."""
-    return method
-
-
 class OwnNodes(Journal):
     """Gives nodes written in Python the workloads and roles that built-in systems define for themselves."""
 
     _world: World
 
-    if TYPE_CHECKING:
+    @workload_method()
+    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
+        """Start a workload. On nodes written in Python, its requests arrive at their ``on_call``.
 
-        def load(self, workload: Workload) -> Load: ...
-
-    @_overridable
-    @journaled
-    def workload(
-        self,
-        clients: int | Sequence[str] | None = None,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        keys: Keys | int | None = None,
-        reads: float = 0.5,
-        mix: str | Mapping[str, float] | None = None,
-        width: int | tuple[int, int] = 1,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-    ) -> Load:
-        """Start a workload on nodes written in Python. Its requests arrive at their ``on_call``.
+        Every system that takes requests has these parameters. One without clients raises a ``ParameterError``.
 
         Parameters
         ----------
         clients : int or list of str, optional
             The nodes to call; by default all that define ``on_call``, and for a number the first so many of them. In a
             closed loop each has one request in flight.
-        rate, arrivals, think, keys, reads, mix, width, until, limit
+        **options
             As for :class:`distlab.Workload`.
-        start : duration, optional
-            The time of the first request; now by default.
 
         Examples
         --------
@@ -78,19 +55,14 @@ class OwnNodes(Journal):
         >>> load.counts()
         {'ok': 50, 'fail': 0, 'info': 0}
         """
-        names = self._callable_nodes()
-        if clients is not None and (not isinstance(clients, Integral) or isinstance(clients, bool)):
-            names = units.names(clients, "clients")
-        elif not names:
+        cluster, nodes = cast("Cluster", self), self._callable_nodes()
+        if not nodes and cluster._protocol:
+            problem = f"{type(self).__name__} has no clients and takes no workload: its nodes run by themselves"
+            raise ParameterError("clients", clients, "a system that takes requests", problem)
+        if not nodes and (clients is None or isinstance(clients, Integral)):
             raise ParameterError("clients", clients, "nodes with on_call: this cluster has none, and takes no workload")
-        elif clients is not None:
-            if units.count(clients, "clients") > len(names) and rate is None:
-                allowed = f"at most {len(names)}, one for each node with on_call; set rate= for more requests in flight"
-                raise ParameterError("clients", clients, allowed)
-            names = names[: int(clients)]
-        begin = units.seconds(self._world.now) if start is None else start
-        first = self._unused_value()
-        return self.load(Workload(names, rate, arrivals, think, keys, reads, mix, begin, until, limit, first, width))
+        names = calling_nodes(cluster, clients, nodes, options)
+        return cluster.load(workload_of(cluster, names, options, first_value=self._unused_value()))
 
     def _callable_nodes(self) -> list[str]:
         return [name for name, node in self._world.python_nodes().items() if takes_calls(node)]

@@ -17,6 +17,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Any
 
+from .._aliases import with_new_names
 from ..exploring._definitions import Definitions
 from .inspection import attributes_of
 from .patches import patches_of_class, patches_of_module
@@ -96,7 +97,8 @@ class Source(Definitions):
         if isinstance(value, timedelta):
             return f"{self.use(timedelta)}({value.days}, {value.seconds}, {value.microseconds})"
         if is_dataclass(value) and not isinstance(value, type) and type(value).__module__.startswith("distlab"):
-            return f"{self.use(type(value))}({self.arguments((), _changed_fields(value))})"
+            options = with_new_names(type(value), _changed_fields(value))
+            return f"{self.use(type(value))}({self.arguments((), options)})"
         return self._object(value) if _is_plain_object(value) else super().code(value)
 
     def _object(self, value: Any) -> str:

@@ -19,7 +19,7 @@ from ..checkers.history import History
 from ..checkers.records import Latency
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
-from ..units import Duration
+from ..units import Duration, Rate
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -209,9 +209,9 @@ class Workload(Setting):
     ----------
     clients : sequence of str
         The nodes that send the requests.
-    rate : float, optional
-        Operations per second of all clients together, sent whether or not earlier ones are answered (an open loop).
-        None: each client waits for an answer before it sends its next request (a closed loop).
+    rate : float or str, optional
+        Operations per second of all clients together, such as ``200`` or ``"200/s"``, sent whether or not earlier ones
+        are answered (an open loop). None: each client waits for an answer before its next request (a closed loop).
     arrivals : {"poisson", "fixed"}
         In an open loop: whether requests come as a Poisson process or at equal intervals.
     think : Distribution, duration, or pair of durations
@@ -232,7 +232,7 @@ class Workload(Setting):
         transaction, for clients that support them: it reads all, writes all, or reads and then writes all; a transfer
         moves 1 from the first key to the second.
     start, until : duration, optional
-        The time of the first request, and the time from which on no more are sent.
+        The time of the first request, and the time from which on no more are sent; by default at once, and never.
     limit : int, optional
         The most operations; unlimited by default.
     commands : sequence
@@ -241,7 +241,7 @@ class Workload(Setting):
     """
 
     clients: Sequence[str]
-    rate: float | None = None
+    rate: Rate | None = None
     arrivals: str = "poisson"
     think: Any = 0.0
     keys: Keys | int | None = None
@@ -288,8 +288,7 @@ class Workload(Setting):
         think = distribution(self.think, "think")
         if self.rate is None:
             return {"closed": {"think": think}}
-        rate = units.number(self.rate, "rate", "operations a second, a finite number above 0, or None")
-        return {self.arrivals: {"rate": rate}}
+        return {self.arrivals: {"rate": units.rate(self.rate, "rate")}}
 
     def _keys(self) -> Keys:
         if isinstance(self.keys, Keys):
@@ -312,11 +311,11 @@ class Workload(Setting):
         return _weights(self.mix, KINDS)
 
 
-def pause(think: Any, rate: float | None, limit: int | None) -> Any:
-    """Return how long clients think that ask what takes no time: not at all only where something else ends the load."""
-    if think is not None:
-        return think
-    return "1ms" if rate is None and limit is None else 0.0
+def think_time(options: Mapping[str, Any]) -> Any:
+    """Return the think time for requests that take no time: by default 1 ms, if nothing else lets the clock advance."""
+    if options["think"] is not None:
+        return options["think"]
+    return "1ms" if options["rate"] is None and options["limit"] is None else 0.0
 
 
 class Load:

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
+from .._aliases import aliases
 from .._core import nanoseconds
 from .._expect import FLAG, INTEGER, expect
 from .._room import fits
@@ -19,11 +20,12 @@ from ..units import Duration
 __all__ = ["election_times"]
 
 
+@aliases(servers="nodes")
 def election_times(
     timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
     count: int = 1_000,
     *,
-    servers: int = 5,
+    nodes: int = 5,
     latency: object = "1ms",
     sync: object = Exponential("3ms"),
     heartbeat: Duration | None = None,
@@ -44,7 +46,7 @@ def election_times(
         The range of election timeouts.
     count : int
         The number of trials.
-    servers : int
+    nodes : int
         The number of servers, including the leader that crashes.
     latency : Distribution, duration, or pair of durations
         How long a message takes, one way.
@@ -72,21 +74,22 @@ def election_times(
     >>> bool(0.1 < np.median(times) < 0.3)
     True
     """
-    expect(INTEGER, count=count, servers=servers, seed=seed)
+    expect(INTEGER, count=count, nodes=nodes, seed=seed)
     expect(FLAG, unequal_logs=unequal_logs)
     fits(200 * units.count(count, "count"), "count", count)
-    begun = _Begun.of(timeout, servers, latency, sync, heartbeat, unequal_logs, units.seed(seed))
+    begun = _Begun.of(timeout, nodes, latency, sync, heartbeat, unequal_logs, units.seed(seed))
     first = seed * count
     took = begun.trials([it % 2**64 for it in range(first, first + count)], deadline)
     crashed_after = np.random.Generator(np.random.PCG64(seed)).random(count) * begun.beat_ns
     return begun.without_a_leader(took, crashed_after)
 
 
+@aliases(servers="nodes")
 def _of_seeds(
     seeds: Sequence[int],
     timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
     *,
-    servers: int = 5,
+    nodes: int = 5,
     latency: object = "1ms",
     sync: object = Exponential("3ms"),
     heartbeat: Duration | None = None,
@@ -94,7 +97,7 @@ def _of_seeds(
     deadline: Duration = "1000s",
 ) -> NDArray[np.float64]:
     """The same for a sweep: a trial for each seed, which decides when the leader crashes, too."""
-    begun = _Begun.of(timeout, servers, latency, sync, heartbeat, unequal_logs)
+    begun = _Begun.of(timeout, nodes, latency, sync, heartbeat, unequal_logs)
     return begun.without_a_leader(begun.trials(seeds, deadline), _shares(seeds) * begun.beat_ns)
 
 
@@ -120,24 +123,24 @@ class _Begun(NamedTuple):
     def of(
         cls,
         timeout: Duration | tuple[Duration, Duration],
-        servers: int,
+        nodes: int,
         latency: object,
         sync: object,
         heartbeat: Duration | None,
         unequal_logs: bool,
         seed: int = 0,
     ) -> Self:
-        units.count(servers, "servers", least=2)
+        units.count(nodes, "nodes", least=2)
         units.flag(unequal_logs, "unequal_logs")
         shortest = units.span(timeout, "timeout")["min"]
         beat = shortest // 2 if heartbeat is None else units.positive(heartbeat, "heartbeat")
         network, disk = Network(latency=latency), Disk(sync=sync)
         options: dict[str, Any] = {"election_timeout": timeout, "heartbeat": units.seconds(beat), "trace": "off"}
-        raft = Raft(servers, seed=seed, network=network, disk=disk, **options)
+        raft = Raft(nodes, seed=seed, network=network, disk=disk, **options)
         leader, *followers = raft.nodes
         messages = []
         for i, follower in enumerate(followers):
-            length = servers - i if unequal_logs else servers
+            length = nodes - i if unequal_logs else nodes
             raft.set_state(follower, term=1, voted_for=leader, leader=leader, log=[1] * length)
             heard: dict[str, Any] = {"term": 1, "prev_log_index": length, "prev_log_term": 1}
             heard |= {"entries": [], "leader_commit": 0, "round": 0}

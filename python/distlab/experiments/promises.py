@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import distlab
 
 from .. import units
+from .._aliases import with_defaults
 from .._core import nanoseconds
 from .._expect import FLAG, INTEGER, expect
 from .._lazy import homes
@@ -172,7 +173,9 @@ def _tried(system: type[Cluster], limit: Limit, runs: int, healed: int) -> tuple
 
 def _make(system: Any, weaker: bool, seed: int) -> Cluster:
     limit = system._limit or Limit()
-    cluster: Cluster = system(seed=seed, **{**limit.options, **(limit.weaker if weaker else {})})
+    cluster: Cluster = system(
+        seed=seed, **with_defaults(system, {**limit.options, **(limit.weaker if weaker else {})}, {})
+    )
     return cluster
 
 

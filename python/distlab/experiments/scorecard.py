@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from .. import units
+from .._aliases import with_defaults
 from .._core import nanoseconds
 from .._expect import FLAG, INTEGER, LIST, NONE, expect
 from .._saved import Savable, savable
@@ -162,7 +163,8 @@ def _make(
 ) -> Cluster:
     """Return a cluster in the scenario that exposes a mutant, with or without the mutant."""
     looked = _provocation(protocol, mutant)
-    cluster = protocol(seed=seed, **{**looked.options, **options, "mutant": mutant if broken else None})
+    given = with_defaults(protocol, looked.options, options)
+    cluster = protocol(seed=seed, **{**given, "mutant": mutant if broken else None})
     looked.prepare(cluster)
     return cluster
 

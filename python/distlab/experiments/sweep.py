@@ -15,6 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
+from .._aliases import with_new_names
 from .._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
 from .._room import collected, fits
 from ..checkers.records import table
@@ -54,9 +55,9 @@ class Sweep(Columns):
     Examples
     --------
     >>> import distlab as dl, pandas as pd
-    >>> found = dl.sweep(dl.election_times, {"servers": [3, 5]}, seeds=100)
-    >>> list(found), found["value"].dtype.name, pd.DataFrame(found).groupby("servers").size().to_dict()
-    (['servers', 'seed', 'value', 'error'], 'float64', {3: 100, 5: 100})
+    >>> found = dl.sweep(dl.election_times, {"nodes": [3, 5]}, seeds=100)
+    >>> list(found), found["value"].dtype.name, pd.DataFrame(found).groupby("nodes").size().to_dict()
+    (['nodes', 'seed', 'value', 'error'], 'float64', {3: 100, 5: 100})
     """
 
     def __init__(
@@ -264,7 +265,9 @@ def _takes(experiment: Experiment, point: Mapping[str, Any]) -> None:
     batch = getattr(experiment, "of_seeds", None)
     try:
         found = inspect.signature(experiment if batch is None else batch)
-        found.bind(**point, **{"seed" if batch is None else "seeds": 0})
+        found.bind(
+            **with_new_names(experiment if batch is None else batch, point), **{"seed" if batch is None else "seeds": 0}
+        )
     except ValueError:  # something built in, which does not tell
         return
     except TypeError as error:

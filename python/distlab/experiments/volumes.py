@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
+from .._aliases import aliases
 from .._core import nanoseconds, volumes_throughput, volumes_unavailable
 from .._expect import INTEGER, LIST, NONE, TEXT, expect
 from .._room import fits
@@ -23,8 +24,9 @@ PLACEMENTS = ("ring", "random", "random_sequential")
 MOST_SERVERS, MOST_VOLUMES = 10_000, 10_000_000
 
 
+@aliases(servers="nodes")
 def unavailability_times(
-    servers: int = 24,
+    nodes: int = 24,
     replicas: int = 3,
     count: int = 200,
     *,
@@ -44,7 +46,7 @@ def unavailability_times(
 
     Parameters
     ----------
-    servers : int
+    nodes : int
         The number of servers, up to 10,000.
     replicas : int
         The number of copies of each volume.
@@ -81,10 +83,10 @@ def unavailability_times(
     >>> [round(dl.unavailability_times(24, replicas, count=20).mean() / 3_600) for replicas in (1, 2, 3)]
     [1, 13, 173]
     """
-    expect(INTEGER, servers=servers, replicas=replicas, count=count, seed=seed)
+    expect(INTEGER, nodes=nodes, replicas=replicas, count=count, seed=seed)
     expect(TEXT, placement=placement)
     expect(INTEGER, NONE, volumes=volumes)
-    setup = _setup(servers, replicas, volumes, placement, copy, reboot)
+    setup = _setup(nodes, replicas, volumes, placement, copy, reboot)
     first = units.seed(seed) * units.count(count, "count")
     fits(100 * count, "count", count)
     seeds = [it % 2**64 for it in range(first, first + count)]
@@ -112,8 +114,9 @@ class Throughput(NamedTuple):
     incomplete: NDArray[np.uint64]
 
 
+@aliases(servers="nodes", patience="timeout")
 def chain_throughput(
-    servers: int = 24,
+    nodes: int = 24,
     updates: Sequence[float] = (0.0,) * 10 + (1.0,),
     *,
     losses: Sequence[tuple[Duration, int]] = (),
@@ -126,7 +129,7 @@ def chain_throughput(
     update_time: Duration = "50ms",
     forward_time: Duration = "20ms",
     latency: Duration = "1ms",
-    patience: Duration = "3s",
+    timeout: Duration = "3s",
     detect: Duration = "10s",
     reboot: Duration = "10min",
     copy: Duration = "24000s",
@@ -140,7 +143,7 @@ def chain_throughput(
 
     Parameters
     ----------
-    servers : int
+    nodes : int
         The number of servers, up to 10,000.
     updates : sequence of float
         For each client, the share of updates among its requests; the others are queries.
@@ -157,7 +160,7 @@ def chain_throughput(
         at a time.
     latency : duration
         How long a message takes. Requests pass through a dispatcher.
-    patience : duration
+    timeout : duration
         How long a client waits for an answer before it asks something else.
     detect : duration
         How long it takes until a lost server is removed from its chains.
@@ -180,10 +183,10 @@ def chain_throughput(
     >>> bool(found.updates[1] < found.updates[0] < found.updates[2])  # some chains are shorter until all is copied
     True
     """
-    expect(INTEGER, servers=servers, volumes=volumes, replicas=replicas, seed=seed)
+    expect(INTEGER, nodes=nodes, volumes=volumes, replicas=replicas, seed=seed)
     expect(LIST, updates=updates, losses=losses)
     expect(TEXT, placement=placement)
-    setup = _setup(servers, replicas, volumes, placement, copy, reboot)
+    setup = _setup(nodes, replicas, volumes, placement, copy, reboot)
     shares = [
         units.probability(it, "updates") for it in units.listed(updates, "updates", "a list of shares, one a client")
     ]
@@ -198,9 +201,9 @@ def chain_throughput(
         "update": nanoseconds(update_time, "update_time"),
         "forward": nanoseconds(forward_time, "forward_time"),
         "latency": units.positive(latency, "latency"),
-        "patience": units.positive(patience, "patience"),
+        "patience": units.positive(timeout, "timeout"),
         "detect": nanoseconds(detect, "detect"),
-        "losses": [_loss(it, servers) for it in units.listed(losses, "losses", "a list of (time, server)")],
+        "losses": [_loss(it, nodes) for it in units.listed(losses, "losses", "a list of (time, server)")],
         "until": until_ns,
         "every": every_ns,
     }
@@ -220,7 +223,7 @@ def _setup(
     servers: int, replicas: int, volumes: int | None, placement: str, copy: Duration, reboot: Duration
 ) -> dict[str, Any]:
     """How volumes are kept, as data for the native module."""
-    units.count(servers, "servers", most=MOST_SERVERS)
+    units.count(servers, "nodes", most=MOST_SERVERS)
     units.count(replicas, "replicas", most=servers)
     most = MOST_VOLUMES // replicas
     total = 100 * servers if volumes is None else units.count(volumes, "volumes", most=most)

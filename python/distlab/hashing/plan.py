@@ -10,18 +10,18 @@ from typing import Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core
+from .. import _core, units
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..frames import Columns
-from ..units import choice, flag, real
+from ..units import Bandwidth, Size, choice, flag, real
 from ._keys import Keys, column, kept
-from ._servers import names_of, number, whole
+from ._servers import names_of, whole
 from .ring import HashRing
 
 __all__ = ["MovementPlan", "movement_plan"]
 
-Rate = float | Mapping[str, float]
+_Limit = Bandwidth | Mapping[str, Bandwidth]
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -135,14 +135,14 @@ class MovementPlan(Savable):
 def movement_plan(
     before: HashRing,
     after: HashRing,
-    bytes: int | None = None,  # noqa: A002 (what is counted)
+    bytes: Size | None = None,  # noqa: A002 (what is counted)
     keys: Keys | None = None,
     sizes: Any = None,
     copies: int = 1,
     racks: bool = True,
     lost: str | Iterable[str] = (),
-    send: Rate = 100e6,
-    receive: Rate | None = None,
+    send: _Limit = 100e6,
+    receive: _Limit | None = None,
     order: Literal["endangered", "largest", "ring"] = "endangered",
 ) -> MovementPlan:
     """Plan which data to copy between servers when a ring changes.
@@ -155,7 +155,7 @@ def movement_plan(
     ----------
     before, after : HashRing
         The rings before and after the change, with the same bits and hash. Servers are the same if their names are.
-    bytes : int, optional
+    bytes : int or str, optional
         The total size of the data in bytes, spread evenly over the ring; 2^30 by default.
     keys, sizes : array or iterable, optional
         Instead of ``bytes``: the keys, and the size of each in bytes; 1 by default, so that sizes count keys.
@@ -165,8 +165,8 @@ def movement_plan(
         Whether to place the copies in different racks where possible (on rings with racks).
     lost : str or iterable of str
         Servers that have crashed, and so cannot send.
-    send, receive : float or mapping of str to float
-        The limit for each server, in bytes per second; ``receive`` equals ``send`` by default.
+    send, receive : float, str, or mapping of str to these
+        The limit for each server, in bytes per second or such as ``"1Gbps"``; ``receive`` equals ``send`` by default.
     order : {"endangered", "largest", "ring"}
         Which copies start first: those of data with the fewest remaining copies (and of these the largest), the
         largest, or in order of position.
@@ -206,7 +206,7 @@ def movement_plan(
         copies=whole(copies, "copies", 1, min(len(before), len(after))),
         racks_apart=flag(racks, "racks"),
         lost=gone,
-        bytes=whole(2**30 if bytes is None else bytes, "bytes", 0, 2**63),
+        bytes=units.size(2**30 if bytes is None else bytes, "bytes", least=0, most=2**63),
         **_content(keys, sizes),
     )
     nodes = found["nodes"]
@@ -251,13 +251,17 @@ def _content(keys: Keys | None, sizes: Any) -> dict[str, Any]:
     return {"keys": taken, "sizes": np.ascontiguousarray(given, np.uint64)}
 
 
-def _rates(nodes: list[str], given: Rate, parameter: str) -> list[float]:
+def _speed(given: Bandwidth, parameter: str) -> float:
+    return units.bandwidth(given, parameter, least=0, most=float("inf"))
+
+
+def _rates(nodes: list[str], given: _Limit, parameter: str) -> list[float]:
     if not isinstance(given, Mapping):
-        return [number(given, parameter)] * len(nodes)
+        return [_speed(given, parameter)] * len(nodes)
     for name in given:
         if name not in nodes:
             raise UnknownNode(name, tuple(nodes))
     for name in nodes:
         if name not in given:
             raise ParameterError(parameter, dict(given), f"a rate for every node; {name!r} has none")
-    return [number(given[name], f"{parameter}[{name!r}]") for name in nodes]
+    return [_speed(given[name], f"{parameter}[{name!r}]") for name in nodes]

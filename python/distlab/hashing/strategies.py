@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core
+from .. import _core, units
 from .._room import collected
 from .._saved import Savable, savable
 from ..errors import ParameterError, ParameterTypeError
-from ..units import text
+from ..units import Size, text
 from ._keys import Key, Keys, column
 from ._servers import Nodes, Racks, Weights, equal_servers_of, names_of, whole
 from .measure import Load, load_of
@@ -154,8 +154,8 @@ def dynamo_metadata(
     *,
     tokens: int | None = None,
     partitions: int | None = None,
-    token_bytes: int | None = None,
-    node_bytes: int = 2,
+    token_bytes: Size | None = None,
+    node_bytes: Size = 2,
 ) -> tuple[int, int]:
     """Return the size of the metadata that every node stores: entries and bytes.
 
@@ -173,9 +173,9 @@ def dynamo_metadata(
     partitions : int
         The total number of partitions, Q in the paper, at least one for each node; for strategy 3. (Strategy 2 does not
         store it.)
-    token_bytes : int, optional
+    token_bytes : int or str, optional
         The size of a position in bytes, for strategies 1 and 2; by default 16, that of an MD5 hash.
-    node_bytes : int
+    node_bytes : int or str
         The size of the number of a node in bytes.
 
     Raises
@@ -194,7 +194,7 @@ def dynamo_metadata(
     for name, value in needless.items():
         if value is not None:
             raise ParameterError(name, value, f"nothing with strategy {strategy}")
-    each = whole(node_bytes, "node_bytes", 0, 2**20)
+    each = units.size(node_bytes, "node_bytes", least=0, most=2**20)
     if strategy == 3:
         if partitions is None:
             raise ParameterError("partitions", None, "a number with strategy 3")
@@ -203,7 +203,9 @@ def dynamo_metadata(
     if tokens is None:
         raise ParameterError("tokens", None, f"a number with strategy {strategy}")
     total = nodes * whole(tokens, "tokens", 1, 2**26)
-    return total, total * (each + (16 if token_bytes is None else whole(token_bytes, "token_bytes", 0, 2**20)))
+    return total, total * (
+        each + (16 if token_bytes is None else units.size(token_bytes, "token_bytes", least=0, most=2**20))
+    )
 
 
 @dataclass(frozen=True, eq=False, repr=False)

@@ -13,7 +13,7 @@ __all__ = ["OSDI04", "OSDI04_GREP", "OSDI04_SORT", "Hardware"]
 
 
 class Hardware(Savable, Mapping[str, Any]):
-    """The options of a cluster: ``dl.MapReduce(**hardware)``.
+    """The options of a cluster: ``dl.MapReduce(**hardware)``. The built-in ones store ``nodes`` as ``"machines"``.
 
     Examples
     --------
@@ -37,11 +37,12 @@ class Hardware(Savable, Mapping[str, Any]):
     def scaled(self, share: float) -> Hardware:
         """Return a smaller or larger cluster of the same machines, with as much of the network for each of them."""
         factor = units.number(share, "share", "a number above 0")
-        machines = round(self._options["machines"] * factor)
+        count = "nodes" if "nodes" in self._options else "machines"
+        machines = round(self._options[count] * factor)
         if machines < 1:
             raise ParameterError("share", share, "a share with at least one machine")
-        backbone = round(units.size(self._options["backbone"], "backbone") * factor)
-        return Hardware({**self._options, "machines": machines, "backbone": backbone})
+        backbone = round(units.bandwidth(self._options["backbone"], "backbone") * factor)
+        return Hardware({**self._options, count: machines, "backbone": backbone})
 
     def __repr__(self) -> str:
         return f"Hardware({self._options})"

@@ -12,11 +12,12 @@ from typing import Any, NamedTuple, Self, TypeVar
 import numpy as np
 
 from .. import units
+from .._aliases import aliases
 from .._core import Content, nanoseconds
 from .._saved import Savable
 from .._usercode.digests import saved_name
 from ..errors import ParameterError, ParameterTypeError
-from ..units import Duration
+from ..units import Duration, Size
 from .builtin import built_in
 from .inputs import FORMATS, MOST_TASKS, File, Split, check_input_size, given_pairs, splits_of
 from .keys import Pair, copied, order
@@ -125,7 +126,7 @@ class Job(Savable):
     backups : bool or float
         Whether the last 3 % of the tasks are started a second time, on another machine, while they run; or another
         share than that, in thousandths: 1 for all of them.
-    attempts : int
+    tries : int
         How many attempts of a task may fail, if its functions are not deterministic, before the exception that they
         raise is yours. The cluster runs the failed ones, too.
     deterministic : bool
@@ -145,6 +146,7 @@ class Job(Savable):
 
     model: Model | None = None
 
+    @aliases(attempts="tries")
     def __init__(
         self,
         map: Callable[[Any, Any], Any] | str,  # noqa: A002
@@ -157,7 +159,7 @@ class Job(Savable):
         sort_values: bool = False,
         skip_bad_records: bool = False,
         backups: bool | float = True,
-        attempts: int = 4,
+        tries: int = 4,
         deterministic: bool = True,
     ) -> None:
         by_name = map if isinstance(map, str) else None
@@ -168,7 +170,7 @@ class Job(Savable):
             _but_defaults(
                 *(("combine", combine, None), ("partition", partition, None), ("reduces", reduces, 1)),
                 *(("format", format, None), ("sort_values", sort_values, False), ("backups", backups, True)),
-                *(("skip_bad_records", skip_bad_records, False), ("attempts", attempts, 4)),
+                *(("skip_bad_records", skip_bad_records, False), ("tries", tries, 4)),
                 ("deterministic", deterministic, True),
             ),
         )
@@ -198,7 +200,7 @@ class Job(Savable):
         self.backups = round(1_000 * share)
         if share and not self.backups:
             raise ParameterError("backups", backups, "0, or a share of 0.001 or more")
-        self.attempts = units.count(attempts, "attempts", most=10_000)
+        self.attempts = units.count(tries, "tries", most=10_000)
         self.deterministic = units.flag(deterministic, "deterministic")
         self._saved = {
             "functions": [None if not callable(it) else saved_name(it) for it in own],
@@ -216,12 +218,17 @@ class Job(Savable):
         }
         remember(it for it in own if callable(it))
 
+    @property
+    def tries(self) -> int:
+        """How many attempts of a task may fail."""
+        return self.attempts
+
     @classmethod
     def modelled(
         cls,
         maps: int,
         reduces: int,
-        map_input: int | str,
+        map_input: Size,
         map_output: float = 1.0,
         reduce_output: float = 1.0,
         *,
@@ -312,7 +319,7 @@ class Job(Savable):
         data: Any,
         *,
         format: str | None = None,  # noqa: A002
-        chunk_size: int | str = "64MiB",
+        chunk_size: Size = "64MiB",
         executor: Any = None,
     ) -> LocalRun:
         r"""Run the job in this process, without a cluster: for a debugger, and to compare.

@@ -8,6 +8,7 @@ from typing import Any, Literal, Self, TypeAlias
 
 from .._core import Contiguous, Paged
 from ..errors import ParameterError
+from ..units import Size
 from . import _arguments as arguments
 
 __all__ = ["ContiguousMemory", "PagedMemory"]
@@ -77,8 +78,8 @@ class ContiguousMemory(_Memory):
     distlab.AllocationError: cannot allocate 2 for 'C': 2 free, but at most 1 in one piece (2 holes)
     """
 
-    def __init__(self, size: int, fit: Fit = "first") -> None:
-        self._core: Contiguous = Contiguous(_units(size, "size"), _name(fit, "fit"))
+    def __init__(self, size: Size, fit: Fit = "first") -> None:
+        self._core: Contiguous = Contiguous(arguments.size(size, "size"), _name(fit, "fit"))
 
     def _restore(self, state: bytes) -> None:
         self._core = Contiguous.from_state(state)
@@ -93,7 +94,7 @@ class ContiguousMemory(_Memory):
         """How a hole is chosen: ``"first"``, ``"best"``, ``"worst"`` or ``"next"``."""
         return self._core.fit
 
-    def allocate(self, owner: str, size: int) -> int:
+    def allocate(self, owner: str, size: Size) -> int:
         """Allocate ``size`` units for ``owner``. Returns the address of the first.
 
         Raises
@@ -103,7 +104,7 @@ class ContiguousMemory(_Memory):
         ParameterError
             If the owner already has memory, or the size is below 1.
         """
-        return self._core.allocate(_name(owner, "owner"), _units(size, "size"))
+        return self._core.allocate(_name(owner, "owner"), arguments.size(size, "size"))
 
     def free(self, owner: str) -> None:
         """Free the memory of ``owner``.
@@ -214,8 +215,8 @@ class PagedMemory(_Memory):
     548
     """
 
-    def __init__(self, size: int, page_size: int) -> None:
-        self._core: Paged = Paged(_units(size, "size"), _units(page_size, "page_size"))
+    def __init__(self, size: Size, page_size: Size) -> None:
+        self._core: Paged = Paged(arguments.size(size, "size"), arguments.size(page_size, "page_size"))
 
     def _restore(self, state: bytes) -> None:
         self._core = Paged.from_state(state)
@@ -230,7 +231,7 @@ class PagedMemory(_Memory):
         """The size of a page."""
         return self._core.page_size
 
-    def allocate(self, owner: str, size: int) -> list[int]:
+    def allocate(self, owner: str, size: Size) -> list[int]:
         """Allocate frames for ``size`` units: the lowest free ones. Returns their numbers.
 
         Raises
@@ -240,7 +241,7 @@ class PagedMemory(_Memory):
         ParameterError
             If the owner already has frames, or the size is below 1.
         """
-        return self._core.allocate(_name(owner, "owner"), _units(size, "size"))
+        return self._core.allocate(_name(owner, "owner"), arguments.size(size, "size"))
 
     def free(self, owner: str) -> None:
         """Free the frames of ``owner``.
@@ -286,10 +287,6 @@ def _empty(units: int) -> list[str | None]:
     if units > 1_000_000:
         raise ParameterError("size", units, "at most 1,000,000 units for a layout")
     return [None] * units
-
-
-def _units(value: Any, name: str) -> int:
-    return arguments.whole(value, name, "a whole number of units, from 1 to 2^63 - 1", least=1, most=2**63 - 1)
 
 
 def _name(value: Any, parameter: str) -> str:

@@ -20,6 +20,7 @@ from numpy.typing import NDArray
 from .. import _core
 from .._room import fits
 from ..errors import ParameterError
+from ..units import Size
 from . import _arguments as arguments
 
 __all__ = ["matrix", "mixed_loop", "pointer_chase", "sequential", "strided", "uniform", "working_set", "zipf"]
@@ -53,18 +54,18 @@ def sequential(count: int, *, pages: int | None = None, start: int = 0) -> _Refs
     return _core.generate_steps(many, first, 1, period)
 
 
-def strided(count: int, *, stride: int, start: int = 0, span: int | None = None) -> _Refs:
+def strided(count: int, *, stride: Size, start: int = 0, span: Size | None = None) -> _Refs:
     """Addresses ``start``, ``start + stride``, ``start + 2 * stride`` and so on.
 
     Parameters
     ----------
     count : int
         How many references to generate.
-    stride : int
+    stride : int or str
         The distance from one address to the next, in bytes (or pages); may be negative.
     start : int
         The first address.
-    span : int, optional
+    span : int or str, optional
         Start again before the distance from ``start`` reaches this, which need not be a multiple of the stride. None:
         never.
 
@@ -75,12 +76,12 @@ def strided(count: int, *, stride: int, start: int = 0, span: int | None = None)
     [0, 64, 128, 0, 64]
     """
     many, first = _count(count), arguments.address(start, "start")
-    step = _integer(stride, "stride")
+    step = arguments.size(stride, "stride", least=0) if isinstance(stride, str) else _integer(stride, "stride")
     if not -(2**63) <= step < 2**63:
         raise ParameterError("stride", stride, "a whole number of 64 bits")
     period = max(many, 1)
     if span is not None:
-        period = min(-(-_positive(span, "span") // max(abs(step), 1)), period)
+        period = min(-(-arguments.size(span, "span", most=2**64 - 1) // max(abs(step), 1)), period)
     last = first + step * (min(period, max(many, 1)) - 1)
     if not 0 <= last < 2**64:
         raise ParameterError("stride", stride, "one with which all addresses are from 0 to 2^64 - 1")
@@ -180,7 +181,7 @@ def matrix(
     columns: int,
     *,
     order: Literal["row", "column"] = "row",
-    element_size: int = 8,
+    element_size: Size = 8,
     base: int = 0,
     passes: int = 1,
 ) -> _Refs:
@@ -192,7 +193,7 @@ def matrix(
     order : {"row", "column"}
         Whether to access the matrix row by row, as it is stored, or column by column, where each step skips a whole
         row.
-    element_size : int
+    element_size : int or str
         The size of an element in bytes.
     base : int
         The address of the first element.
@@ -208,11 +209,11 @@ def matrix(
     arguments.choice(order, "order", ("row", "column"))
     height, width = _positive(rows, "rows"), _positive(columns, "columns")
     many = _count(height * width * _positive(passes, "passes"), "rows * columns * passes")
-    size = _positive(element_size, "element_size")
+    size = arguments.size(element_size, "element_size", most=2**64 - 1)
     return _core.generate_matrix(many, height, width, size, arguments.address(base, "base"), order == "column")
 
 
-def pointer_chase(count: int, *, nodes: int, node_size: int = 64, base: int = 0, seed: int = 0) -> _Refs:
+def pointer_chase(count: int, *, nodes: int, node_size: Size = 64, base: int = 0, seed: int = 0) -> _Refs:
     """The nodes of a circular linked list that lies in memory in random order: unpredictable until the second round.
 
     Parameters
@@ -221,7 +222,7 @@ def pointer_chase(count: int, *, nodes: int, node_size: int = 64, base: int = 0,
         How many references to generate.
     nodes : int
         How many nodes the list has, at most 2^26. All orders are equally likely (Sattolo 1986).
-    node_size : int
+    node_size : int or str
         The distance between neighbouring nodes in memory, in bytes.
     base : int
         The lowest address of a node, where the list begins.
@@ -234,7 +235,7 @@ def pointer_chase(count: int, *, nodes: int, node_size: int = 64, base: int = 0,
     >>> sorted(refs[:4].tolist()), refs[:4].tolist() == refs[4:].tolist()
     ([0, 64, 128, 192], True)
     """
-    size = _positive(node_size, "node_size")
+    size = arguments.size(node_size, "node_size", most=2**64 - 1)
     return _core.generate_chase(
         _count(count), _positive(nodes, "nodes"), size, arguments.address(base, "base"), arguments.seed(seed)
     )

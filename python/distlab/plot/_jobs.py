@@ -48,7 +48,7 @@ def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) ->
     Examples
     --------
     >>> import distlab as dl
-    >>> mr = dl.MapReduce(machines=3, seed=1).install({"/a": "x y x", "/b": "y"})
+    >>> mr = dl.MapReduce(nodes=3, seed=1).install({"/a": "x y x", "/b": "y"})
     >>> job = mr.submit(dl.Job("word_count"), "/*", "/counts")
     >>> ax = mr.run_until(job) and dl.plot.job_tasks(job)
     >>> ax.get_xlabel()
@@ -146,7 +146,7 @@ def job_rates(
     Examples
     --------
     >>> import distlab as dl
-    >>> mr = dl.MapReduce(machines=10, disk_speed="50MB", seed=1)
+    >>> mr = dl.MapReduce(nodes=10, disk_speed="50MB/s", seed=1)
     >>> job = mr.submit(dl.Job.modelled(maps=40, reduces=10, map_input="64MB"))
     >>> mr.run_until(job, timeout="1h")
     True

@@ -47,7 +47,7 @@ def speed_up(
     Examples
     --------
     >>> import distlab as dl
-    >>> found = dl.dsm.speed_up("sum", machines=[1, 2], sizes={"count": 1_000, "thousand": "1s"})
+    >>> found = dl.dsm.speed_up("sum", nodes=[1, 2], sizes={"count": 1_000, "thousand": "1s"})
     >>> dl.plot.speed_up(found).get_ylabel()
     'times as fast as on one machine'
     """

@@ -67,10 +67,10 @@ def sweep(
     Examples
     --------
     >>> import distlab as dl
-    >>> grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "servers": [3, 5]}
+    >>> grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "nodes": [3, 5]}
     >>> found = dl.sweep(dl.election_times, grid, seeds=100)
-    >>> ax = found.plot(x="servers", by="timeout")
-    >>> ax = found.plot(x="timeout", y="servers")
+    >>> ax = found.plot(x="nodes", by="timeout")
+    >>> ax = found.plot(x="timeout", y="nodes")
     """
     from ..experiments import Sweep  # only this plot needs the experiments
 

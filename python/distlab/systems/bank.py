@@ -3,18 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Unpack
+from typing import Unpack
 
 from .. import units
+from .._aliases import aliases
 from .._core import nanoseconds
-from .._expect import INTEGER, NONE, NUMBER, TEXT, expect
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
 from ..cluster.provocation import Limit
 from ..cluster.snapshot import Snapshot
 from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
-from ..cluster.workload import Load, Workload, pause
+from ..cluster.workload import Load, think_time
+from ..cluster.workload_options import (
+    KEY_OPTIONS,
+    Clients,
+    WorkloadOptions,
+    calling_nodes,
+    workload_method,
+    workload_of,
+)
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .sizes import MOST_CLIENTS, limited_names
@@ -34,8 +42,8 @@ class Bank(Cluster):
 
     Parameters
     ----------
-    accounts : int or list of str
-        How many (``n0, n1, ...``; at most 100,000), or their names.
+    nodes : int or list of str
+        How many accounts (``n0, n1, ...``; at most 100,000), or their names.
     balance : int or mapping of str to int
         The initial balance of each account.
     every : duration
@@ -55,18 +63,19 @@ class Bank(Cluster):
     """
 
     _protocol = "bank"
-    _limit = Limit(("lossy",), options={"accounts": 3, "balance": 100}, check=lambda bank: _count(bank, 300))
+    _limit = Limit(("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _count(bank, 300))
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 
+    @aliases(accounts="nodes")
     def __init__(
         self,
-        accounts: int | Sequence[str] = 3,
+        nodes: int | Sequence[str] = 3,
         *,
         balance: int | Mapping[str, int] = 100,
         every: Duration = "1ms",
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = limited_names(accounts, "accounts", most=MOST_CLIENTS)
+        names = limited_names(nodes, "nodes", most=MOST_CLIENTS)
         if isinstance(balance, Mapping):
             if set(balance) != set(names):
                 raise ParameterError("balance", dict(balance), f"an amount for each of {names}")
@@ -79,8 +88,8 @@ class Bank(Cluster):
         if options.get("network") is None:
             options["network"] = Network(fifo=True)
         others = {"peers": names} if len(names) <= _LISTED else {"accounts": len(names)}
-        nodes = {name: {"bank": {"balance": balances[name], "every": wait, **others}} for name in names}
-        super().__init__(nodes, **options)
+        accounts = {name: {"bank": {"balance": balances[name], "every": wait, **others}} for name in names}
+        super().__init__(accounts, **options)
 
     @property
     def _spec(self) -> str:
@@ -115,25 +124,19 @@ class Bank(Cluster):
         call = {"bank": {"transfer": {"to": self._known(dst), "amount": amount}}}
         return self.call(self._known(src), call)
 
-    def workload(
-        self,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = None,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-    ) -> Load:
-        """Start a workload: all accounts transfer 1 at a time to random accounts, or 0 if they are empty.
+    @workload_method(unused=KEY_OPTIONS, think=None)
+    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
+        """Start a workload: accounts transfer 1 at a time to random accounts, or 0 if they are empty.
 
         Parameters
         ----------
-        rate, arrivals, think, until, limit
-            As for :class:`distlab.Workload`. A transfer takes no time, so without ``rate`` and ``limit``, ``think`` is
-            1 ms by default.
-        start : duration, optional
-            The time of the first request; now by default.
+        clients : int or list of str, optional
+            The accounts that transfer: their names, or for a number the first so many; all by default.
+        think : Distribution, duration, or pair of durations, optional
+            In a closed loop: how long a client waits before each request. Some requests take no time, so the default is
+            1 ms, or 0 with ``limit``.
+        **options
+            As for :class:`distlab.Workload`.
 
         Examples
         --------
@@ -143,12 +146,8 @@ class Bank(Cluster):
         >>> bank.run().total, load.counts()["ok"]
         (300, 50)
         """
-        expect(NUMBER, NONE, rate=rate)
-        expect(TEXT, arrivals=arrivals)
-        expect(INTEGER, NONE, limit=limit)
-        names, begin = self.nodes, self.now if start is None else start
-        wait, keys = pause(think, rate, limit), 10 * len(names)
-        return self.load(Workload(names, rate, arrivals, wait, keys, start=begin, until=until, limit=limit))
+        names = calling_nodes(self, clients, self.nodes, options)
+        return self.load(workload_of(self, names, options, think=think_time(options), keys=10 * len(self.nodes)))
 
     def _check_results(self) -> None:
         """Check that all money that was sent has arrived or is in flight. No model applies to the history."""

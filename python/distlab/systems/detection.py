@@ -35,7 +35,7 @@ class Quality(Columns):
     Examples
     --------
     >>> import distlab as dl
-    >>> beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", every="1s"), network=dl.Network(latency="10ms"))
+    >>> beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", heartbeat="1s"), network=dl.Network(latency="10ms"))
     >>> quality = beats.at("10.25s").crash("n0").at("20s").pause("n1").at("25s").resume("n1").run(until="60s").quality()
     >>> quality
     <Quality: detection after 3.26 s, 2 mistakes of 1.25 s on average, right 97.5 % of the time, ...>
@@ -127,7 +127,7 @@ class DetectingCluster(Cluster):
         Examples
         --------
         >>> import distlab as dl
-        >>> beats = dl.Heartbeats(5, every="1s", detector=dl.Phi(8), seed=1)
+        >>> beats = dl.Heartbeats(5, heartbeat="1s", detector=dl.Phi(8), seed=1)
         >>> beats.at("10.25s").crash("n0").run(until="60s").quality()
         <Quality: detection after 1.31 s, 0 mistakes, right 99.6 % of the time, 3.4 messages/s per node>
         """

@@ -9,6 +9,7 @@ from statistics import fmean, pstdev
 from typing import Any, Literal, Protocol
 
 from .. import units
+from .._aliases import aliases, with_new_names
 from .._core import nanoseconds
 from .._setting import Setting
 from ..errors import ParameterError, ParameterTypeError
@@ -49,21 +50,40 @@ class Told(Setting):
         return {"told": {"after": nanoseconds(self.after, "detector.after")}}
 
 
-@dataclass(frozen=True)
-class Timeout(Setting):
+class _HeartbeatDetector(Setting):
+    """The base of detectors that need heartbeats. Their parameter ``heartbeat`` is saved as the field ``every``."""
+
+    every: Duration | None
+
+    @property
+    def heartbeat(self) -> Duration | None:
+        """The time between heartbeats, if it was given."""
+        return self.every
+
+    def _set_fields(self, **values: Any) -> None:
+        vars(self).update(values)
+        self.__post_init__()
+
+    def __repr__(self) -> str:
+        shown = with_new_names(type(self), vars(self))
+        return f"{type(self).__qualname__}({', '.join(f'{name}={it!r}' for name, it in shown.items())})"
+
+
+@dataclass(frozen=True, init=False, repr=False)
+class Timeout(_HeartbeatDetector):
     """A failure detector that suspects a node after a time without heartbeats, even if it is only slow or cut off.
 
     Parameters
     ----------
     timeout : duration
         How long a node may be silent before it is suspected.
-    every : duration, optional
+    heartbeat : duration, optional
         The time between heartbeats; by default a quarter of the timeout.
 
     Raises
     ------
     ParameterError
-        If either is 0, or the timeout is below ``every``.
+        If either is 0, or the timeout is below ``heartbeat``.
 
     Examples
     --------
@@ -75,17 +95,21 @@ class Timeout(Setting):
     timeout: Duration = "100ms"
     every: Duration | None = None
 
+    @aliases(every="heartbeat")
+    def __init__(self, timeout: Duration = timeout, heartbeat: Duration | None = every) -> None:
+        self._set_fields(timeout=timeout, every=heartbeat)
+
     def to_data(self) -> dict[str, Any]:
         timeout = units.positive(self.timeout, "detector.timeout")
-        every = max(timeout // 4, 1) if self.every is None else units.positive(self.every, "detector.every")
+        every = max(timeout // 4, 1) if self.every is None else units.positive(self.every, "detector.heartbeat")
         if timeout < every:
-            allowed = f"no shorter than every ({units.seconds(every):g} s)"
+            allowed = f"no shorter than heartbeat ({units.seconds(every):g} s)"
             raise ParameterError("detector.timeout", self.timeout, allowed)
         return {"timeout": {"every": every, "timeout": timeout}}
 
 
-@dataclass(frozen=True)
-class Phi(Setting):
+@dataclass(frozen=True, init=False, repr=False)
+class Phi(_HeartbeatDetector):
     """The phi accrual failure detector: it suspects a node after a silence that is unlikely, given earlier heartbeats.
 
     After a silence, phi is -log10 of the probability that the next heartbeat takes even longer: at phi 8, one in a
@@ -99,7 +123,7 @@ class Phi(Setting):
     ----------
     threshold : float
         The value of phi at which a node is suspected: above 0, at most 300.
-    every : duration, optional
+    heartbeat : duration, optional
         The time between heartbeats; by default that of the system that uses the detector, or 1 s.
     window : int
         How many intervals count: the latest ones.
@@ -138,6 +162,18 @@ class Phi(Setting):
     least: Duration = "100ms"
     pause: Duration = 0.0
     model: Literal["normal", "exponential"] = "normal"
+
+    @aliases(every="heartbeat")
+    def __init__(
+        self,
+        threshold: float = threshold,
+        heartbeat: Duration | None = every,
+        window: int = window,
+        least: Duration = least,
+        pause: Duration = pause,
+        model: Literal["normal", "exponential"] = model,
+    ) -> None:
+        self._set_fields(threshold=threshold, every=heartbeat, window=window, least=least, pause=pause, model=model)
 
     def _threshold(self) -> float:
         allowed = "a number above 0, at most 300"
@@ -195,7 +231,7 @@ class Phi(Setting):
         means = 1.0 if normal else threshold * math.log(10)
         return {
             "phi": {
-                "every": units.positive("1s" if self.every is None else self.every, "detector.every"),
+                "every": units.positive("1s" if self.every is None else self.every, "detector.heartbeat"),
                 "means": round(means * 1e9),
                 "deviations": round(self.deviations * 1e9) if normal else 0,
                 "least": units.positive(self.least, "detector.least"),
@@ -229,13 +265,13 @@ def detection_ns(detector: Any) -> int:
     return nanoseconds(detector.after if isinstance(detector, Told) else detector.timeout, "detector")
 
 
-def beating(detector: Any, every: Duration | None) -> tuple[dict[str, Any], int]:
+def beating(detector: Any, heartbeat: Duration | None) -> tuple[dict[str, Any], int]:
     """Return a detector as data, and the time between heartbeats in nanoseconds, which both may say."""
     detector_data(detector)
     own = getattr(detector, "every", None)
-    wanted = None if every is None else units.positive(every, "every")
-    if own is not None and wanted not in (None, nanoseconds(own, "detector.every")):
-        raise ParameterError("every", every, f"None, or {own!r} as the detector has it")
+    wanted = None if heartbeat is None else units.positive(heartbeat, "heartbeat")
+    if own is not None and wanted not in (None, nanoseconds(own, "detector.heartbeat")):
+        raise ParameterError("heartbeat", heartbeat, f"None, or {own!r} as the detector has it")
     if isinstance(detector, Told):
         return detector.to_data(), units.SECOND if wanted is None else wanted
     if wanted is not None and own is None:

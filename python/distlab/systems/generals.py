@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Unpack
 
 from .. import units
+from .._aliases import aliases
 from .._saved import savable
 from ..cluster import Cluster
 from ..cluster.options import ClusterOptions, as_data
@@ -89,7 +90,7 @@ class Generals(Cluster):
         an even number and to retreat to the others.
     signed : bool
         Whether messages are signed: the algorithm SM(m), which works with any number of traitors up to ``rounds``.
-    wait : duration
+    timeout : duration
         How long a round lasts: longer than any message takes. A message that is not there by then counts as an order to
         retreat.
     check_invariants : bool or list of str
@@ -129,6 +130,7 @@ class Generals(Cluster):
     _config: dict[str, Any]
     _settings: dict[str, Any]  # of the simulator
 
+    @aliases(wait="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 4,
@@ -138,7 +140,7 @@ class Generals(Cluster):
         traitors: int | Sequence[str] | None = None,
         lie: Literal["any", "flip", "split"] = "any",
         signed: bool = False,
-        wait: Duration = "100ms",
+        timeout: Duration = "100ms",
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
@@ -161,7 +163,7 @@ class Generals(Cluster):
             "traitors": self._traitors,
             "lie": units.choice(lie, "lie", ("any", "flip", "split")),
             "signed": units.flag(signed, "signed"),
-            "wait": units.positive(wait, "wait"),
+            "wait": units.positive(timeout, "timeout"),
             "mutant": mutant,
         }
         super().__init__(self._nodes(self._config, {}), **options)

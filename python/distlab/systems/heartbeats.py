@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import ClassVar, Unpack
 
 from .. import units
+from .._aliases import aliases
 from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan
 from ..cluster.provocation import Limit, Provocation
@@ -31,7 +32,7 @@ class Heartbeats(DetectingCluster):
     ----------
     nodes : int or list of str
         How many nodes (``n0, n1, ...``), or their names; at most 1,400.
-    every : duration, optional
+    heartbeat : duration, optional
         The time between heartbeats; by default that of the detector, or 1 s.
     detector : Told, Timeout or Phi
         How a node decides that another one is down. By default ``Phi(8)``.
@@ -45,7 +46,7 @@ class Heartbeats(DetectingCluster):
     Raises
     ------
     ParameterError
-        If ``every`` is 0, or longer than the detector's timeout, ...
+        If ``heartbeat`` is 0, or longer than the detector's timeout, ...
 
     Notes
     -----
@@ -60,7 +61,7 @@ class Heartbeats(DetectingCluster):
 
     >>> import distlab as dl
     >>> delay = dl.Network(latency="10ms")
-    >>> beats = dl.Heartbeats(2, every="1s", detector=dl.Timeout("3.5s"), network=delay)
+    >>> beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Timeout("3.5s"), network=delay)
     >>> round(beats.at("10.25s").crash("n0").run(until="60s").quality().detection, 6)
     3.26
     >>> beats.suspected("n1")
@@ -73,7 +74,7 @@ class Heartbeats(DetectingCluster):
     _limit = Limit(
         ("partition",),
         options={"detector": Told("10ms")},
-        weaker={"detector": Timeout("2s", every="1s")},
+        weaker={"detector": Timeout("2s", heartbeat="1s")},
         check=lambda beats: _accurate(beats),
     )
     tolerance = Tolerance(
@@ -86,22 +87,23 @@ class Heartbeats(DetectingCluster):
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         # A node is back before others are told that it was down.
         "ignore_lives": Provocation(
-            {"detector": Told("10ms"), "every": "1ms"},
+            {"detector": Told("10ms"), "heartbeat": "1ms"},
             Plan([(1, {"crash": {"node": "n1"}}), (1.004, {"recover": {"node": "n1"}})]),
             within=(),
         ),
         "count_pauses": Provocation(
-            {"detector": Phi(8), "every": "100ms"},
+            {"detector": Phi(8), "heartbeat": "100ms"},
             Plan([(2, {"pause": {"node": "n1"}}), (5, {"resume": {"node": "n1"}})]),
             within=(),
         ),
     }
 
+    @aliases(every="heartbeat")
     def __init__(
         self,
         nodes: int | Sequence[str] = 5,
         *,
-        every: Duration | None = None,
+        heartbeat: Duration | None = None,
         detector: Detector | None = None,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
@@ -110,7 +112,7 @@ class Heartbeats(DetectingCluster):
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         detector = Phi() if detector is None else detector
-        data, between = beating(detector, every)
+        data, between = beating(detector, heartbeat)
         self._is_told = isinstance(detector, Told)
         config = {"peers": names, "detector": data, "every": between, "mutant": mutant}
         super().__init__(identical(names, {"heartbeats": {"config": config}}), **options)

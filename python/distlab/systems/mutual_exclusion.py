@@ -8,8 +8,8 @@ from typing import Any, ClassVar, Literal, Unpack
 import numpy as np
 
 from .. import units
+from .._aliases import aliases
 from .._core import nanoseconds
-from .._expect import INTEGER, LIST, NONE, NUMBER, TEXT, expect
 from ..clocks import Lamport
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
@@ -17,7 +17,15 @@ from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan
 from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
-from ..cluster.workload import Load, Workload
+from ..cluster.workload import Load
+from ..cluster.workload_options import (
+    KEY_OPTIONS,
+    Clients,
+    WorkloadOptions,
+    calling_nodes,
+    workload_method,
+    workload_of,
+)
 from ..errors import ParameterError
 from ..units import Duration
 from .sizes import limited_names
@@ -161,27 +169,17 @@ class MutualExclusion(Cluster):
         """The nodes inside the critical section: at most one, if the algorithm is correct."""
         return [name for name, phase in self.phases().items() if phase == "inside"]
 
-    def workload(
-        self,
-        nodes: Sequence[str] | None = None,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-    ) -> Load:
+    @aliases(nodes="clients")
+    @workload_method(unused=KEY_OPTIONS)
+    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload: nodes enter again and again, for ``hold`` each time.
 
         Parameters
         ----------
-        nodes : list of str, optional
-            The nodes that enter; all by default.
-        rate, arrivals, think, until, limit
+        clients : int or list of str, optional
+            The nodes that enter: their names, or for a number the first so many; all by default.
+        **options
             As for :class:`distlab.Workload`.
-        start : duration, optional
-            The time of the first request; now by default.
 
         Examples
         --------
@@ -191,14 +189,7 @@ class MutualExclusion(Cluster):
         >>> cluster.run_for("10s").metrics["sent"], load.counts()["ok"]
         (600, 100)
         """
-        expect(LIST, NONE, nodes=nodes)
-        expect(NUMBER, NONE, rate=rate)
-        expect(TEXT, arrivals=arrivals)
-        expect(INTEGER, NONE, limit=limit)
-        names = self.nodes if nodes is None else [self._known(name) for name in nodes]
-        begin = self.now if start is None else start
-        with units.called("nodes", "clients"):
-            return self.load(Workload(names, rate, arrivals, think, start=begin, until=until, limit=limit))
+        return self.load(workload_of(self, calling_nodes(self, clients, self.nodes, options), options))
 
     def entries(self) -> dict[str, Any]:
         """Find in the trace when each node was in the critical section.

@@ -10,7 +10,6 @@ import numpy as np
 
 from .. import units
 from ..cluster import Cluster
-from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
 from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
@@ -99,6 +98,8 @@ class Pbft(StoreCluster):
     """
 
     _protocol = "pbft"
+    _counts_kinds = True
+    _request_kinds = PHASES
     _limit = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
     _roles = ("primary",)
     _kept = ("_client_config", "_servers")
@@ -157,9 +158,6 @@ class Pbft(StoreCluster):
             "mutant": mutant,
         }
         self._servers, self._client_config = list(names), config
-        network = options.get("network") or Network()
-        if isinstance(network, Network):
-            options["network"] = replace(network, count_kinds=True)
         Cluster.__init__(self, {name: {"pbft": {"server": {"config": config}}} for name in names}, **options)
         # A quorum may now need every correct replica, so each lost message can cost a timeout.
         if faces is not None:
@@ -234,25 +232,6 @@ class Pbft(StoreCluster):
         facts = self.status(node)
         machine = contents(state["pbft"]["server"]["state"]["machine"])
         return {"role": facts["role"], "view": facts["view"], "applied": facts["applied"], "machine": machine}
-
-    def message_counts(self, *, all_kinds: bool = False) -> dict[str, int]:
-        """Count the messages sent, by kind: ``request, pre_prepare, prepare, commit, reply``.
-
-        Parameters
-        ----------
-        all_kinds : bool
-            Whether to also count messages about views, checkpoints and missed requests.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> pbft = dl.Pbft(4)
-        >>> _ = pbft.client("ann").put("x", 1), pbft.run(until="100ms")
-        >>> pbft.message_counts()
-        {'request': 1, 'pre_prepare': 3, 'prepare': 9, 'commit': 12, 'reply': 4}
-        """
-        kinds = dict(self._world.metrics()["kinds"])
-        return kinds if units.flag(all_kinds, "all_kinds") else {kind: kinds[kind] for kind in PHASES if kind in kinds}
 
     @property
     def _spec(self) -> str | type | None:

@@ -47,9 +47,9 @@ def limited_names(value: int | Sequence[str], parameter: str, prefix: str = "n",
     return names
 
 
-def client_names(value: int | Sequence[str], entries: int) -> list[str]:
-    """Return the names of clients, each of which has a configuration with this many entries."""
-    return limited_names(value, "clients", "c", min(MOST_CLIENTS, MOST_ENTRIES // entries))
+def client_names(value: int | Sequence[str] | None, entries: int, parameter: str = "clients") -> list[str]:
+    """Return the names of clients (one by default), each of which has a configuration with this many entries."""
+    return limited_names(1 if value is None else value, parameter, "c", min(MOST_CLIENTS, MOST_ENTRIES // entries))
 
 
 def new_clients(names: Sequence[str], servers: Sequence[str], world: World) -> list[str]:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, Unpack
 
 from .. import units
 from .._core import decode, machine_class, state_machine
-from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
-from ..cluster.workload import Commands, Keys, Load, Workload, for_machine
+from ..cluster.workload import Commands, Load, for_machine
+from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..errors import ParameterError, ParameterTypeError
-from ..units import Duration
 from ._limits import MOST_NODES, identical, limited_names
 
 __all__ = ["ClientCluster", "StoreClient", "StoreCluster", "contents", "machine_kind", "machine_spec", "operation"]
@@ -164,21 +163,9 @@ class ClientCluster(Cluster):
         """The state of a client that joins now."""
         return {"config": self._client_config}
 
-    @journaled
+    @workload_method(unused=("width",))
     def workload(
-        self,
-        clients: int | Sequence[str] = 1,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        keys: Keys | int | None = None,
-        reads: float = 0.5,
-        mix: str | Mapping[str, float] | None = None,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-        commands: Commands | None = None,
+        self, clients: Clients = 1, *, commands: Commands | None = None, **options: Unpack[WorkloadOptions]
     ) -> Load:
         """Start a workload.
 
@@ -186,7 +173,7 @@ class ClientCluster(Cluster):
         ----------
         clients : int or list of str
             How many clients (``c0, c1, ...``), or their names. At most 100,000, and fewer with over 1,000 servers.
-        rate, arrivals, think, until, limit
+        **options
             As for :class:`distlab.Workload`.
         keys : Keys or int
             As for ``distlab.Workload``, but by default 10 locks, queues or lists. A counter and your own state machine
@@ -197,8 +184,6 @@ class ClientCluster(Cluster):
             Instead of ``reads``: for a key-value store as for :class:`distlab.Workload`; for other state machines the
             weights of their operations: ``add, read`` (a counter), ``acquire, release, holder`` (locks, owned by the
             clients), ``enqueue, dequeue, peek`` (queues), or ``append, read`` (lists).
-        start : duration, optional
-            The time of the first request; now by default.
         commands : iterable, or callable
             For your own state machine: its commands, taken in turn and then from the first again; ``("query",
             question)`` is a query. A callable is given a ``random.Random`` and returns the commands. If there are
@@ -219,19 +204,12 @@ class ClientCluster(Cluster):
         >>> load.counts()
         {'ok': 1000, 'fail': 0, 'info': 0}
         """
-        expect(INTEGER, LIST, clients=clients)
-        expect(NUMBER, NONE, rate=rate)
-        expect(TEXT, arrivals=arrivals)
-        expect(NUMBER, reads=reads)
-        expect(TEXT, MAPPING, NONE, mix=mix)
-        expect(INTEGER, NONE, limit=limit)
         most = min(MOST_NODES, MOST_PAIRS // max(len(self._servers), 1))
-        names = self._client_nodes(limited_names(clients, "clients", most, "c"))
-        begin = self.now if start is None else start
+        names = self._client_nodes(limited_names(1 if clients is None else clients, "clients", most, "c"))
         earlier = len(self._world.outcomes()["called_ns"])
+        keys, reads, mix, limit = options["keys"], options["reads"], options["mix"], options["limit"]
         asked = for_machine(self._spec, keys, reads, mix, commands, limit, f"{self.seed} {earlier} {names}")
-        options: dict[str, Any] = {"until": until, "limit": limit, **asked}
-        return self.load(Workload(names, rate, arrivals, think, start=begin, first_value=earlier + 1, **options))
+        return self.load(workload_of(self, names, options, first_value=earlier + 1, **asked))
 
 
 class StoreCluster(ClientCluster):

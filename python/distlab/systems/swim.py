@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack
 
 from .. import units
+from .._aliases import aliases
 from .._core import nanoseconds
 from ..cluster.journal import journaled
-from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan
 from ..cluster.provocation import Limit, Provocation
@@ -39,10 +38,10 @@ class Swim(DetectingCluster):
     ----------
     nodes : int or list of str
         How many members (``n0, n1, ...``), or their names; at most 4,000.
-    every : duration
-        The length of a period.
+    heartbeat : duration
+        The length of a protocol period: each member pings one other member in each.
     timeout : duration, optional
-        How long a member waits for an answer before it asks helpers; by default a third of ``every``. It should be
+        How long a member waits for an answer before it asks helpers; by default a third of ``heartbeat``. It should be
         longer than a round trip, and the rest of the period longer than two.
     helpers : int, optional
         How many helpers it asks; by default 3, or fewer if there are not so many other members.
@@ -79,6 +78,9 @@ class Swim(DetectingCluster):
     If the network loses so many messages that some member is usually suspected, ``tolerance`` does not require all
     suspicions to end.
 
+    ``message_counts()`` has ``ping`` and ``ack`` between two members; ``ping_req`` to helpers, their ``ping_for`` and
+    its ``ack_for``.
+
     Das, Gupta and Motivala, *SWIM* (2002). ``alpha``, ``beta``, ``confirmations`` and ``patience`` are those of
     Lifeguard (2017).
 
@@ -93,6 +95,7 @@ class Swim(DetectingCluster):
     """
 
     _protocol = "swim"
+    _counts_kinds = True
     _limit = Limit(("lie",), within=("crash",), options={"nodes": 5})
     _suspects = "declares dead"
     _kept = ("_config",)
@@ -127,11 +130,12 @@ class Swim(DetectingCluster):
     }
     _config: dict[str, Any]
 
+    @aliases(every="heartbeat")
     def __init__(
         self,
         nodes: int | Sequence[str] = 10,
         *,
-        every: Duration = "1s",
+        heartbeat: Duration = "1s",
         timeout: Duration | None = None,
         helpers: int | None = None,
         targets: Literal["round robin", "random"] = "round robin",
@@ -146,10 +150,10 @@ class Swim(DetectingCluster):
         names = limited_names(nodes, "nodes", MOST_MEMBERS)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
-        period, most = units.positive(every, "every"), max(len(names) - 2, 0)
+        period, most = units.positive(heartbeat, "heartbeat"), max(len(names) - 2, 0)
         wait = max(period // 3, 1) if timeout is None else units.positive(timeout, "timeout")
         if wait >= period:
-            raise ParameterError("timeout", timeout, f"shorter than every ({units.seconds(period):g} s)")
+            raise ParameterError("timeout", timeout, f"shorter than heartbeat ({units.seconds(period):g} s)")
         asked = min(3, most) if helpers is None else units.count(helpers, "helpers", least=0)
         if asked > most:
             raise ParameterError("helpers", helpers, f"at most {most}: all members but the two that are concerned")
@@ -168,9 +172,6 @@ class Swim(DetectingCluster):
             "revive": units.count(revive, "revive", most=1_000_000),
             "mutant": mutant,
         }
-        network = options.get("network") or Network()
-        if isinstance(network, Network):
-            options["network"] = replace(network, count_kinds=True)
         super().__init__(identical(names, {"swim": {"config": self._config}}), **options)
         self._fit_tolerance(loss_of(options.get("network")))
 
@@ -229,13 +230,6 @@ class Swim(DetectingCluster):
             raise ParameterError("name", name, "a name that nobody has")
         self._join({name: {"swim": {"config": self._config}}})
         return self
-
-    def message_counts(self) -> dict[str, int]:
-        """Count the messages sent, by kind.
-
-        ``ping`` and ``ack`` between two members; ``ping_req`` to helpers, their ``ping_for`` and its ``ack_for``.
-        """
-        return dict(self._world.metrics()["kinds"])
 
 
 def _factor(value: float, parameter: str) -> float:

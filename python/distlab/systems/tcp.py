@@ -20,7 +20,7 @@ from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import ALL, CLOCKS, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError, ParameterTypeError
 from ..exploring.exploration import Exploration
-from ..units import Duration
+from ..units import Duration, Size
 
 __all__ = ["Segment", "Segments", "Tcp", "captured"]
 
@@ -201,11 +201,13 @@ class Tcp(Cluster):
         The steps of each program, in order: ``("connect",)``, ``("listen",)``, ``("send", bytes)``,
         ``("recv", bytes)``, ``("eof",)`` (read until the other end has closed), ``("close",)``, ``("wait",
         duration)``.
+    nodes : int
+        How many hosts: always 2, called ``a`` and ``b``.
     latency : duration
         How long every segment takes, by default 50 ms; for other settings use ``network``.
     isn : pair of int, or mapping
         The initial sequence numbers of ``a`` and of ``b``.
-    mss : int
+    mss : int or str
         The most bytes of data in a segment (maximum segment size).
     window : int
         The most full segments under way: a fixed window, or the initial one with ``congestion="reno"``.
@@ -282,9 +284,10 @@ class Tcp(Cluster):
         a: Program | None = None,
         b: Program | None = None,
         *,
+        nodes: int = 2,
         latency: Duration | None = None,
         isn: Sequence[int] | Mapping[str, int] = (100, 300),
-        mss: int = 1000,
+        mss: Size = 1000,
         window: int = 10,
         congestion: Literal["none", "reno"] = "none",
         counts: Literal["bytes", "segments"] = "bytes",
@@ -297,6 +300,7 @@ class Tcp(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
+        units.whole(nodes, "nodes", "2: a connection has two hosts", least=2, most=2)
         if options.get("network") is None:
             options["network"] = Network(latency="50ms" if latency is None else latency)
         elif latency is not None:
@@ -304,7 +308,7 @@ class Tcp(Cluster):
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         config: dict[str, Any] = {
-            "mss": units.whole(mss, "mss", "a whole number from 1 to 1,000,000", least=1, most=10**6),
+            "mss": units.size(mss, "mss", most=10**6),
             "window": units.whole(window, "window", "a whole number from 1 to 1,000", least=1, most=1000),
             "congestion": units.choice(congestion, "congestion", ("none", "reno")),
             "counts": units.choice(counts, "counts", ("bytes", "segments")),
@@ -325,8 +329,8 @@ class Tcp(Cluster):
         steps = {name: _steps(it, name) for name, it in programs.items()}
         options.setdefault("trace", "full")
         first = _first_numbers(isn)
-        nodes = {name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps}
-        super().__init__(nodes, **options)
+        hosts = {name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps}
+        super().__init__(hosts, **options)
         for name, program in steps.items():
             for step in program:
                 self.call(name, {"tcp": step})
@@ -339,7 +343,7 @@ class Tcp(Cluster):
         """Append a second connection to the default programs, which end before most faults begin."""
         if not self._has_default_programs or self.tolerance.load is None:
             return
-        rounds = min(math.ceil((until - start) * self.tolerance.load["rate"]), _MOST_ROUNDS)
+        rounds = min(math.ceil((until - start) * units.rate(self.tolerance.load["rate"], "rate")), _MOST_ROUNDS)
         wait, request, response = ("wait", (until - start) / max(rounds, 1)), 2_500, 100
         programs = {
             "a": [("connect",), *[("send", request), ("recv", response), wait] * rounds, ("eof",), ("close",)],
@@ -549,8 +553,7 @@ def _step(kind: str, field: str, rest: Sequence[Any], parameter: str, other: str
     if kind == "connect":
         return {"connect": {"to": other}}
     if field == "bytes":
-        allowed = "a number of bytes from 1 to 2**40"
-        return {kind: {"bytes": units.whole(rest[0], parameter, allowed, least=1, most=2**40)}}
+        return {kind: {"bytes": units.size(rest[0], parameter, most=2**40)}}
     return {kind: {"time": nanoseconds(rest[0], parameter)}} if field else kind
 
 

@@ -11,8 +11,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
+from .._aliases import aliases, with_defaults
 from .._core import nanoseconds
-from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
 from .._saved import savable
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
@@ -20,7 +20,8 @@ from ..cluster.network import Disk, Network
 from ..cluster.options import ClusterOptions
 from ..cluster.provocation import Limit, Provocation
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
-from ..cluster.workload import YCSB, Keys, Load, Workload, Zipf
+from ..cluster.workload import YCSB, Load, Zipf
+from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..units import Duration
 from .sizes import KEY_ENTRIES, check_placement, check_width, client_names, limited_names, new_clients
@@ -194,13 +195,13 @@ class Transactions(Cluster):
         With ``deadlock="timeout"``: how long a transaction waits for a lock before it is aborted.
     placement : mapping of str to str, optional
         The server of some keys; all other keys are placed by a hash.
-    attempts : int or None
+    tries : int or None
         How often a client tries a transaction before it gives up; None: until it commits.
     backoff : (duration, duration)
         How long it waits before the next attempt: a random time between these, of which the longer doubles each time,
         up to 6 times. With ``deadlock="timeout"``, or ``policy="all"`` and a ``batch``, it doubles up to 12 times:
         these may abort all transactions of a conflict, so a backlog drains only when few of them run at the same time.
-    retry : duration, (duration, duration) or None
+    timeout : duration, (duration, duration) or None
         How long a node waits for an answer before it sends its message again; None: it never does. Then
         ``tolerance`` has no crashes and no lost messages. A client with more than 8 open transactions waits longer
         between further copies, so that they do not saturate a server.
@@ -243,6 +244,7 @@ class Transactions(Cluster):
     )
     _provoked = PROVOKED
 
+    @aliases(attempts="tries", retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,
@@ -254,9 +256,9 @@ class Transactions(Cluster):
         victim: str = "youngest",
         lock_timeout: Duration | tuple[Duration, Duration] = ("50ms", "100ms"),
         placement: Mapping[str, str] | None = None,
-        attempts: int | None = 1,
+        tries: int | None = 1,
         backoff: Duration | tuple[Duration, Duration] = ("1ms", "10ms"),
-        retry: Duration | tuple[Duration, Duration] | None = ("50ms", "100ms"),
+        timeout: Duration | tuple[Duration, Duration] | None = ("50ms", "100ms"),
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
@@ -279,9 +281,9 @@ class Transactions(Cluster):
             "coordinator": "tc",
             "control": _control(control, policy, batch, locks),
             "placement": pinned,
-            "attempts": None if attempts is None else units.count(attempts, "attempts"),
+            "attempts": None if tries is None else units.count(tries, "tries"),
             "backoff": units.span(backoff, "backoff"),
-            "retry": None if retry is None else units.span(retry, "retry"),
+            "retry": None if timeout is None else units.span(timeout, "timeout"),
             "mutant": mutant,
         }
         super().__init__(
@@ -291,9 +293,9 @@ class Transactions(Cluster):
             },
             **options,
         )
-        if retry is None:
+        if timeout is None:
             self.tolerance = without_retries(self.tolerance)
-        if attempts != 1:
+        if tries != 1:
             self.tolerance = replace(self.tolerance, heals="5min")  # a backlog drains slowly, between backoffs
 
     # -- who there is ---------------------------------------------------------------------------------
@@ -370,62 +372,37 @@ class Transactions(Cluster):
         if new := new_clients(names, self.nodes, self._world):
             self._join(dict.fromkeys(new, client))
 
-    @journaled
-    def workload(
-        self,
-        clients: int | Sequence[str] = 1,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        keys: Keys | int | None = None,
-        width: int | tuple[int, int] = 2,
-        reads: float = 0.5,
-        mix: str | Mapping[str, float] | None = None,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-    ) -> Load:
+    @workload_method(width=2)
+    def workload(self, clients: Clients = 1, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload.
 
         Parameters
         ----------
         clients : int or list of str
             How many clients (``c0, c1, ...``), or their names.
-        rate, arrivals, think, keys, width, reads, until, limit
+        **options
             As for :class:`distlab.Workload`.
         mix : str or mapping, optional
             ``"stock"`` (read ``width`` keys and then write them), ``"bank"`` (90 % transfers between keys, 10 % reads),
             or as for :class:`distlab.Workload`.
-        start : duration, optional
-            The time of the first request; now by default.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> bank = dl.Transactions(2, control="2pl", deadlock="wound_wait", attempts=None, seed=2)
+        >>> bank = dl.Transactions(2, control="2pl", deadlock="wound_wait", tries=None, seed=2)
         >>> load = bank.workload(clients=4, mix="bank", keys=dl.Zipf(10), limit=200)
         >>> _ = bank.run_for("60s")
         >>> load.counts()["ok"], sum(bank.values().values())
         (200, 0)
         """
-        expect(INTEGER, LIST, clients=clients, width=width)
-        expect(NUMBER, NONE, rate=rate)
-        expect(TEXT, arrivals=arrivals)
-        expect(NUMBER, reads=reads)
-        expect(TEXT, MAPPING, NONE, mix=mix)
-        expect(INTEGER, NONE, limit=limit)
-        check_width(width)
+        check_width(options["width"])
         names = client_names(clients, len(self._servers) + KEY_ENTRIES * len(self._config["placement"]))
         self._add_clients(names)
-        begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])
         mixes = {"stock": {"read_modify_write": 1.0}, "bank": {"transfer": 0.9, "read": 0.1}}
-        chosen = mixes.get(units.choice(mix, "mix", (*mixes, *YCSB)), mix) if isinstance(mix, str) else mix
-        options = {"keys": keys, "width": width, "reads": reads, "mix": chosen, "until": until, "limit": limit}
-        return self.load(
-            Workload(names, rate, arrivals, think, start=begin, first_value=earlier + 1, **options)  # type: ignore[arg-type]
-        )
+        if isinstance(mix := options["mix"], str):
+            mix = mixes.get(units.choice(mix, "mix", (*mixes, *YCSB)), mix)
+        return self.load(workload_of(self, names, options, mix=mix, first_value=earlier + 1))
 
 
 def without_retries(tolerance: Tolerance) -> Tolerance:
@@ -559,6 +536,7 @@ def _exponents(skews: Any) -> list[float]:
     return found
 
 
+@aliases(servers="nodes")
 def contention(
     controls: Mapping[str, Mapping[str, Any]] | None = None,
     skews: Sequence[float] = (0.0, 0.5, 0.8, 1.0, 1.2, 1.5),
@@ -567,7 +545,7 @@ def contention(
     keys: int = 1_000,
     width: int = 2,
     mix: str | Mapping[str, float] = "bank",
-    servers: int = 4,
+    nodes: int = 4,
     service: Any = "50us",
     network: Network | None = None,
     duration: Duration = "2s",
@@ -585,7 +563,7 @@ def contention(
         ``"2pl"``.
     skews : sequence of float
         Exponents of the Zipf distribution of keys; with 0 all keys are equally likely.
-    clients, keys, width, mix, servers
+    clients, keys, width, mix, nodes
         The numbers of clients, keys, and keys per transaction; the kinds of transactions, as for
         ``Transactions.workload``; the number of data servers.
     service : Distribution, duration, or pair of durations
@@ -611,15 +589,15 @@ def contention(
     True
     """
     usual = {"occ": {"control": "occ"}, "timestamp": {"control": "timestamp"}, "2pl": {"control": "2pl"}}
-    units.count(servers, "servers")
+    units.count(nodes, "nodes")
     units.positive(duration, "duration")
     compared, exponents = _compared(usual if controls is None else controls), _exponents(skews)
     rows = []
     for name, options in compared.items():
         for skew in exponents:
-            chosen: dict[str, Any] = {"attempts": None, **options}
+            chosen = with_defaults(Transactions, {"tries": None}, options)
             cluster = Transactions(
-                servers,
+                nodes,
                 **chosen,
                 seed=seed,
                 network=network or Network(latency=("200us", "300us")),

@@ -522,9 +522,7 @@ def test_every_verb_of_a_client_does_what_it_says():
         (lambda: dl.Heartbeats(3, trace="off"), lambda it: it.quality()),
         (lambda: dl.MutualExclusion(3, trace="off"), lambda it: it.entries()),
         (lambda: dl.Tcp(trace="off"), lambda it: it.states),
-        (lambda: dl.Rpc("arith", trace="summary"), lambda it: it.message_counts()),
         (lambda: dl.TwoPhaseCommit(3, trace="off"), lambda it: it.in_doubt_intervals()),
-        (lambda: dl.TwoPhaseCommit(3, trace="summary"), lambda it: it.message_counts()),
     ],
 )
 def test_what_is_read_from_the_trace_asks_for_one(cluster, ask):
@@ -539,9 +537,3 @@ def test_invariants_are_those_of_the_system():
         dl.Raft(3, check_invariants=["OnePrimary"])
     with pytest.raises(dl.ParameterError, match="invariants.*got .*OnePrimary"):
         dl.Raft(3).explore(2, invariants=["OnePrimary"])
-
-
-@pytest.mark.parametrize("system", [dl.TwoPhaseCommit, dl.Gfs, dl.Rpc, dl.Tcp, dl.Ntp, dl.Bank])
-def test_systems_without_an_argument_nodes_say_what_they_have(system):
-    with pytest.raises(TypeError, match="has no argument 'nodes'; its own are"):
-        system(nodes=3)

@@ -276,7 +276,7 @@ def test_bad_input():
         (lambda: dl.Bank(3, balance=-1), dl.ParameterError, "balance"),
         (lambda: dl.Bank(3, balance={"n0": 1}), dl.ParameterError, "balance.*each"),
         (lambda: dl.Bank(3, balance=2**62), dl.ParameterError, "2\\*\\*62"),
-        (lambda: dl.Bank(0), dl.ParameterError, "accounts"),
+        (lambda: dl.Bank(0), dl.ParameterError, "nodes"),
         (lambda: bank.transfer("n0", "n9", 1), dl.UnknownNode, "n9"),
         (lambda: bank.transfer("n0", "n1", 1.5), dl.ParameterTypeError, "amount"),
         (lambda: bank.history.check(), dl.HistoryError, "pay by themselves.*Bank.money"),

@@ -82,10 +82,10 @@ def test_a_trial_is_given_up_at_the_deadline():
 @pytest.mark.parametrize(
     ("call", "parameter"),
     [
-        (lambda: dl.unavailability_times(0), "servers"),
+        (lambda: dl.unavailability_times(0), "nodes"),
         (lambda: dl.unavailability_times(3, 4), "replicas"),
         (lambda: dl.unavailability_times(3, 0), "replicas"),
-        (lambda: dl.unavailability_times(100_000), "servers"),
+        (lambda: dl.unavailability_times(100_000), "nodes"),
         (lambda: dl.unavailability_times(count=0), "count"),
         (lambda: dl.unavailability_times(placement="near"), "placement"),
         (lambda: dl.unavailability_times(volumes=0), "volumes"),

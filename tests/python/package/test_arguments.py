@@ -32,6 +32,9 @@ SORTS: dict[str, tuple[list[Any], list[Any]]] = {
     "Duration": ([np.timedelta64(200, "ms"), np.float32(0.25), "200 ms"], ["soon", float("nan"), np.True_, NOTHING]),
     "int": ([np.int64(2)], ["x", 1.5, float("nan"), NOTHING, np.array([1, 2])]),
     "float": ([np.float32(0.5)], ["x", float("nan"), NOTHING, np.array([1.0, 2.0])]),
+    "Size": ([np.int64(4096), "4KiB"], ["x", "1MB/s", 1.5, float("nan"), True, NOTHING, np.array([1, 2])]),
+    "Bandwidth": ([np.float32(1e6), "8Mbit/s"], ["x", "200/s", 0, float("nan"), True, NOTHING]),
+    "Rate": ([np.float32(200), "200/s"], ["x", "1MB/s", 0, float("nan"), True, NOTHING]),
     "str": ([], [7, b"x", NOTHING, "\ud800"]),
     "seed": ([np.uint64(2)], [-1, 2**64, "x", 1.5, True, NOTHING]),
     "TraceLevel": ([np.str_("off")], ["loud", 3, NOTHING]),
@@ -44,6 +47,7 @@ SORTS: dict[str, tuple[list[Any], list[Any]]] = {
 
 ALIASES = {
     "units.Duration": "Duration",
+    "units.Size": "Size",
     **dict.fromkeys(("Literal", "SnapshotAlgorithm", "Nil"), "str"),
     **dict.fromkeys(("Sequence", "Iterable", "Collection", "list", "tuple"), "several"),
     **dict.fromkeys(("Mapping", "dict"), "mapping"),
@@ -90,7 +94,7 @@ ALSO: dict[str, dict[str, Any]] = {
     "Placement.moved": {"after": dl.hashing.Jump(["a", "b"]), "keys": ["k"]},
     "Rpc": {"latency": None},
     "Spec.follow": {"actions": []},
-    "Sweep.plot": {"x": "servers"},
+    "Sweep.plot": {"x": "nodes"},
     "Tcp": {"latency": None},
     "Vector.receive": {"message": dl.clocks.Vector([0, 1]), "process": 0},
     "contention": {"controls": {"occ": {}}, "skews": [0.5], "duration": "10ms"},

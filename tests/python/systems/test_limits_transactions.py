@@ -13,7 +13,7 @@ TOO_LARGE = [
     ("clients", lambda: dl.Transactions().workload(MILLION)),
     ("width", lambda: dl.Transactions().workload(keys=MILLION, width=(1, MILLION))),
     ("transactions", lambda: dl.validate({f"T{it}": "Rx0 Wx1" for it in range(2_000)})),
-    ("participants", lambda: dl.TwoPhaseCommit(MILLION)),
+    ("nodes", lambda: dl.TwoPhaseCommit(MILLION)),
     ("clients", lambda: dl.ThreePhaseCommit(2_000).workload(60_000)),
     ("groups", lambda: dl.Spanner(MILLION)),
     ("groups", lambda: dl.Spanner(10, replicas=1_000)),
@@ -29,7 +29,7 @@ TOO_LARGE = [
     ("clients", lambda: dl.Rpc("counter").workload("Counter.Read", clients=MILLION)),
     ("count", lambda: dl.Retry("1s").waits(10**12)),
     ("nodes", lambda: dl.MutualExclusion(100_000)),
-    ("accounts", lambda: dl.Bank(MILLION)),
+    ("nodes", lambda: dl.Bank(MILLION)),
 ]
 
 

@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Unpack
 import numpy as np
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import nanoseconds
 from ..._expect import INTEGER, LIST, expect
 from ...cluster import Cluster, Op
@@ -17,7 +18,8 @@ from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
 from ...cluster.provocation import Provocation
 from ...cluster.tolerance import ALL, CRASHES, Amid, Tolerance
-from ...cluster.workload import Keys, Load, Workload
+from ...cluster.workload import Load
+from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from ..sizes import MOST_CLIENTS, client_names, limited_names, new_clients
@@ -120,7 +122,7 @@ class CommitClient:
         Examples
         --------
         >>> import distlab as dl
-        >>> bank = dl.TwoPhaseCommit(participants=2, seed=1)
+        >>> bank = dl.TwoPhaseCommit(nodes=2, seed=1)
         >>> alice = bank.client("alice")
         >>> pay = alice.transaction({"db0": [("add", "alice", -30, 0)], "db1": [("add", "bob", 30)]})
         >>> bank.run_until(pay), pay.result
@@ -176,6 +178,7 @@ class AtomicCommit(Cluster):
         amid={"in doubt": Amid("in_doubt"), "before it had decided": Amid("undecided")},
     )
     _protocol: ClassVar[str] = ""
+    _counts_from_trace = True
     _roles = ("coordinator",)
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         name: Provocation({"disk": Disk(sync=("0ms", "8ms"))}) for name in ("vote_before_sync", "decide_before_sync")
@@ -183,15 +186,15 @@ class AtomicCommit(Cluster):
 
     def _set_up(
         self,
-        participants: int | Sequence[str],
+        nodes: int | Sequence[str],
         config: Mapping[str, Any],
-        retry: Duration | tuple[Duration, Duration] | None,
+        timeout: Duration | tuple[Duration, Duration] | None,
         **options: Unpack[ClusterOptions],
     ) -> None:
         """Makes the world: a coordinator and participants that share a configuration."""
-        names = limited_names(participants, "participants", "db", MOST_CLIENTS)
+        names = limited_names(nodes, "nodes", "db", MOST_CLIENTS)
         if "tc" in names:
-            raise ParameterError("participants", names, "names other than tc, which is the coordinator's")
+            raise ParameterError("nodes", names, "names other than tc, which is the coordinator's")
         if config["mutant"] is not None:
             units.choice(config["mutant"], "mutant", self.mutants)
         for name, span in config.items():
@@ -201,12 +204,12 @@ class AtomicCommit(Cluster):
         self._client_config: dict[str, Any] = {
             "coordinator": "tc",
             "participants": names,
-            "retry": None if retry is None else units.span(retry, "retry"),
+            "retry": None if timeout is None else units.span(timeout, "timeout"),
         }
         coordinator = {"tc": {self._protocol: {"coordinator": {"config": dict(config)}}}}
         others = {name: {self._protocol: {"participant": {"config": dict(config)}}} for name in names}
         super().__init__({**coordinator, **others}, **options)
-        if retry is None:
+        if timeout is None:
             self.tolerance = without_retries(self.tolerance)
 
     def _put_clients(self, start: float, until: float) -> None:
@@ -286,21 +289,8 @@ class AtomicCommit(Cluster):
         if new := new_clients(names, self.nodes, self._world):
             self._join(dict.fromkeys(new, client))
 
-    @journaled
-    def workload(
-        self,
-        clients: int | Sequence[str] = 1,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        keys: Keys | int | None = None,
-        width: int = 2,
-        mix: str | Mapping[str, float] | None = None,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-    ) -> Load:
+    @workload_method(unused=("reads",), width=2)
+    def workload(self, clients: Clients = 1, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload: transactions that use one key at several participants.
 
         Reads get the key from each of them, updates write it at each, and ``read_modify_write`` is a transfer: it
@@ -310,19 +300,17 @@ class AtomicCommit(Cluster):
         ----------
         clients : int or list of str
             How many clients (``c0, c1, ...``), or their names.
-        width : int
-            How many participants a transaction involves. Clients that exist already keep their earlier value.
+        **options
+            As for :class:`distlab.Workload`.
         mix : str or mapping, optional
             As for :class:`distlab.Workload`; by default only transfers.
-        rate, arrivals, think, keys, until, limit
-            As for :class:`distlab.Workload`.
-        start : duration, optional
-            The time of the first request; now by default.
+        width : int
+            How many participants a transaction involves. Clients that exist already keep their earlier value.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> bank = dl.TwoPhaseCommit(participants=4, seed=2)
+        >>> bank = dl.TwoPhaseCommit(nodes=4, seed=2)
         >>> load = bank.workload(clients=3, rate=100, keys=1_000, limit=200)
         >>> _ = bank.run_for("5s")
         >>> sum(load.counts().values()), load.counts()["ok"] > 180
@@ -330,27 +318,13 @@ class AtomicCommit(Cluster):
         >>> sum(sum(bank.values(name).values()) for name in bank.participants)
         0
         """
-        if units.count(width, "width") > len(self._participants):
+        if (width := units.count(options["width"], "width")) > len(self._participants):
             raise ParameterError("width", width, f"at most the number of participants ({len(self._participants)})")
         names = client_names(clients, len(self._participants))
         self._add_clients(names, width)
-        begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])
-        asked = {"read_modify_write": 1.0} if mix is None else mix
-        return self.load(
-            Workload(
-                names,
-                rate,
-                arrivals,
-                think,
-                keys=keys,
-                mix=asked,
-                start=begin,
-                until=until,
-                limit=limit,
-                first_value=earlier + 1,
-            )
-        )
+        mix = {"read_modify_write": 1.0} if options["mix"] is None else options["mix"]
+        return self.load(workload_of(self, names, options, mix=mix, width=1, first_value=earlier + 1))
 
     # -- what they know -------------------------------------------------------------------------------
 
@@ -366,7 +340,7 @@ class AtomicCommit(Cluster):
         Examples
         --------
         >>> import distlab as dl
-        >>> cluster = dl.TwoPhaseCommit(participants=2, network=dl.Network(latency="5ms"))
+        >>> cluster = dl.TwoPhaseCommit(nodes=2, network=dl.Network(latency="5ms"))
         >>> _ = cluster.client("c0").transaction({"db0": [("put", "x", 1)], "db1": [("put", "x", 1)]})
         >>> _ = cluster.run_for("12ms")
         >>> [cluster.transactions(name) for name in cluster.nodes]
@@ -444,7 +418,7 @@ class AtomicCommit(Cluster):
         Examples
         --------
         >>> import distlab as dl
-        >>> cluster = dl.TwoPhaseCommit(participants=3, network=dl.Network(latency="5ms"))
+        >>> cluster = dl.TwoPhaseCommit(nodes=3, network=dl.Network(latency="5ms"))
         >>> work = {name: [("put", "x", 1)] for name in cluster.participants}
         >>> _ = cluster.client("c0").transaction(work)
         >>> doubts = cluster.run_for("1s").in_doubt_intervals()
@@ -467,30 +441,21 @@ class AtomicCommit(Cluster):
             if "prepared" in it
         }
 
-    def message_counts(self) -> dict[str, int]:
-        """Count the messages of each kind. Needs ``trace="full"``.
+    def messages_per_transaction(self) -> float:
+        """Return the average number of messages that the protocol sent per finished transaction.
+
+        Messages to and from clients (``work``, ``start`` and ``result``) are not counted. The result is nan if no
+        transaction has finished.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> cluster = dl.TwoPhaseCommit(participants=3, trace="full")
+        >>> cluster = dl.TwoPhaseCommit(nodes=3)
         >>> op = cluster.client("c0").transaction({name: [] for name in cluster.participants})
-        >>> _ = cluster.run_for("1s")
-        >>> cluster.message_counts()
+        >>> cluster.run_for("1s").message_counts()
         {'work': 3, 'start': 1, 'prepare': 3, 'vote': 3, 'commit': 3, 'result': 1}
         >>> cluster.messages_per_transaction()
         9.0
-        """
-        counts: dict[str, int] = {}
-        for row in self._recorded("messages", "full").rows("send"):
-            counts[row["label"]] = counts.get(row["label"], 0) + 1
-        return counts
-
-    def messages_per_transaction(self) -> float:
-        """Return the average number of messages that the protocol sent per finished transaction.
-
-        Messages to and from clients (``work``, ``start`` and ``result``) are not counted. Needs ``trace="full"``. The
-        result is nan if no transaction has finished.
         """
         counts = self.message_counts()
         ended = sum(self._world.outcomes()["replied_ns"] >= 0)
@@ -498,11 +463,12 @@ class AtomicCommit(Cluster):
         return float(protocol / ended) if ended else float("nan")
 
     @classmethod
+    @aliases(participants="nodes")
     def blocking_windows(
         cls,
         down: Iterable[Duration],
         *,
-        participants: int = 3,
+        nodes: int = 3,
         latency: Duration = "5ms",
         **options: Any,
     ) -> dict[str, Any]:
@@ -515,7 +481,7 @@ class AtomicCommit(Cluster):
         ----------
         down : iterable of duration
             How long the coordinator is down.
-        participants : int
+        nodes : int
             How many participants there are.
         latency : duration
             How long every message takes.
@@ -539,11 +505,11 @@ class AtomicCommit(Cluster):
         [0.405, 0.405, 0.405]
         """
         expect(LIST, down=down)
-        expect(INTEGER, participants=participants)
+        expect(INTEGER, nodes=nodes)
         times = [nanoseconds(it, "down") for it in down]
         delay = units.seconds(units.positive(latency, "latency"))
         facade: Any = cls
-        found = [facade(participants, network=Network(latency=delay), **options)._blocked(it, delay) for it in times]
+        found = [facade(nodes, network=Network(latency=delay), **options)._blocked(it, delay) for it in times]
         if None in found:
             allowed = "a latency short enough, with the time that disks and nodes take, for votes to be asked in time"
             raise ParameterError("latency", latency, allowed)

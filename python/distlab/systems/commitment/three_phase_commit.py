@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
 from ...cluster.plan import Plan
@@ -68,8 +69,8 @@ class ThreePhaseCommit(AtomicCommit):
 
     Parameters
     ----------
-    participants : int or list of str
-        How many databases (``db0, db1, ...``; at most 100,000), or their names. The coordinator is called ``tc``.
+    nodes : int or list of str
+        How many participants (``db0, db1, ...``; at most 100,000), or their names. The coordinator is called ``tc``.
     acks : bool
         Whether participants acknowledge decisions: six messages per participant instead of five.
     abort_on_missing_ack : bool
@@ -87,7 +88,7 @@ class ThreePhaseCommit(AtomicCommit):
         ``vote_timeout`` and ``ack_timeout`` by a few message delays.
     poll_timeout : duration or (duration, duration)
         How long it waits for their answers; longer than a round trip.
-    retry : duration, (duration, duration) or None
+    timeout : duration, (duration, duration) or None
         How long a client waits for the result before it asks again; None: it never asks again. Then
         ``tolerance`` has no crashes and no lost messages.
     no_probability : float
@@ -110,7 +111,7 @@ class ThreePhaseCommit(AtomicCommit):
     Where two-phase commit would block, the participants decide without the coordinator:
 
     >>> import distlab as dl
-    >>> cluster = dl.ThreePhaseCommit(participants=3, seed=1, network=dl.Network(latency="5ms"))
+    >>> cluster = dl.ThreePhaseCommit(nodes=3, seed=1, network=dl.Network(latency="5ms"))
     >>> op = cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
     >>> _ = cluster.at("22ms").crash("tc")
     >>> cluster.run(until="1s").decisions("alice.1")
@@ -145,9 +146,10 @@ class ThreePhaseCommit(AtomicCommit):
         "count_recovered": Provocation(begin=crash_telling, within=()),
     }
 
+    @aliases(participants="nodes", retry="timeout")
     def __init__(
         self,
-        participants: int | Sequence[str] = 3,
+        nodes: int | Sequence[str] = 3,
         *,
         acks: bool = False,
         abort_on_missing_ack: bool = False,
@@ -156,7 +158,7 @@ class ThreePhaseCommit(AtomicCommit):
         ack_timeout: Duration | tuple[Duration, Duration] = "100ms",
         decision_timeout: Duration | tuple[Duration, Duration] = "300ms",
         poll_timeout: Duration | tuple[Duration, Duration] = "100ms",
-        retry: Duration | tuple[Duration, Duration] | None = "500ms",
+        timeout: Duration | tuple[Duration, Duration] | None = "500ms",
         no_probability: float = 0.0,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
@@ -172,4 +174,4 @@ class ThreePhaseCommit(AtomicCommit):
             "no_per_million": chance(no_probability, "no_probability"),
             "mutant": mutant,
         }
-        self._set_up(participants, config, retry, **options)
+        self._set_up(nodes, config, timeout, **options)

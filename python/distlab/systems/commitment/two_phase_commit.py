@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import ClassVar, Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ...cluster.options import ClusterOptions
 from ...cluster.provocation import Limit
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
@@ -25,8 +26,8 @@ class TwoPhaseCommit(AtomicCommit):
 
     Parameters
     ----------
-    participants : int or list of str
-        How many databases (``db0, db1, ...``; at most 100,000), or their names. The coordinator is called ``tc``.
+    nodes : int or list of str
+        How many participants (``db0, db1, ...``; at most 100,000), or their names. The coordinator is called ``tc``.
     presumed_abort : bool
         Whether the coordinator writes a record only when a transaction commits. One without a record was aborted.
     acks : bool
@@ -41,7 +42,7 @@ class TwoPhaseCommit(AtomicCommit):
         How long a participant that voted YES waits for the decision before it asks for it, each time.
     ack_timeout : duration or (duration, duration)
         How long the coordinator waits for acknowledgements before it sends a decision again.
-    retry : duration, (duration, duration) or None
+    timeout : duration, (duration, duration) or None
         How long a client waits for the result before it asks again; None: it never asks again. Then
         ``tolerance`` has no crashes and no lost messages.
     no_probability : float
@@ -64,7 +65,7 @@ class TwoPhaseCommit(AtomicCommit):
     The coordinator crashes while the votes are on their way to it, and the participants are blocked:
 
     >>> import distlab as dl
-    >>> cluster = dl.TwoPhaseCommit(participants=3, seed=1, network=dl.Network(latency="5ms"))
+    >>> cluster = dl.TwoPhaseCommit(nodes=3, seed=1, network=dl.Network(latency="5ms"))
     >>> op = cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
     >>> _ = cluster.at("12ms").crash("tc").at("1s").recover("tc")
     >>> cluster.run(until="500ms").in_doubt()
@@ -92,9 +93,10 @@ class TwoPhaseCommit(AtomicCommit):
     _protocol = "two_phase_commit"
     _limit = Limit(("disk_lies",), within=("crash",))
 
+    @aliases(participants="nodes", retry="timeout")
     def __init__(
         self,
-        participants: int | Sequence[str] = 3,
+        nodes: int | Sequence[str] = 3,
         *,
         presumed_abort: bool = False,
         acks: bool = False,
@@ -103,7 +105,7 @@ class TwoPhaseCommit(AtomicCommit):
         prepare_timeout: Duration | tuple[Duration, Duration] = "200ms",
         decision_timeout: Duration | tuple[Duration, Duration] = "100ms",
         ack_timeout: Duration | tuple[Duration, Duration] = "100ms",
-        retry: Duration | tuple[Duration, Duration] | None = "500ms",
+        timeout: Duration | tuple[Duration, Duration] | None = "500ms",
         no_probability: float = 0.0,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
@@ -119,4 +121,4 @@ class TwoPhaseCommit(AtomicCommit):
             "no_per_million": chance(no_probability, "no_probability"),
             "mutant": mutant,
         }
-        self._set_up(participants, config, retry, **options)
+        self._set_up(nodes, config, timeout, **options)

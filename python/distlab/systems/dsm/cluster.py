@@ -15,8 +15,9 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from ... import units
+from ..._aliases import aliases, with_new_names
 from ..._core import Content, World, nanoseconds
-from ..._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
+from ..._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.journal import journaled
@@ -27,10 +28,11 @@ from ...cluster.programs import preferring, remember
 from ...cluster.provocation import Limit, Provocation
 from ...cluster.running import PROGRAMS
 from ...cluster.tolerance import DELAYS, Tolerance
-from ...cluster.workload import Load, Workload, pause
+from ...cluster.workload import Load, Workload, think_time
+from ...cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError
 from ...exploring.exploration import Exploration
-from ...units import Duration
+from ...units import Bandwidth, Duration, Size
 from .._setup import call_now, exempt_from_service
 from . import speed
 from .arrays import Array, belongs
@@ -69,7 +71,7 @@ class Dsm(Cluster):
 
     Parameters
     ----------
-    machines : int
+    nodes : int
         How many machines.
     variables : mapping of str to (str, int), optional
         For each variable the name of its page, and its place in it: every variable has 8 bytes. Larger data are in
@@ -90,11 +92,11 @@ class Dsm(Cluster):
         By default ``"divided"`` for ``"swap"``, and ``"everywhere"`` for all others.
     costs : Costs, optional
         What takes time, such as :data:`distlab.dsm.TREADMARKS`. By default only messages do.
-    backbone : float, optional
-        Bytes per second that all messages share, as on an Ethernet (1.25e6). None: no limit.
+    backbone : float or str, optional
+        Bytes per second that all messages share, as on an Ethernet (``"10Mbit/s"``). None: no limit.
     page_size : int or str
         The size of a page in bytes, a multiple of 8.
-    retry : duration or None
+    timeout : duration or None
         How long a machine waits for an answer before it repeats its request; twice as long each further time. None: it
         never does, which is enough if no message is lost.
     collect_above : int or str
@@ -123,7 +125,7 @@ class Dsm(Cluster):
     Examples
     --------
     >>> import distlab as dl
-    >>> dsm = dl.Dsm(machines=3, variables={"x": ("A", 0), "y": ("B", 0)}, locks=["A", "B"], seed=1)
+    >>> dsm = dl.Dsm(nodes=3, variables={"x": ("A", 0), "y": ("B", 0)}, locks=["A", "B"], seed=1)
     >>> m0, m1 = dsm.machine("m0"), dsm.machine("m1")
     >>> dsm.run_until(m0.lock("A")), dsm.run_until(m0.write("x", 7)), dsm.run_until(m0.unlock("A"))
     (True, True, True)
@@ -147,10 +149,10 @@ class Dsm(Cluster):
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         name: Provocation(
             {
-                "machines": 4,
+                "nodes": 4,
                 "variables": {f"v{it}": (f"P{it % 2}", it) for it in range(6)},
                 "locks": ["L0", "L1", "L2"],
-                "retry": "20ms",
+                "timeout": "20ms",
             },
             begin=lambda dsm: _share_variables(dsm),
             within=(),
@@ -158,9 +160,10 @@ class Dsm(Cluster):
         for name in mutants
     }
 
+    @aliases(machines="nodes", retry="timeout")
     def __init__(
         self,
-        machines: int = 3,
+        nodes: int = 3,
         *,
         variables: Mapping[str, tuple[str, int]] | None = None,
         locks: Sequence[str] = (),
@@ -169,15 +172,15 @@ class Dsm(Cluster):
         initial: Mapping[str, int] | None = None,
         start: Literal["everywhere", "divided", "first"] | None = None,
         costs: Costs | None = None,
-        backbone: float | None = None,
-        page_size: int | str = 4_096,
-        retry: Duration | None = "1s",
-        collect_above: int | str = "256MiB",
-        replay_limit: int | str = "256MiB",
+        backbone: Bandwidth | None = None,
+        page_size: Size = 4_096,
+        timeout: Duration | None = "1s",
+        collect_above: Size = "256MiB",
+        replay_limit: Size = "256MiB",
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        count = units.count(machines, "machines", most=1_024)
+        count = units.count(nodes, "nodes", most=1_024)
         kind = units.choice(protocol, "protocol", PROTOCOLS)
         begin = ("divided" if kind == "swap" else "everywhere") if start is None else start
         units.choice(begin, "start", STARTS)
@@ -218,7 +221,7 @@ class Dsm(Cluster):
             "locks": self._locks,
             "causal": causal,
             "costs": spent.to_data(),
-            "retry": 0 if retry is None else units.positive(retry, "retry"),
+            "retry": 0 if timeout is None else units.positive(timeout, "timeout"),
             "collect_above": units.size(collect_above, "collect_above"),
             "replay_limit": units.size(replay_limit, "replay_limit"),
             "mutant": mutant,
@@ -226,7 +229,7 @@ class Dsm(Cluster):
         node = {"shared_memory": {"config": self._config, "initial": self._first_content(initial)}}
         super().__init__({f"m{it}": node for it in range(count)}, **options)
         exempt_from_service(self, options.get("service"), AT_ONCE)
-        if retry is None:  # a lost message is never sent again
+        if timeout is None:  # a lost message is never sent again
             self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
     def _first_content(self, initial: Mapping[str, int] | None) -> Content:
@@ -466,36 +469,29 @@ class Dsm(Cluster):
                 return f"what programs have done on {name} after 4,000,000 steps"
         return None
 
-    @journaled
+    @aliases(machines="clients")
+    @workload_method(unused=("keys", "mix", "width"), think=None)
     def workload(
         self,
-        machines: Sequence[str] | None = None,
+        clients: Clients = None,
         *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = None,
         variables: Sequence[str] | None = None,
-        reads: float = 0.5,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
         locked: bool = False,
+        **options: Unpack[WorkloadOptions],
     ) -> Load:
         """Start a workload: machines read and write variables. For anything else write a program.
 
         Parameters
         ----------
-        machines : list of str, optional
-            The machines that do so; all by default.
-        rate, arrivals, think, until, limit
-            As for :class:`distlab.Workload`. Without ``rate`` and ``limit``, ``think`` is 1 ms by default: some
-            of these operations take no time.
+        clients : int or list of str, optional
+            The machines that do so: their names, or for a number the first so many; all by default.
+        think : Distribution, duration, or pair of durations, optional
+            In a closed loop: how long a client waits before each request. Some requests take no time, so the default is
+            1 ms, or 0 with ``limit``.
+        **options
+            As for :class:`distlab.Workload`.
         variables : list of str, optional
             The variables, all equally likely; by default all that there are.
-        reads : float
-            The fraction of operations that read.
-        start : duration, optional
-            The time of the first request; now by default.
         locked : bool
             Whether the machines run critical sections: lock, read, write, read, unlock. The workload adds locks of its
             own, and variables if there are none. It needs ``rate``, and ``until`` or ``limit``, which it exceeds to
@@ -510,40 +506,35 @@ class Dsm(Cluster):
         >>> load.counts()["ok"], dsm.history.check("linearizable").ok
         (200, True)
         """
-        expect(LIST, NONE, machines=machines, variables=variables)
-        expect(NUMBER, NONE, rate=rate)
-        expect(TEXT, arrivals=arrivals)
-        expect(NUMBER, reads=reads)
-        expect(INTEGER, NONE, limit=limit)
-        expect(FLAG, locked=locked)
-        names = self.nodes if machines is None else [self._known(name) for name in machines]
-        chosen = [*self._places] if variables is None else [self._variable(it) for it in variables]
+        names, locked = calling_nodes(self, clients, self.nodes, options), units.flag(locked, "locked")
+        listed = self._places if variables is None else units.members(variables, "variables", "a list of variables")
+        chosen = [self._variable(it) for it in listed]
         if not chosen and not (locked and variables is None):
             raise ParameterError("variables", variables, "at least one variable")
-        share = units.probability(reads, "reads")
+        share = units.probability(options["reads"], "reads")
         self._settle_runs()
-        begin = self.now if start is None else start
         if locked:
-            for name, value, usual in (("think", think, None), ("reads", reads, 0.5)):
+            for name, value, usual in (("think", options["think"], None), ("reads", share, 0.5)):
                 if value != usual:
                     raise ParameterError(name, value, f"{usual}, with locked=True")
-            return self._run_sections(Workload(names, rate, "fixed", start=begin, until=until, limit=limit), chosen)
+            return self._run_sections(workload_of(self, names, options, arrivals="fixed", think=0.0), chosen)
         first = len(self._world.outcomes()["called_ns"]) * _COMMANDS
         dice = random.Random(f"workload {self.seed} {first}")
         commands = [
             ("read", dice.choice(chosen)) if dice.random() < share else ("write", dice.choice(chosen), first + number)
             for number in range(1, _COMMANDS + 1)
         ]
-        options: dict[str, Any] = {"mix": {"command": 1.0}, "commands": commands, "until": until, "limit": limit}
-        return self.load(Workload(names, rate, arrivals, pause(think, rate, limit), start=begin, **options))
+        think = think_time(options)
+        return self.load(workload_of(self, names, options, think=think, mix={"command": 1.0}, commands=commands))
 
     def _run_sections(self, workload: Workload, variables: Sequence[str]) -> Load:
         """Start a workload of critical sections. It is ended by its limit alone, so that every lock is released."""
         data, machines = workload.to_data(), len(workload.clients)
         if workload.rate is None:
             raise ParameterError("rate", None, "operations a second, with locked=True")
+        rate = units.rate(workload.rate, "rate")
         span = units.seconds(data["until"] - max(data["from"], self._world.now)) if "until" in data else math.inf
-        if not 0 < (operations := min(span * workload.rate, data.get("limit", math.inf))) < 2**62:
+        if not 0 < (operations := min(span * rate, data.get("limit", math.inf))) < 2**62:
             raise ParameterError("until", workload.until, "a time after the start, or a limit, with locked=True")
         rounds = math.ceil(operations / (STEPS * machines))
         variables, locks = variables or self._add_variables(), self._add_locks()
@@ -554,12 +545,12 @@ class Dsm(Cluster):
         return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands), until=None, limit=limit))
 
     def _put_clients(self, start: float, until: float) -> None:
-        load = dict(self.tolerance.load or {})
+        load = with_new_names(self.workload, self.tolerance.load or {})
         if load.get("locked"):
-            load.setdefault("machines", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
+            load.setdefault("clients", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
             if "variables" not in load and self._is_used():
                 load["variables"] = self._add_variables()  # the results of the caller's own work stay as they are
-        self.workload(**load, start=start, until=until)
+        self.workload(load.pop("clients", None), **load, start=start, until=until)
 
     def _is_used(self) -> bool:
         """Return True if a workload or an operation has been started, or code is planned."""
@@ -678,12 +669,12 @@ class Dsm(Cluster):
         self._runs = [*self._runs[: run._index], ended, *self._runs[run._index + 1 :]]
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
-        """Explore as :meth:`distlab.Cluster.explore` does. Needs ``retry=None``: repeated requests have no end.
+        """Explore as :meth:`distlab.Cluster.explore` does. Needs ``timeout=None``: repeated requests have no end.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> dsm = dl.Dsm(2, variables={"x": ("P", 0)}, locks=["A"], protocol="ivy", retry=None)
+        >>> dsm = dl.Dsm(2, variables={"x": ("P", 0)}, locks=["A"], protocol="ivy", timeout=None)
         >>> calls = {name: [{"shared_memory": {"write": {"key": "x", "value": 1}}}] for name in dsm.nodes}
         >>> dsm.explore(calls=calls, invariants=["OneWriter"]).ok
         True
@@ -691,9 +682,9 @@ class Dsm(Cluster):
         if self._config["retry"]:
             problem = (
                 "explore() needs a memory that does not retransmit requests, since every retransmission is a new "
-                "state: create it with dl.Dsm(..., retry=None)"
+                "state: create it with dl.Dsm(..., timeout=None)"
             )
-            raise ParameterError("retry", units.seconds(self._config["retry"]), "None", problem)
+            raise ParameterError("timeout", units.seconds(self._config["retry"]), "None", problem)
         return super().explore(depth, **options)
 
     def run_until(self, condition: Op | Callable[..., object], timeout: Duration = "60s") -> bool:
@@ -786,10 +777,11 @@ def _placed(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
     return list(pages), {name: at for at, name in names.items()}
 
 
+@aliases(machines="nodes")
 def speed_up(
     program: str | Callable[..., Any],
     *arguments: Any,
-    machines: Iterable[int] = range(1, 9),
+    nodes: Iterable[int] = range(1, 9),
     costs: Costs | None = TREADMARKS,
     timeout: Duration = "1000h",
     sizes: Mapping[str, Any] | None = None,
@@ -803,7 +795,7 @@ def speed_up(
         As for :meth:`Dsm.start`.
     *arguments
         Its arguments; arrays are made anew for each run. By default those with which the function was started last.
-    machines : iterable of int
+    nodes : iterable of int
         On how many machines to run it.
     costs : Costs, optional
         What takes time.
@@ -817,15 +809,15 @@ def speed_up(
     Examples
     --------
     >>> import distlab as dl
-    >>> found = dl.dsm.speed_up("sum", machines=[1, 4], sizes={"count": 10_000, "thousand": "0.1s"})
+    >>> found = dl.dsm.speed_up("sum", nodes=[1, 4], sizes={"count": 10_000, "thousand": "0.1s"})
     >>> 3.5 < found[4] < 4
     True
     """
     expect(TEXT, CALLABLE, program=program)
-    expect(LIST, machines=machines)
+    expect(LIST, nodes=nodes)
     expect(MAPPING, NONE, sizes=sizes)
     options = {"costs": costs, **options}
-    return speed.measure(Dsm, program, arguments, machines, timeout, sizes or {}, options)
+    return speed.measure(Dsm, program, arguments, nodes, timeout, sizes or {}, options)
 
 
 def _complete(dsm: Dsm) -> None:

@@ -73,17 +73,17 @@ def measure(
     kind: Any,
     program: str | Callable[..., Any],
     arguments: tuple[Any, ...],
-    machines: Iterable[int],
+    nodes: Iterable[int],
     timeout: Duration,
     sizes: Mapping[str, Any],
     options: Mapping[str, Any],
 ) -> SpeedUp:
     """Run a program on different numbers of machines."""
-    if isinstance(machines, range) and machines[1_024:]:
-        raise ParameterError("machines", machines, "numbers from 1 to 1,024")
-    counts = [units.count(it, "machines", most=1_024) for it in units.listed(machines, "machines", "numbers")]
+    if isinstance(nodes, range) and nodes[1_024:]:
+        raise ParameterError("nodes", nodes, "numbers from 1 to 1,024")
+    counts = [units.count(it, "nodes", most=1_024) for it in units.listed(nodes, "nodes", "numbers")]
     if not counts:
-        raise ParameterError("machines", machines, "at least one number")
+        raise ParameterError("nodes", nodes, "at least one number")
     if callable(program) and not arguments:
         arguments = last_arguments.get(program, ())
     runs: dict[int, tuple[Any, ...]] = {}

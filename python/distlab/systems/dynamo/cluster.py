@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
@@ -16,13 +15,12 @@ from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
 from ...cluster import Cluster
 from ...cluster.journal import journaled
-from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
 from ...cluster.portrait import Portrait, plain_portrait
 from ...cluster.provocation import Limit
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
-from ...units import Duration
+from ...units import Duration, Rate
 from .._limits import allow_recovery, identical, limited_names, narrow
 from ..store import ClientCluster
 from .client import DynamoClient
@@ -88,8 +86,8 @@ class Dynamo(ClientCluster):
         writes need other owners until it is back.
     hint_limit : int
         The most keys for which a node stores hints, not counting those that it passes on while members change.
-    hint_rate : int
-        The most hints that a node hands off per second.
+    hint_rate : int or str
+        The most hints that a node hands off per second: a whole number, or text such as ``"200/s"``.
     versions : {"dotted", "vector", "timestamp"}
         Which versions of a key replace others. ``"dotted"``: a write replaces exactly what its client had read (dotted
         versions). ``"vector"``: vector clocks as in the paper, which can lose concurrent updates made through the same
@@ -168,6 +166,8 @@ class Dynamo(ClientCluster):
         amid={"with hints": Amid("hints")},
     )
     _protocol = "dynamo"
+    _counts_kinds = True
+    _request_kinds = frozenset(REQUESTS)
     _limit = Limit(("disk_lies",), within=("crash",))
     _provoked = MappingProxyType(PROVOKED)
     _kept = ("_changes", "_client_config", "_members", "_servers")
@@ -185,7 +185,7 @@ class Dynamo(ClientCluster):
         hints: str | None = None,
         hint_window: Duration = "3h",
         hint_limit: int = 1_000_000,
-        hint_rate: int = 10_000,
+        hint_rate: Rate = 10_000,
         versions: str = "dotted",
         clock_limit: int | None = None,
         repair: str = "after",
@@ -218,7 +218,7 @@ class Dynamo(ClientCluster):
             "hints": units.choice(hints or ("substitute" if sloppy else "coordinator"), "hints", HINTS),
             "window": window,
             "most_hints": units.count(hint_limit, "hint_limit", least=0, most=2**32 - 1),
-            "hint_rate": units.count(hint_rate, "hint_rate", most=2**32 - 1),
+            "hint_rate": _hint_rate(hint_rate),
             "versions": _rule(versions, clock_limit),
             "repair": units.choice(repair, "repair", REPAIRS),
             "compare": _every(anti_entropy, "anti_entropy"),
@@ -235,9 +235,6 @@ class Dynamo(ClientCluster):
         self._client_config["quorum"] = self._quorum({**usual, "pr": pr, "pw": pw})
         _check_size(self._client_config, len(names), compares=anti_entropy is not None)
         self._servers, self._members, self._changes = list(names), list(names), []
-        network = options.get("network") or Network()
-        if isinstance(network, Network):
-            options["network"] = replace(network, count_kinds=True)
         Cluster.__init__(self, identical(names, self._new_server()), **options)
         self._fit_tolerance()
 
@@ -633,20 +630,6 @@ class Dynamo(ClientCluster):
         written = [row for row in rows if not failed[row] and repr(raw["argument"][row]) in read]
         return next((raw["argument"][row] for row in reversed(written) if not is_replaced(row)), values[-1])
 
-    def message_counts(self) -> dict[str, int]:
-        """Count the messages that carried out requests, by kind: ``ask, told, store, stored, read, holds, ...``.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> shop = dl.Dynamo(5)
-        >>> _ = shop.run_until(shop.client("ann").put("x", 1)), shop.run_for("10ms")
-        >>> shop.message_counts()
-        {'ask': 1, 'store': 2, 'stored': 2, 'told': 1}
-        """
-        kinds = Counter(self._world.metrics()["kinds"])
-        return {kind: count for kind, count in kinds.items() if kind in REQUESTS}
-
     def __repr__(self) -> str:
         quorum = self._client_config["quorum"]
         n, r, w = self._client_config["ring"]["n"], quorum["r"], quorum["w"]
@@ -720,6 +703,14 @@ def _rule(versions: str, limit: int | None) -> Any:
     if limit is not None:
         raise ParameterError("clock_limit", limit, f"None with versions={versions!r}")
     return versions
+
+
+def _hint_rate(value: Rate) -> int:
+    """Return hints per second. The protocol counts them in whole numbers."""
+    found = units.rate(value, "hint_rate")
+    if not found.is_integer() or found >= 2**32:
+        raise ParameterError("hint_rate", value, "a whole number per second, from 1 to 2**32 - 1")
+    return int(found)
 
 
 def _leaves(leaves: int) -> int:

@@ -19,7 +19,7 @@ from ..._saved import Savable
 from ...checkers.records import Latency
 from ...distributions import Exponential, Mixture, Pareto, Shifted, distribution
 from ...errors import ParameterError
-from ...units import Duration
+from ...units import Duration, Rate
 
 __all__ = ["Quorum", "Staleness"]
 
@@ -144,13 +144,13 @@ class Quorum(Savable):
             raise ParameterError("k", k, "1 with delays")
         return self.simulate(write, other, local=local, trials=trials, seed=seed).fresh(after)
 
-    def monotonic(self, writes: float = 1.0, reads: float = 1.0) -> float:
+    def monotonic(self, writes: Rate = 1.0, reads: Rate = 1.0) -> float:
         """Return the probability that a client reads nothing older than it has read before.
 
         Parameters
         ----------
-        writes, reads : float
-            How often the key is written by anyone, and read by this client, in the same unit of time.
+        writes, reads : float or str
+            How often any client writes the key, and this one reads it, per second or as text such as ``"30/min"``.
 
         Examples
         --------
@@ -158,8 +158,7 @@ class Quorum(Savable):
         >>> round(dl.Quorum(3, r=1, w=1).monotonic(writes=1, reads=1), 3)
         0.556
         """
-        often = "a finite number above 0"
-        ratio = units.number(writes, "writes", often) / units.number(reads, "reads", often)
+        ratio = units.rate(writes, "writes") / units.rate(reads, "reads")
         return float(1.0 - (comb(self.n - self.w, self.r) / comb(self.n, self.r)) ** (1.0 + ratio))
 
     def simulate(

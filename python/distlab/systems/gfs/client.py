@@ -7,9 +7,11 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import Content
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
+from ...units import Size
 from .records import framed, unframed
 
 if TYPE_CHECKING:
@@ -156,14 +158,14 @@ class GfsClient:
         """Return the ``size`` of a file in bytes and how many ``chunks`` it has; of a directory how many ``names``."""
         return self._ask({"stat": {"path": checked_path(path)}})
 
-    def read(self, path: str, offset: int, length: int, *, replica: str | None = None) -> GfsOp:
+    def read(self, path: str, offset: Size, length: Size, *, replica: str | None = None) -> GfsOp:
         """Read bytes of a file; at its end there are fewer, or none.
 
         Parameters
         ----------
         path : str
             The file.
-        offset, length : int
+        offset, length : int or str
             From which byte on, and how many.
         replica : str, optional
             The chunkserver to read from; by default the closest. What it has may be stale.
@@ -178,14 +180,14 @@ class GfsClient:
         """
         call: dict[str, Any] = {
             "path": checked_path(path),
-            "offset": units.count(offset, "offset", least=0),
-            "length": units.count(length, "length", least=0),
+            "offset": units.size(offset, "offset", least=0),
+            "length": units.size(length, "length", least=0),
         }
         if replica is not None:
             call["replica"] = self._cluster._chunkserver(replica, "replica")
         return self._ask({"read": call})
 
-    def write(self, path: str, offset: int, data: Any) -> GfsOp:
+    def write(self, path: str, offset: Size, data: Any) -> GfsOp:
         """Write bytes at an offset. What is missing before them becomes zeros, but a whole chunk may not be missing.
 
         Writes of several clients at the same place are in one order within a chunk; across chunks, they may mingle.
@@ -199,11 +201,12 @@ class GfsClient:
         (True, 1)
         """
         content = as_content(data)
-        offset = units.count(offset, "offset", least=0, most=2**62 - len(content))
+        offset = units.size(offset, "offset", least=0, most=2**62 - len(content))
         self._cluster._check_size(len(content), len(content) // self._cluster._config["chunk_size"], "data")
         return self._ask({"write": {"path": checked_path(path), "offset": offset, "data": content}})
 
-    def append(self, path: str, data: Any, *, attempts: int | None = None) -> GfsOp:
+    @aliases(attempts="tries")
+    def append(self, path: str, data: Any, *, tries: int | None = None) -> GfsOp:
         """Append a record, at an offset that the file system chooses: the result.
 
         Parameters
@@ -212,7 +215,7 @@ class GfsClient:
             The file.
         data : bytes
             The record. It must not be empty, and never lies in two chunks.
-        attempts : int, optional
+        tries : int, optional
             How often to try. By default until it succeeds; then the record may be in the file more than once.
 
         Examples
@@ -226,8 +229,8 @@ class GfsClient:
         content = as_content(data)
         if not len(content):
             raise ParameterError("data", data, "a record of at least one byte")
-        tries = None if attempts is None else units.count(attempts, "attempts", most=2**31)
-        return self._ask({"append": {"path": checked_path(path), "data": content, "attempts": tries}})
+        most = None if tries is None else units.count(tries, "tries", most=2**31)
+        return self._ask({"append": {"path": checked_path(path), "data": content, "attempts": most}})
 
     def record(self, path: str, data: Any) -> GfsOp:
         """Append a record with a number and a checksum, for :meth:`records`: these take 24 bytes more."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack, cast
@@ -10,6 +9,7 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 import numpy as np
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import Content, nanoseconds
 from ...checkers.history import History
 from ...cluster import Cluster
@@ -18,10 +18,11 @@ from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
 from ...cluster.provocation import Limit, Provocation
 from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
-from ...cluster.workload import Load, Workload
+from ...cluster.workload import Load
+from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...exploring.exploration import Exploration
-from ...units import Duration
+from ...units import Bandwidth, Duration, Size
 from .._setup import call_now, exempt_from_service
 from .chunks import Chunk, Region, regions
 from .client import GfsClient, GfsOp, as_content, checked_path
@@ -54,10 +55,10 @@ NOWHERE = 2**32 - 1
 class GfsOptions(ClusterOptions, total=False):
     """The options of :class:`distlab.Gfs`, where they are described."""
 
-    chunk_size: int | str
+    chunk_size: Size
     replicas: int
-    record_limit: int | str | None
-    block_size: int | str
+    record_limit: Size | None
+    block_size: Size
     lease: Duration
     ack: Literal["all", "eager"]
     racks: int | Mapping[str, str] | None
@@ -66,9 +67,9 @@ class GfsOptions(ClusterOptions, total=False):
     push: Literal["pipeline", "chain", "star"]
     trash: Duration
     cache: Duration
-    retry: Duration
+    timeout: Duration
     clones: int | None
-    clone_rate: int | str
+    clone_rate: Bandwidth
 
 
 HURRIED: Mapping[str, Any] = {
@@ -77,7 +78,7 @@ HURRIED: Mapping[str, Any] = {
     "block_size": 16,
     "lease": "3s",
     "heartbeat": "0.2s",
-    "retry": "0.1s",
+    "timeout": "0.1s",
     "cache": "3s",
 }
 """Options with which much happens in little time."""
@@ -90,7 +91,7 @@ class Gfs(Cluster):
 
     Parameters
     ----------
-    chunkservers : int
+    nodes : int
         How many chunkservers.
     chunk_size : int or str
         The size of a chunk, in bytes or as text such as ``"1MiB"``.
@@ -113,7 +114,7 @@ class Gfs(Cluster):
         Who keeps the master's log. ``"shipped"``: the master sends it to its shadows, and each has all of it before a
         client is told of a change; while one is down, nothing changes, and :meth:`promote` replaces a lost master.
         ``"raft"``: the master and its shadows keep it by Raft. Changes need a majority of them, which elects another
-        master if it has not heard from the old one for as long as ``retry``: messages must take much less.
+        master if it has not heard from the old one for as long as ``timeout``: messages must take much less.
     push : {"pipeline", "chain", "star"}
         How data gets to the replicas: each forwards it as it arrives, or once it has all, or the client sends all.
     trash : duration
@@ -122,12 +123,12 @@ class Gfs(Cluster):
         How long a client relies on what it was told about the location of a chunk.
     heartbeat : duration
         The time between two heartbeats of a chunkserver. After 5 missing ones it counts as lost.
-    retry : duration
+    timeout : duration
         How long a node waits for an answer before it asks again; longer for large data.
     clones : int, optional
         How many chunks are cloned at the same time; by default 2 for every 5 chunkservers.
-    clone_rate : int or str
-        The most bytes per second for each clone.
+    clone_rate : float or str
+        The most bytes per second for each clone, or text such as ``"6.25MB/s"``.
     mutant : str, optional
         A rule that is broken, for mutation tests: one of ``Gfs.mutants``.
     **options
@@ -141,7 +142,7 @@ class Gfs(Cluster):
     Examples
     --------
     >>> import distlab as dl
-    >>> gfs = dl.Gfs(chunkservers=5, chunk_size="1MiB", seed=1)
+    >>> gfs = dl.Gfs(nodes=5, chunk_size="1MiB", seed=1)
     >>> web = gfs.client("web")
     >>> gfs.run_until(web.create("/log"))
     True
@@ -154,6 +155,8 @@ class Gfs(Cluster):
     """
 
     _protocol = "gfs"
+    _counts_kinds = True
+    _request_kinds = ABOUT_FILES
     _limit = Limit(("wipe",))
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # where in a node, and in what it says, the file system is
     _prefix: ClassVar[str] = "c"  # of the names of chunkservers
@@ -177,7 +180,7 @@ class Gfs(Cluster):
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         **dict.fromkeys(mutants, Provocation(HURRIED)),
         "late_lease": Provocation(
-            {**HURRIED, "retry": "0.6s", "network": Network(latency=("20ms", "60ms"))},
+            {**HURRIED, "timeout": "0.6s", "network": Network(latency=("20ms", "60ms"))},
             begin=lambda gfs: _send_to_sleep(gfs),
             within=(),
         ),
@@ -193,14 +196,15 @@ class Gfs(Cluster):
         ),
     }
 
+    @aliases(chunkservers="nodes", retry="timeout")
     def __init__(
         self,
-        chunkservers: int = 5,
+        nodes: int = 5,
         *,
-        chunk_size: int | str = "64MiB",
+        chunk_size: Size = "64MiB",
         replicas: int = 3,
-        record_limit: int | str | None = None,
-        block_size: int | str = "64KiB",
+        record_limit: Size | None = None,
+        block_size: Size = "64KiB",
         lease: Duration = "60s",
         ack: Literal["all", "eager"] = "all",
         racks: int | Mapping[str, str] | None = None,
@@ -210,13 +214,13 @@ class Gfs(Cluster):
         trash: Duration = "3d",
         cache: Duration = "60s",
         heartbeat: Duration = "2s",
-        retry: Duration = "1s",
+        timeout: Duration = "1s",
         clones: int | None = None,
-        clone_rate: int | str = "6.25MB",
+        clone_rate: Bandwidth = "6.25MB",
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        count = units.count(chunkservers, "chunkservers", most=MOST_SERVERS)
+        count = units.count(nodes, "nodes", most=MOST_SERVERS)
         copies = units.count(replicas, "replicas", most=2**31)
         if copies > count:
             raise ParameterError("replicas", replicas, f"no more than there are chunkservers ({count})")
@@ -238,24 +242,21 @@ class Gfs(Cluster):
             "ack": units.choice(ack, "ack", ("all", "eager")),
             "push": units.choice(push, "push", ("pipeline", "chain", "star")),
             "beat": units.positive(heartbeat, "heartbeat"),
-            "retry": units.positive(retry, "retry"),
+            "retry": units.positive(timeout, "timeout"),
             "cache": nanoseconds(cache, "cache"),
             "trash": nanoseconds(trash, "trash"),
             "clones": max(count * 2 // 5, 1) if clones is None else units.count(clones, "clones", most=2**31),
-            "clone_rate": units.size(clone_rate, "clone_rate"),
+            "clone_rate": int(units.bandwidth(clone_rate, "clone_rate")),
             "log": units.choice(log, "log", ("shipped", "raft")),
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
         places = [{"node": name, "rack": self._rack(name)} for name in servers]
         master = self._wrapped({"master": {"config": self._config, "servers": places}})
-        nodes = dict.fromkeys(masters[:1], master)
+        states = dict.fromkeys(masters[:1], master)
         alike = {rack: self._server_node(rack) for rack in sorted({self._rack(name) for name in servers})}
-        nodes |= {name: alike[self._rack(name)] for name in servers}
-        nodes |= dict.fromkeys(masters[1:], master) | self._other_nodes()
-        network = options.get("network") or Network()
-        if isinstance(network, Network):
-            options["network"] = replace(network, count_kinds=True)
-        super().__init__(nodes, **options)
+        states |= {name: alike[self._rack(name)] for name in servers}
+        states |= dict.fromkeys(masters[1:], master) | self._other_nodes()
+        super().__init__(states, **options)
         exempt_from_service(self, options.get("service"), self._instant)
         if (heals := self._recovery_ns()) > nanoseconds(self.tolerance.heals, "heals"):
             self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, LONGEST_RECOVERY_NS)))
@@ -489,20 +490,6 @@ class Gfs(Cluster):
             found[path] = max(found.get(path, mode), mode)
         return sorted(found.items(), key=lambda it: (it[0] != "/" and it[0].count("/"), it[0]))
 
-    def message_counts(self) -> dict[str, int]:
-        """Count the messages that carried out what clients asked for, by kind: all but heartbeats, leases and clones.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> gfs = dl.Gfs(network=dl.Network(latency="1ms")).install({"/in": b"text"})
-        >>> op = gfs.client("ann").read("/in", 0, 4)
-        >>> gfs.run_until(op), op.latency, gfs.message_counts()
-        (True, 0.004, {'lookup': 1, 'located': 1, 'read': 1, 'data': 1})
-        """
-        kinds = Counter(self._world.metrics()["kinds"])
-        return {kind: kinds[kind] for kind in ABOUT_FILES if kind in kinds}
-
     @property
     def _spec(self) -> str:
         return "files"
@@ -624,14 +611,14 @@ class Gfs(Cluster):
         return self
 
     @journaled
-    def damage(self, path: str, offset: int, node: str | None = None) -> Gfs:
+    def damage(self, path: str, offset: Size, node: str | None = None) -> Gfs:
         """Flip a bit of a file on the disk of one chunkserver, which does not notice. Returns the cluster.
 
         Parameters
         ----------
         path : str
             The file.
-        offset : int
+        offset : int or str
             In which byte.
         node : str, optional
             The chunkserver; by default the primary of the chunk, or the first that has it.
@@ -646,7 +633,7 @@ class Gfs(Cluster):
         >>> gfs.run_until(op), op.result
         (True, b'text')
         """
-        place, at = divmod(units.count(offset, "offset", least=0), self._config["chunk_size"])
+        place, at = divmod(units.size(offset, "offset", least=0), self._config["chunk_size"])
         found = self.chunks(path)
         if place >= len(found):
             raise ParameterError("offset", offset, "the place of a byte in the file")
@@ -706,18 +693,13 @@ class Gfs(Cluster):
         self._world.call(master, self._wrapped({"hand_over": {"to": shadow}}))
         return self
 
-    @journaled
+    @workload_method(unused=KEY_OPTIONS)
     def workload(
         self,
-        clients: int | Sequence[str] = 1,
+        clients: Clients = 1,
         *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
         commands: Sequence[tuple[Any, ...]] | None = None,
+        **options: Unpack[WorkloadOptions],
     ) -> Load:
         """Start a workload.
 
@@ -725,7 +707,7 @@ class Gfs(Cluster):
         ----------
         clients : int or list of str
             How many clients (``user0, user1, ...``), or their names.
-        rate, arrivals, think, start, until, limit
+        **options
             As for :class:`distlab.Workload`.
         commands : sequence of tuples, optional
             What they do, in turn and then from the first again: ``("read", path, offset, length)``, ``("append", path,
@@ -740,7 +722,7 @@ class Gfs(Cluster):
         >>> gfs.run_for("10s").now, load.counts()["ok"]
         (10.0, 200)
         """
-        names = units.names(clients, "clients", "user")
+        names = units.names(1 if clients is None else clients, "clients", "user")
         if len(names) > MOST_SERVERS:
             raise ParameterError("clients", len(names), f"at most {MOST_SERVERS:,}")
         self._add_clients(names)
@@ -751,10 +733,7 @@ class Gfs(Cluster):
             commands = [it for text in texts for it in (("append", "/load", text), ("read", "/load", 0, 1_000))]
         listed = units.listed(commands, "commands", "a list of tuples, such as ('append', path, text)")
         chosen = [_command(it, f"commands[{place}]") for place, it in enumerate(listed)]
-        begin = self.now if start is None else start
-        mix = {"command": 1.0}
-        options: dict[str, Any] = {"start": begin, "until": until, "limit": limit, "commands": chosen}
-        return self.load(Workload(names, rate, arrivals, think, mix=mix, **options))
+        return self.load(workload_of(self, names, options, mix={"command": 1.0}, commands=chosen))
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
         """Explore as :meth:`distlab.Cluster.explore` does, with clocks that stand still: no lease ends."""
@@ -856,6 +835,9 @@ def _command(command: Any, parameter: str) -> tuple[Any, ...]:
     shapes |= dict.fromkeys((*CHANGES, "list", "stat"), ()) | dict.fromkeys(("rename", "snapshot"), (str,))
     verb, *rest = command
     shape = shapes.get(verb) if isinstance(verb, str) else None
+    for at, kind in enumerate(shape or (), 1):
+        if kind is int and at < len(rest) and isinstance(rest[at], str):
+            rest[at] = units.size(rest[at], parameter, least=0)
     if shape is None or len(rest) != len(shape) + 1 or not all(map(isinstance, rest[1:], shape)):
         raise ParameterError(parameter, command, allowed)
     if verb in ("rename", "snapshot"):

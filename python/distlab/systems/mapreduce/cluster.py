@@ -10,6 +10,7 @@ from itertools import zip_longest
 from typing import Any, ClassVar, Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import Content
 from ...cluster.contents import Generated
 from ...cluster.journal import journaled
@@ -22,7 +23,7 @@ from ...mapreduce.inputs import FORMATS, File, Split, check_input_size, given_pa
 from ...mapreduce.job import checked_executor, partitions
 from ...mapreduce.memo import recalled
 from ...mapreduce.plan import Plan
-from ...units import Duration
+from ...units import Bandwidth, Duration
 from ..gfs.client import checked_path
 from ..gfs.cluster import ADMINISTRATION, MOST_SERVERS, NOWHERE, Gfs, GfsOptions
 from .fault_runs import check_jobs, plan_jobs
@@ -52,7 +53,7 @@ class MapReduce(Gfs):
 
     Parameters
     ----------
-    machines : int
+    nodes : int
         How many machines. Each is a chunkserver, and runs tasks.
     map_slots, reduce_slots : int
         How many map tasks and reduce tasks a machine runs at the same time.
@@ -60,18 +61,18 @@ class MapReduce(Gfs):
         How long it takes to start a task.
     record : duration
         How long a function takes for each record.
-    sort, write : int or str, optional
+    sort, write : float or str, optional
         How many bytes per second a reduce task sorts, and how many it writes to the file system. None: no limit.
     startup : duration
         How long it takes until all machines work on a job: more and more of them begin each second.
-    disk_speed, backbone : int or str, optional
+    disk_speed, backbone : float or str, optional
         How many bytes per second each disk reads or writes, and how many the network transfers in all. None: as
         ``disk`` and ``network`` say.
     latency : duration, optional
         How long each message takes. None: as ``network`` says.
     slow_disks : int, optional
         How many machines have a disk that is slow; by default none.
-    slow_speed : int or str, optional
+    slow_speed : float or str, optional
         How many bytes per second these read or write; needs ``disk_speed`` and ``slow_disks``.
     heartbeat : duration
         The time between two heartbeats of a machine. After 5 missing ones it counts as lost.
@@ -85,7 +86,7 @@ class MapReduce(Gfs):
     Examples
     --------
     >>> import distlab as dl
-    >>> mr = dl.MapReduce(machines=8, seed=3)
+    >>> mr = dl.MapReduce(nodes=8, seed=3)
     >>> _ = mr.install({"/books/a": "to be or not", "/books/b": "to be"})
     >>> job = mr.submit(dl.Job("word_count"), "/books/*", "/counts")
     >>> mr.run_until(job), job.output
@@ -111,22 +112,23 @@ class MapReduce(Gfs):
     )
     _provoked: ClassVar[Mapping[str, Provocation]] = {}
 
+    @aliases(machines="nodes", retry="timeout")
     def __init__(
         self,
-        machines: int = 8,
+        nodes: int = 8,
         *,
         map_slots: int = 1,
         reduce_slots: int = 1,
         launch: Duration = "1s",
         record: Duration = "0.1ms",
-        sort: int | str | None = None,
-        write: int | str | None = None,
+        sort: Bandwidth | None = None,
+        write: Bandwidth | None = None,
         startup: Duration = 0,
-        disk_speed: int | str | None = None,
-        backbone: int | str | None = None,
+        disk_speed: Bandwidth | None = None,
+        backbone: Bandwidth | None = None,
         latency: Duration | None = None,
         slow_disks: int | None = None,
-        slow_speed: int | str | None = None,
+        slow_speed: Bandwidth | None = None,
         heartbeat: Duration = "1s",
         checkpoint: Duration | None = None,
         mutant: str | None = None,
@@ -134,11 +136,11 @@ class MapReduce(Gfs):
     ) -> None:
         self._jobs: dict[int, Submitted] = {}
         self._saved_jobs: dict[int, Any] = {}  # what a saved cluster remembers of them
-        count = units.count(machines, "machines", most=MOST_SERVERS)
+        count = units.count(nodes, "nodes", most=MOST_SERVERS)
         options.setdefault("replicas", min(3, count))
 
         def rate(value: Any, name: str) -> int | None:
-            return None if value is None else units.size(value, name)
+            return None if value is None else int(units.bandwidth(value, name))
 
         self._setup: dict[str, Any] = {
             "coordinator": "coordinator",
@@ -283,7 +285,7 @@ class MapReduce(Gfs):
         Examples
         --------
         >>> import distlab as dl
-        >>> mr = dl.MapReduce(machines=4, seed=1).install({"/a": "x y x"})
+        >>> mr = dl.MapReduce(nodes=4, seed=1).install({"/a": "x y x"})
         >>> counts = mr.submit(dl.Job("word_count"), "/a", "/counts")
         >>> turned = mr.submit(dl.Job(lambda word, count: [(count, word)]), "/turned", after=counts)
         >>> mr.run_until(turned), turned.output
@@ -605,12 +607,12 @@ def _fits(path: str, pattern: str) -> bool:
 
 _BOOKS = {f"/in/{number}": f"to be or not to be {number} " * 3 for number in range(14)}
 _HURRIED: Mapping[str, Any] = {
-    "machines": 6,
+    "nodes": 6,
     "chunk_size": 64,
     "record_limit": 32,
     "block_size": 16,
     "lease": "3s",
-    "retry": "0.1s",
+    "timeout": "0.1s",
     "heartbeat": "0.2s",
     "launch": "50ms",
     "record": "10ms",

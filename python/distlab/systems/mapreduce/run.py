@@ -62,7 +62,7 @@ class JobOp(Op):
     Examples
     --------
     >>> import distlab as dl
-    >>> mr = dl.MapReduce(machines=4, seed=1).install({"/a": "x y x"})
+    >>> mr = dl.MapReduce(nodes=4, seed=1).install({"/a": "x y x"})
     >>> job = mr.submit(dl.Job("word_count"), "/a", "/counts")
     >>> mr.run_until(job), job.output, job.output == job.local().output
     (True, [[('x', 2), ('y', 1)]], True)

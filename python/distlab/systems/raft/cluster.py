@@ -8,6 +8,7 @@ from typing import Any, Self, Unpack
 import numpy as np
 
 from ... import units
+from ..._aliases import aliases
 from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
@@ -72,7 +73,7 @@ class Raft(StoreCluster):
         The most AppendEntries messages with entries that are under way to one server.
     sessions : bool
         Whether servers recognize a repeated command of a client, and answer it without executing it again. Without
-        sessions every retry is a new log entry: with a short ``retry`` and few ``max_entries``, retries can overload
+        sessions every retry is a new log entry: with a short ``timeout`` and few ``max_entries``, retries can overload
         the leader for good.
     session_limit : int, optional
         How many sessions servers remember, those used last; by default all. A client has a session for each operation
@@ -84,8 +85,8 @@ class Raft(StoreCluster):
         lease (see ``lease_drift``). ``"follower"``: from any server, once it has applied what the leader had committed.
         ``"session"``: from any server, once it has applied what this client has seen; sequentially consistent, unless
         the client crashes.
-    retry : duration or (duration, duration)
-        How long a client waits for an answer before it asks another server.
+    timeout : duration or (duration, duration)
+        How long a client waits for an answer before it asks another server. For servers see ``election_timeout``.
     prevote : bool
         Whether a server begins a new term only after a majority has said that it would vote for it.
     check_quorum : bool
@@ -140,6 +141,7 @@ class Raft(StoreCluster):
     _verbs = VERBS
     _kept = ("_client_config", "_server_config", "_ticks")
 
+    @aliases(retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 5,
@@ -154,7 +156,7 @@ class Raft(StoreCluster):
         sessions: bool = True,
         session_limit: int | None = None,
         read_mode: str = "log",
-        retry: Duration | tuple[Duration, Duration] = ("100ms", "200ms"),
+        timeout: Duration | tuple[Duration, Duration] = ("100ms", "200ms"),
         prevote: bool = False,
         check_quorum: bool = False,
         leader_liveness: bool = False,
@@ -167,13 +169,13 @@ class Raft(StoreCluster):
         **options: Unpack[ClusterOptions],
     ) -> None:
         voters, listening = members(nodes, learners)
-        timeout, beat = timing(election_timeout, heartbeat)
+        election, beat = timing(election_timeout, heartbeat)
         flags = {"noop": noop, "sessions": sessions, "prevote": prevote}
         flags |= {"check_quorum": check_quorum, "leader_liveness": leader_liveness}
         config: dict[str, Any] = {
             **{name: units.flag(flag, name) for name, flag in flags.items()},
             "voters": voters,
-            "election_timeout": timeout,
+            "election_timeout": election,
             "heartbeat": beat,
             "machine": machine_kind(machine),
             "compaction": Compaction.of(compaction).to_data(),
@@ -191,10 +193,10 @@ class Raft(StoreCluster):
             options["disk"] = Disk(sync=(options.get("disk") or Disk(sync="100ms")).sync, fsync=False)
         self._servers, self._ticks = (servers := voters + listening), _no_ticks()
         self._server_config: dict[str, Any] = config
-        self._client_config = client_config(servers, retry, read_mode, session_limit is not None)
+        self._client_config = client_config(servers, timeout, read_mode, session_limit is not None)
         server = {"raft": {"server": {"config": config}}}
         super().__init__(dict.fromkeys(servers, server), **options)  # the same object: it is read once
-        allow_recovery(self, 30 * (timeout["max"] + self._client_config["retry"]["max"]))
+        allow_recovery(self, 30 * (election["max"] + self._client_config["retry"]["max"]))
         if not sessions and max_entries < SMALL_BATCH:
             # Without a no-op, reads wait for the first write of a term, which a closed loop would never send.
             narrow(self, load=CLOSED_LOOP if noop else {**CLOSED_LOOP, "reads": 0.0})

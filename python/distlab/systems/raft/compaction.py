@@ -11,7 +11,7 @@ from ..._core import encode
 from ..._saved import savable
 from ..._setting import Setting
 from ...errors import ParameterError, ParameterTypeError
-from ...units import Duration
+from ...units import Duration, Size
 from ..store import contents
 from .membership import Membership
 
@@ -56,11 +56,11 @@ class Compaction(Setting):
     """
 
     entries: int | None = None
-    bytes: int | str | None = None
+    bytes: Size | None = None
     factor: float | None = None
     every: Duration | None = None
     keep: int = 0
-    chunk: int | str = "32 KiB"
+    chunk: Size = "32 KiB"
 
     def to_data(self) -> dict[str, Any]:
         """Return the settings as data for the simulator."""

@@ -62,14 +62,14 @@ def timing(election_timeout: Duration | tuple[Duration, Duration], heartbeat: Du
 
 
 def client_config(
-    servers: list[str], retry: Duration | tuple[Duration, Duration], read_mode: str, register: bool
+    servers: list[str], timeout: Duration | tuple[Duration, Duration], read_mode: str, register: bool
 ) -> dict[str, Any]:
     """Return the settings of a client."""
     units.choice(read_mode, "read_mode", READ_MODES)
-    patience = units.span(retry, "retry")
-    if patience["min"] == 0:
-        raise ParameterError("retry", retry, "durations above 0")
-    return {"servers": servers, "retry": patience, "read_mode": read_mode, "register": register}
+    wait = units.span(timeout, "timeout")
+    if wait["min"] == 0:
+        raise ParameterError("timeout", timeout, "durations above 0")
+    return {"servers": servers, "retry": wait, "read_mode": read_mode, "register": register}
 
 
 def members(nodes: int | Sequence[str], learners: Sequence[str]) -> tuple[list[str], list[str]]:

@@ -51,7 +51,7 @@ _LEASES = {
     "leader_liveness": True,
     "lease_drift": 0.6,
     "heartbeat": "10ms",
-    "retry": ("20ms", "40ms"),
+    "timeout": ("20ms", "40ms"),
 }
 
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ...cluster.options import ClusterOptions
 from ...units import Duration
 from ..detectors import Detector
@@ -33,7 +34,7 @@ class ActiveReplication(ReplicatedCluster):
         ``Told("10ms")``.
     arbiter : {"epoch", "flag"} or None
         What decides who replaces a server, as for :class:`distlab.PrimaryBackup`.
-    retry : duration or (duration, duration)
+    timeout : duration or (duration, duration)
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
@@ -67,6 +68,7 @@ class ActiveReplication(ReplicatedCluster):
     _scheme = "active"
     _roles = ("sequencer",)
 
+    @aliases(retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,
@@ -75,7 +77,7 @@ class ActiveReplication(ReplicatedCluster):
         machine: str | type = "kv",
         detector: Detector | None = None,
         arbiter: str | None = "epoch",
-        retry: Duration | tuple[Duration, Duration] = "100ms",
+        timeout: Duration | tuple[Duration, Duration] = "100ms",
         cfg: int = 1,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
@@ -87,7 +89,7 @@ class ActiveReplication(ReplicatedCluster):
             machine=machine,
             detector=detector,
             lease=None,
-            retry=retry,
+            timeout=timeout,
             mutant=mutant,
             cfg=cfg,
             arbiter=arbiter,

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ...cluster.options import ClusterOptions
 from ...errors import ParameterError
 from ...units import Duration
@@ -49,7 +50,7 @@ class Chain(ReplicatedCluster):
         What decides who replaces a server, as for :class:`distlab.PrimaryBackup`.
     acks : {"all", "early"}
         When a client is answered: by the tail, or at once by the head, which can lose writes.
-    retry : duration or (duration, duration)
+    timeout : duration or (duration, duration)
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
@@ -83,6 +84,7 @@ class Chain(ReplicatedCluster):
     _scheme = "chain"
     _roles = ("head", "tail")
 
+    @aliases(retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,
@@ -94,7 +96,7 @@ class Chain(ReplicatedCluster):
         lease: Duration | None = None,
         arbiter: str | None = "epoch",
         acks: str = "all",
-        retry: Duration | tuple[Duration, Duration] = "100ms",
+        timeout: Duration | tuple[Duration, Duration] = "100ms",
         cfg: int = 1,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
@@ -111,7 +113,7 @@ class Chain(ReplicatedCluster):
             machine=machine,
             detector=detector,
             lease=lease,
-            retry=retry,
+            timeout=timeout,
             mutant=mutant,
             cfg=cfg,
             arbiter=arbiter,

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any, ClassVar, Self, Unpack, cast
 
 import numpy as np
 
 from ... import units
+from ..._aliases import aliases
 from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
-from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
 from ...errors import ParameterError, UnknownNode
 from ...units import Duration
@@ -81,6 +79,8 @@ class ReplicatedCluster(StoreCluster):
     tolerance = TOLERANCE
     _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # a server starts in the first
     _limit = LIMIT
+    _counts_kinds = True
+    _request_kinds = frozenset(ABOUT_REQUESTS)
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
     _provoked = PROVOKED
 
@@ -91,7 +91,7 @@ class ReplicatedCluster(StoreCluster):
         machine: str | type,
         detector: Detector | None,
         lease: Duration | None,
-        retry: Duration | tuple[Duration, Duration],
+        timeout: Duration | tuple[Duration, Duration],
         mutant: str | None,
         cfg: int,
         arbiter: str | None = "epoch",
@@ -113,9 +113,9 @@ class ReplicatedCluster(StoreCluster):
             units.choice(mutant, "mutant", self.mutants)
         if detector is None:
             detector = Told() if arbiter is not None else Timeout()
-        patience = units.span(retry, "retry")
-        if patience["min"] == 0:
-            raise ParameterError("retry", retry, "durations above 0")
+        wait = units.span(timeout, "timeout")
+        if wait["min"] == 0:
+            raise ParameterError("timeout", timeout, "durations above 0")
         noticed = detector_data(detector)
         shared: dict[str, Any] = {
             "servers": names,
@@ -123,7 +123,7 @@ class ReplicatedCluster(StoreCluster):
             "arbiter": arbiter or "nobody",
             "detector": noticed,
             "lease": _lease(lease, noticed, config.get("authority") == "lease"),
-            "retry": patience,
+            "retry": wait,
         }
         service = service if arbiter is not None else []
         own = {**shared, **config, "service": service, "machine": machine_kind(machine)}
@@ -133,13 +133,10 @@ class ReplicatedCluster(StoreCluster):
         self._servers, self._client_config = list(names), own
         servers = identical(names, {self._protocol: {"server": {"config": own}}})
         services = {name: {self._protocol: {"service": {"config": shared}}} for name in service}
-        network = options.get("network") or Network()
-        if isinstance(network, Network):
-            options["network"] = replace(network, count_kinds=True)
         Cluster.__init__(self, {**servers, **services}, **options)
         if shared["lease"] is not None:
             self.tolerance = WITHOUT_JUMPS
-        allow_recovery(self, 50 * patience["max"] + 5 * (detection_ns(detector) + (shared["lease"] or 0)))
+        allow_recovery(self, 50 * wait["max"] + 5 * (detection_ns(detector) + (shared["lease"] or 0)))
 
     # -- who there is ---------------------------------------------------------------------------------
 
@@ -374,24 +371,7 @@ class ReplicatedCluster(StoreCluster):
         guessed = "told" not in config["detector"] and config.get("authority", "trust") == "trust"
         return None if careless or guessed or config["arbiter"] != "epoch" else "linearizable"
 
-    def message_counts(self, *, configuring: bool = False) -> dict[str, int]:
-        """Count the messages sent, by kind: ``request, query, forward, ack, answer, ...``.
-
-        Parameters
-        ----------
-        configuring : bool
-            Whether to also count messages about the configuration.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> pair = dl.PrimaryBackup(3)
-        >>> _ = pair.run_until(pair.client("ann").put("x", 1))
-        >>> pair.message_counts()
-        {'request': 1, 'forward': 2, 'ack': 2, 'answer': 1}
-        """
-        kinds = Counter(self._world.metrics()["kinds"])
-        return {kind: count for kind, count in kinds.items() if configuring or kind in ABOUT_REQUESTS}
+    message_counts = aliases(configuring="all_kinds")(StoreCluster.message_counts)
 
     def outages(self) -> dict[str, Any]:
         """Return every crash of a server, and when service resumed.

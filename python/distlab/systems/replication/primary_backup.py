@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ...cluster.options import ClusterOptions
 from ...errors import ParameterError
 from ...units import Duration
@@ -48,7 +49,7 @@ class PrimaryBackup(ReplicatedCluster):
         which backups test and set, and which works only once; or nothing, so that there may be two primaries.
     acks : {"all", "early"}
         When a client is answered: when all servers have its request, or when the primary has it, which can lose writes.
-    retry : duration or (duration, duration)
+    timeout : duration or (duration, duration)
         How long a node waits for an answer before it sends its request again.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
@@ -91,6 +92,7 @@ class PrimaryBackup(ReplicatedCluster):
     _scheme = "primary_backup"
     _roles = ("primary",)
 
+    @aliases(retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,
@@ -102,7 +104,7 @@ class PrimaryBackup(ReplicatedCluster):
         lease: Duration | None = None,
         arbiter: str | None = "epoch",
         acks: str = "all",
-        retry: Duration | tuple[Duration, Duration] = "100ms",
+        timeout: Duration | tuple[Duration, Duration] = "100ms",
         cfg: int = 1,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
@@ -117,7 +119,7 @@ class PrimaryBackup(ReplicatedCluster):
             machine=machine,
             detector=detector,
             lease=lease,
-            retry=retry,
+            timeout=timeout,
             mutant=mutant,
             cfg=cfg,
             arbiter=arbiter,

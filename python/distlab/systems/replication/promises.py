@@ -22,7 +22,7 @@ TOLERANCE = Tolerance(
 WITHOUT_JUMPS = under_leases(TOLERANCE)
 """The faults that they tolerate with leases."""
 
-LIMIT = Limit(("partition",), weaker={"arbiter": None, "detector": Timeout("0.2s", every="50ms")})
+LIMIT = Limit(("partition",), weaker={"arbiter": None, "detector": Timeout("0.2s", heartbeat="50ms")})
 """Nobody says who leads, and a backup that guesses takes a cut for a crash."""
 
 TURNS = [0.4 + 0.5 * turn for turn in range(8)]

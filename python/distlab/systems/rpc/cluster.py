@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack, cast
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import decode, encode, machine_class, nanoseconds, state_machine
 from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
@@ -16,7 +17,8 @@ from ...cluster.options import ClusterOptions
 from ...cluster.plan import Plan
 from ...cluster.provocation import Limit, Provocation
 from ...cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
-from ...cluster.workload import Load, Workload
+from ...cluster.workload import Load
+from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...exploring.exploration import Exploration
 from ...units import Duration
@@ -102,7 +104,7 @@ class RpcCall(Op):
         Examples
         --------
         >>> import distlab as dl
-        >>> rpc = dl.Rpc("counter", clients=["ann"], compute="1s", latency="10ms")
+        >>> rpc = dl.Rpc("counter", nodes=["ann"], compute="1s", latency="10ms")
         >>> call = rpc.client("ann").call("Counter.Add", 1)
         >>> _ = rpc.run_for("0.5s"), call.cancel(), rpc.run()
         >>> call.error, rpc.executions
@@ -132,12 +134,13 @@ class RpcClient:
         self._cluster = cluster
         self.name = name
 
+    @aliases(attempt="timeout")
     def call(
         self,
         method: str,
         *args: Any,
         deadline: Duration | None = None,
-        attempt: Duration | None = None,
+        timeout: Duration | None = None,
         reply: type | None = None,
     ) -> RpcCall:
         """Call a method. This returns at once; the call proceeds while the cluster runs.
@@ -151,7 +154,7 @@ class RpcClient:
         deadline : duration, optional
             The most time for the whole call, retries included. Then the client stops waiting, but the method may still
             run. Calls that the method itself makes must end by then, too.
-        attempt : duration, optional
+        timeout : duration, optional
             How long each request waits for an answer. The next one follows after the wait that ``retry`` sets.
         reply : {bool, int, float, str, list, dict}, optional
             The expected type of the result. If it has another type, the call ends with ``"info"``, since the method has
@@ -169,7 +172,7 @@ class RpcClient:
             "method": units.text(method, "method", "'Service.method'"),
             "params": [plain(it, f"args[{place}]") for place, it in enumerate(args)],
             "deadline": None if deadline is None else units.positive(deadline, "deadline"),
-            "attempt": None if attempt is None else units.positive(attempt, "attempt"),
+            "attempt": None if timeout is None else units.positive(timeout, "timeout"),
         }
         if reply is not None:
             wanted["wants"] = _shape(reply)
@@ -190,8 +193,9 @@ class Rpc(Cluster):
         The services: ``"arith"`` (``ArithService.Multiply`` and ``.Divide`` of the lecture notes), ``"counter"``
         (``Counter.Add`` and ``.Read``), or your own :class:`Service`. A single one runs on the node ``server``. Several
         run on one node each, named by the key of the mapping, or by the service's name in lower case.
-    clients : int or list of str
-        How many clients (``c0, c1, ...``; at most 100,000), or their names; ``client(name)`` adds more.
+    nodes : int or list of str
+        How many clients (``c0, c1, ...``; at most 100,000), or their names; ``client(name)`` adds more. The servers
+        follow from ``services``.
     semantics : {"exactly-once", "at-most-once", "at-least-once", "maybe"}
         How often a method may run for one call. With ``"maybe"`` a request is sent only once.
     retry : Retry, optional
@@ -232,7 +236,7 @@ class Rpc(Cluster):
     Examples
     --------
     >>> import distlab as dl
-    >>> rpc = dl.Rpc("arith", clients=["ann"], retry=dl.Retry("100ms", factor=2), latency="10ms")
+    >>> rpc = dl.Rpc("arith", nodes=["ann"], retry=dl.Retry("100ms", factor=2), latency="10ms")
     >>> _ = rpc.fates("server", "ann", ["lost"])
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
     >>> rpc.run_until(call), call.result, call.status, call.attempts, call.latency
@@ -242,6 +246,7 @@ class Rpc(Cluster):
     """
 
     _protocol = "rpc"
+    _counts_from_trace = True
     _limit = Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3})
     _kept = ("_config", "_costs", "_usual", "_faults_until")
     _faults_until = 0  # the time of the last one that is planned
@@ -266,10 +271,11 @@ class Rpc(Cluster):
         ),
     }
 
+    @aliases(clients="nodes")
     def __init__(
         self,
         services: str | Service | Mapping[str, Any] | Sequence[Any] = "arith",
-        clients: int | Sequence[str] = 1,
+        nodes: int | Sequence[str] = 1,
         *,
         semantics: Literal["exactly-once", "at-most-once", "at-least-once", "maybe"] = "exactly-once",
         retry: Retry | None = None,
@@ -289,9 +295,9 @@ class Rpc(Cluster):
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         offers = _offers(services)
-        names = client_names(clients, KEY_ENTRIES * len(offers))
+        names = client_names(nodes, KEY_ENTRIES * len(offers), "nodes")
         if taken := [name for name in names if name in offers]:
-            raise ParameterError("clients", names, f"no server's name ({taken[0]})")
+            raise ParameterError("nodes", names, f"no server's name ({taken[0]})")
         if not isinstance(costs, Mapping | None):
             raise ParameterTypeError("costs", costs, "a mapping of layers to durations")
         self._costs = {
@@ -376,59 +382,41 @@ class Rpc(Cluster):
         super()._plan_faults(plan)
         self._faults_until = max([self._faults_until, *(at_ns for at_ns, _ in plan._for(self))])
 
-    def workload(
-        self,
-        method: str,
-        *args: Any,
-        clients: int | Sequence[str] | None = None,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
+    @workload_method(unused=KEY_OPTIONS)
+    def workload(  # type: ignore[override]
+        self, method: str | None = None, *args: Any, clients: Clients = None, **options: Unpack[WorkloadOptions]
     ) -> Load:
         """Start a workload: clients call a method again and again.
 
         Parameters
         ----------
-        method : str
-            ``"Service.method"``.
+        method : str, optional
+            ``"Service.method"``; by default the call of the last workload, or a call of a built-in service.
         *args
             Its arguments.
         clients : int or list of str, optional
             How many clients, or their names; by default all that exist.
-        rate, arrivals, think, until, limit
+        **options
             As for :class:`distlab.Workload`.
-        start : duration, optional
-            The time of the first call; now by default.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> rpc = dl.Rpc("counter", clients=3, network=dl.Network(latency="5ms", loss=0.2))
+        >>> rpc = dl.Rpc("counter", nodes=3, network=dl.Network(latency="5ms", loss=0.2))
         >>> load = rpc.workload("Counter.Add", 1, limit=100)
         >>> rpc.run().executions, load.counts()["ok"]
         (100, 100)
         """
+        if method is None:
+            if self._usual is None or args:
+                raise ParameterError("method", method, "'Service.method': which method of your service is meant?")
+            method, args = self._usual[0], tuple(self._usual[1:])
         command = (units.text(method, "method", "'Service.method'"), *(json.dumps(plain(it, "args")) for it in args))
         names = self.clients if clients is None else client_names(clients, KEY_ENTRIES * len(self.servers))
         for name in new_clients(names, self.servers, self._world):
             self.client(name)
         self._usual = [method, *args]
-        return self.load(
-            Workload(
-                names,
-                rate,
-                arrivals,
-                think,
-                mix={"command": 1.0},
-                start=self.now if start is None else start,
-                until=until,
-                limit=limit,
-                commands=[cast("tuple[str, Any]", command)],
-            )
-        )
+        return self.load(workload_of(self, names, options, mix={"command": 1.0}, commands=[command]))
 
     def _put_clients(self, start: float, until: float) -> None:
         load = self.tolerance.load
@@ -455,22 +443,6 @@ class Rpc(Cluster):
             raise ParameterError("server", server, f"a node with a service: {', '.join(self.servers)}")
         _, disk = self._world.state(server, {"disk": {"rpc": {"service": True}}})
         return _shown(disk["rpc"]["service"])
-
-    def message_counts(self) -> dict[str, int]:
-        """Count the messages sent, by kind; over TCP, the segments. Needs ``trace="full"``.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> rpc = dl.Rpc("arith", latency="10ms")
-        >>> _ = rpc.fates("c0", "server", ["lost"]), rpc.client("c0").call("ArithService.Multiply", {"A": 2, "B": 3})
-        >>> rpc.run().message_counts()
-        {'request': 2, 'reply': 1}
-        """
-        counts: dict[str, int] = {}
-        for row in self._recorded("messages", "full").rows("send"):
-            counts[row["label"]] = counts.get(row["label"], 0) + 1
-        return counts
 
     @property
     def segments(self) -> Segments:

@@ -23,7 +23,7 @@ class Retry(Setting):
     Parameters
     ----------
     first : duration
-        The time from the first request to the second, if no answer comes. Over TCP, and for calls with ``attempt=``, it
+        The time from the first request to the second, if no answer comes. Over TCP, and for calls with ``timeout=``, it
         is the time from the failure of the first request to the second.
     factor : float
         The ratio of each wait to the one before.

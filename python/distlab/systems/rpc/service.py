@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import nanoseconds
 from ...errors import CallFailed, ParameterTypeError
 from ...units import Duration
@@ -33,7 +34,7 @@ class Question:
         self.method = method
         self.params = [plain(it, f"params[{place}]") for place, it in enumerate(params)]
         self.deadline = None if deadline is None else nanoseconds(deadline, "deadline")
-        self.attempt = None if attempt is None else nanoseconds(attempt, "attempt")
+        self.attempt = None if attempt is None else nanoseconds(attempt, "timeout")
 
     def __repr__(self) -> str:
         return f"self.call({', '.join(map(repr, [self.method, *self.params]))})"
@@ -76,8 +77,9 @@ class Service:
 
     _copies_lists = True  # each service has its own copy of the lists of its class: see attributes()
 
+    @aliases(attempt="timeout")
     def call(
-        self, method: str, *args: Any, deadline: Duration | None = None, attempt: Duration | None = None
+        self, method: str, *args: Any, deadline: Duration | None = None, timeout: Duration | None = None
     ) -> Question:
         """Call another service: ``reply = yield self.call("Bank.pay", 5)``.
 
@@ -89,10 +91,10 @@ class Service:
             Its arguments.
         deadline : duration, optional
             The most time for the whole call; never more than the caller of this method has left.
-        attempt : duration, optional
+        timeout : duration, optional
             How long each request waits for an answer.
         """
-        return Question(method, args, deadline, attempt)
+        return Question(method, args, deadline, timeout)
 
     def __apply__(self, command: Sequence[str]) -> list[str]:
         """Run a method, for the simulator. The command is its name, its arguments, and the replies it has received."""

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ... import units
+from ..._aliases import renamed
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
 from ..sizes import MOST_PEERS
@@ -17,7 +18,7 @@ USUAL: Mapping[str, Any] = {
     "gps": 2,
     "atomic": 1,
     "poll": "30s",
-    "patience": "1s",
+    "timeout": "1s",
     "tolerance_ppm": 200.0,
     "atomic_tolerance_ppm": 1.0,
     "epsilon": 0.0,
@@ -32,6 +33,8 @@ def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str,
     """
     if not isinstance(options, Mapping):
         raise ParameterTypeError("truetime", options, "a mapping of options of distlab.TrueTime")
+    spelled = "patience" if "patience" in options else "timeout"
+    options = renamed(options, {"patience": "timeout"})
     for name, value in options.items():
         if name not in USUAL:
             raise ParameterError(f"truetime[{name!r}]", value, "only " + ", ".join(USUAL))
@@ -44,7 +47,7 @@ def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str,
         raise ParameterError("truetime", dict(options), f"at most {MOST_PEERS:,} masters in all zones together")
     common = {
         "poll": interval(given["poll"], "truetime['poll']"),
-        "patience": interval(given["patience"], "truetime['patience']"),
+        "patience": interval(given["timeout"], f"truetime[{spelled!r}]"),
         "epsilon": nanoseconds(given["epsilon"], "truetime['epsilon']"),
     }
     slow = tolerance(given["atomic_tolerance_ppm"], "truetime['atomic_tolerance_ppm']")

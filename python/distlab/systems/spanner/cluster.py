@@ -10,8 +10,8 @@ from typing import Any, ClassVar, NamedTuple, Unpack
 import numpy as np
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import nanoseconds
-from ..._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, TEXT, expect
 from ..._saved import savable
 from ...checkers.history import History
 from ...cluster import Cluster, Op
@@ -20,7 +20,8 @@ from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
 from ...cluster.provocation import Limit
 from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Amid, Tolerance
-from ...cluster.workload import YCSB, Keys, Load, Workload
+from ...cluster.workload import YCSB, Load
+from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
 from ..sizes import (
@@ -109,12 +110,15 @@ class Spanner(Cluster):
         The zones, or how many; by default as many as replicas. Their servers are called ``us.0, us.1, ...``.
     home : str, optional
         The zone in which all groups are led at the start; by default every zone leads as many.
+    nodes : int, optional
+        How many servers there are, spread evenly over the zones. By default every server has one replica, but there are
+        at most 25 in a zone.
     servers : int, optional
-        How many servers each zone has. By default every server has one replica, but there are at most 25 in a zone.
+        Instead of ``nodes``: how many servers each zone has.
     epsilon : duration, optional
         The error bound of every clock: by default 4 ms.
     truetime : mapping, optional
-        Instead of ``epsilon``: time masters in every zone, with the options ``gps, atomic, poll, patience,
+        Instead of ``epsilon``: time masters in every zone, with the options ``gps, atomic, poll, timeout,
         tolerance_ppm, atomic_tolerance_ppm, epsilon`` of :class:`distlab.TrueTime`. They are called ``us.gps0``. Nodes
         ask those of their own zone, and fewer of others.
     skewed : {"clients", "all", "none"}, optional
@@ -136,7 +140,7 @@ class Spanner(Cluster):
         although nobody writes. None: only when a replica asks for it.
     between : duration
         The additional latency between zones; ignored if you give a ``network``.
-    attempts : int or None
+    tries : int or None
         How often a client tries a transaction before it gives up; None: until it commits.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: StampsRise, ExternalConsistency, ReadsStand, PreparedLocked,
@@ -194,6 +198,7 @@ class Spanner(Cluster):
     _kept = ("_clocks", "_config", "_groups", "_has_moves", "_places", "_servers", "_skewed")
     _has_moves = False
 
+    @aliases(attempts="tries")
     def __init__(
         self,
         groups: int | Sequence[str] = 2,
@@ -201,6 +206,7 @@ class Spanner(Cluster):
         replicas: int = 3,
         zones: int | Sequence[str] | None = None,
         home: str | None = None,
+        nodes: int | None = None,
         servers: int | None = None,
         epsilon: Duration | None = None,
         truetime: Mapping[str, Any] | None = None,
@@ -212,7 +218,7 @@ class Spanner(Cluster):
         keep: Duration = "1h",
         promise: Duration | None = "8s",
         between: Duration = 0.0,
-        attempts: int | None = None,
+        tries: int | None = None,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
@@ -223,7 +229,7 @@ class Spanner(Cluster):
         copies = units.count(replicas, "replicas", most=1_000)
         places = limited_names(copies if zones is None else zones, "zones", "z", MOST_ZONES)
         first = None if home is None else places.index(units.choice(home, "home", places))
-        layout, by_zone = _layout(len(self._groups), copies, places, servers, first)
+        layout, by_zone = _layout(len(self._groups), copies, places, nodes, servers, first)
         self._servers = [name for names in by_zone.values() for name in names]
         term = units.positive(lease, "lease")
         if term < 2:
@@ -240,7 +246,7 @@ class Spanner(Cluster):
             "commit_wait": units.flag(commit_wait, "commit_wait"),
             "keep": units.positive(keep, "keep"),
             "promise": None if promise is None else units.positive(promise, "promise"),
-            "attempts": None if attempts is None else units.count(attempts, "attempts", most=2**32 - 1),
+            "attempts": None if tries is None else units.count(tries, "tries", most=2**32 - 1),
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
         bound = nanoseconds("4ms" if epsilon is None else epsilon, "epsilon")
@@ -256,11 +262,11 @@ class Spanner(Cluster):
         if way > 0 and options.get("network") is None:
             ways = [[0.0 if a == b else way for b in places] for a in places]
             options["network"] = Network(places=self._places, between=ways)
-        nodes = {
+        states = {
             name: {"spanner": {"server": {"config": self._config, "clock": self._clocks[at]}}}
             for name, at in self._config["zones"]
         }
-        super().__init__({**nodes, **others}, **options)
+        super().__init__({**states, **others}, **options)
 
     def _ranges(self, placement: Mapping[str, str] | None) -> dict[str, int]:
         if placement is not None and not isinstance(placement, Mapping):
@@ -628,34 +634,18 @@ class Spanner(Cluster):
         """Count the aborted attempts, by ``reason``."""
         return aborted(self.metrics["notes"])
 
-    @journaled
-    def workload(
-        self,
-        clients: int | Sequence[str] = 1,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = 0.0,
-        keys: Keys | int | None = None,
-        width: int | tuple[int, int] = 2,
-        reads: float = 0.5,
-        mix: str | Mapping[str, float] | None = None,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-    ) -> Load:
+    @workload_method(width=2)
+    def workload(self, clients: Clients = 1, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload. Reads need no locks; everything else is a read-write transaction.
 
         Parameters
         ----------
         clients : int or list of str
             How many clients (``c0, c1, ...``), or their names.
-        rate, arrivals, think, keys, width, reads, until, limit
+        **options
             As for :class:`distlab.Workload`.
         mix : str or mapping, optional
             ``"bank"`` (90 % transfers between keys, 10 % reads), or as for :class:`distlab.Workload`.
-        start : duration, optional
-            The time of the first request; now by default.
 
         Examples
         --------
@@ -666,27 +656,16 @@ class Spanner(Cluster):
         >>> load.counts()["ok"], bank.history.check("strict-serializable").ok
         (200, True)
         """
-        expect(INTEGER, LIST, clients=clients, width=width)
-        expect(NUMBER, NONE, rate=rate)
-        expect(TEXT, arrivals=arrivals)
-        expect(NUMBER, reads=reads)
-        expect(TEXT, MAPPING, NONE, mix=mix)
-        expect(INTEGER, NONE, limit=limit)
-        check_width(width)
+        check_width(options["width"])
         entries = _entries(len(self._groups), len(self._config["groups"][0]), len(self._servers))
         names = client_names(clients, entries + KEY_ENTRIES * len(self._config["ranges"]))
         servers = self._world.names[: len(self._places)]  # servers and time masters come first
         if new := new_clients(names, servers, self._world):
             self._add_clients(new)
-        begin = self.now if start is None else start
         earlier = len(self._world.outcomes()["called_ns"])
-        if isinstance(mix, str):
-            units.choice(mix, "mix", ("bank", *YCSB))
-        chosen = {"transfer": 0.9, "read": 0.1} if mix == "bank" else mix
-        options = {"keys": keys, "width": width, "reads": reads, "mix": chosen, "until": until, "limit": limit}
-        return self.load(
-            Workload(names, rate, arrivals, think, start=begin, first_value=earlier + 1, **options)  # type: ignore[arg-type]
-        )
+        if isinstance(mix := options["mix"], str) and units.choice(mix, "mix", ("bank", *YCSB)) == "bank":
+            mix = {"transfer": 0.9, "read": 0.1}
+        return self.load(workload_of(self, names, options, mix=mix, first_value=earlier + 1))
 
     def __repr__(self) -> str:
         wait = "" if self._config["commit_wait"] else ", no commit wait"
@@ -699,24 +678,32 @@ def _entries(groups: int, replicas: int, servers: int) -> int:
 
 
 def _layout(
-    groups: int, replicas: int, zones: Sequence[str], servers: int | None, home: int | None
+    groups: int, replicas: int, zones: Sequence[str], nodes: int | None, servers: int | None, home: int | None
 ) -> tuple[list[list[str]], dict[str, list[str]]]:
-    """The servers of each group, and of each zone."""
+    """Return the servers of each group, and of each zone."""
     in_one = -(-replicas // len(zones))  # replicas of one group in one zone, at most
-    most = max(min(groups * in_one, MOST_SERVERS), in_one)
-    count = most if servers is None else units.count(servers, "servers", most=100_000)
-    if count < in_one:
-        raise ParameterError("servers", servers, f"at least {in_one}: so many replicas of a group are in one zone")
+    if nodes is None:
+        most = max(min(groups * in_one, MOST_SERVERS), in_one)
+        parameter, count = "servers", most if servers is None else units.count(servers, "servers", most=100_000)
+        total, least = count * len(zones), in_one
+    elif servers is None:
+        parameter, count = "nodes", units.count(nodes, "nodes")
+        total, least = count, in_one * len(zones)
+    else:
+        raise ParameterTypeError("servers", servers, "None beside nodes, which counts the servers of all zones")
+    if count < least:
+        allowed = f"at least {least}: each of {len(zones)} zones has up to {in_one} of the replicas of a group"
+        raise ParameterError(parameter, count, allowed)
     if groups * replicas > (limit := min(MOST_REPLICAS, MOST_ENTRIES // (100 * replicas))):
         raise ParameterError("groups", groups, f"at most {limit // replicas:,}, with {replicas:,} replicas each")
-    total = count * len(zones)
     if total * _entries(groups, replicas, total) > MOST_ENTRIES:
         allowed = f"fewer servers or groups: each of {total:,} servers has a list of all servers and replicas"
-        raise ParameterError("servers", count, allowed)
-    by_zone = {zone: [f"{zone}.{i}" for i in range(count)] for zone in zones}
+        raise ParameterError(parameter, count, allowed)
+    each, more = divmod(total, len(zones))
+    by_zone = {zone: [f"{zone}.{i}" for i in range(each + (at < more))] for at, zone in enumerate(zones)}
 
     def place(group: int, replica: int) -> str:
-        zone = zones[((group if home is None else home) + replica) % len(zones)]
-        return by_zone[zone][(group * in_one + replica // len(zones)) % count]
+        own = by_zone[zones[((group if home is None else home) + replica) % len(zones)]]
+        return own[(group * in_one + replica // len(zones)) % len(own)]
 
     return [[place(group, replica) for replica in range(replicas)] for group in range(groups)], by_zone

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
+from numbers import Integral
 from typing import Any, ClassVar, Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import nanoseconds
 from ...cluster.provocation import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
@@ -22,10 +24,11 @@ class Ntp(ClockCluster):
 
     Parameters
     ----------
-    upstreams : sequence of int, or mapping of str to sequence of str
+    nodes : int, sequence of int, or mapping of str to sequence of str
         The number of nodes in stratum 0, 1, 2, ... (``s0n0``, ``s1n0``, ``s1n1``, ...), each of which asks all nodes of
         the stratum before; or, by node, the nodes that it asks. A node that asks none is a reference clock (stratum 0):
-        it is right, unless ``offsets`` or ``drift_ppm`` make it a falseticker.
+        it is right, unless ``offsets`` or ``drift_ppm`` make it a falseticker. A single number counts all nodes: one
+        reference clock, and the others in stratum 1.
     poll : duration or (duration, duration)
         The time from one poll to the next, for a node that is synchronized.
     burst : duration or (duration, duration)
@@ -82,9 +85,10 @@ class Ntp(ClockCluster):
     _protocol = "ntp"
     _limit = Limit(("clock_jump",))
 
+    @aliases(upstreams="nodes")
     def __init__(
         self,
-        upstreams: Sequence[int] | Mapping[str, Sequence[str]] = (1, 2, 4),
+        nodes: int | Sequence[int] | Mapping[str, Sequence[str]] = (1, 2, 4),
         *,
         poll: Duration | tuple[Duration, Duration] = "16s",
         burst: Duration | tuple[Duration, Duration] = "2s",
@@ -107,11 +111,11 @@ class Ntp(ClockCluster):
             "precision": nanoseconds(precision, "precision"),
             "mutant": mutant,
         }
-        nodes = {
+        states = {
             name: {"ntp": {"config": {**config, "upstreams": above, "reference": None if above else 0}}}
-            for name, above in _topology(upstreams).items()
+            for name, above in _topology(nodes).items()
         }
-        super().__init__(nodes, **options)
+        super().__init__(states, **options)
 
     @property
     def references(self) -> list[str]:
@@ -165,7 +169,7 @@ class Cristian(ClockCluster):
 
     Parameters
     ----------
-    clients : int or list of str
+    nodes : int or list of str
         How many clients (``c0, c1, ...``), or their names; at most 100,000. The server is called ``server``; its
         clock is right.
     poll : duration or (duration, duration)
@@ -199,9 +203,10 @@ class Cristian(ClockCluster):
     _protocol = "cristian"
     _limit = Limit(("clock_jump",), options={"poll": "1s"})
 
+    @aliases(clients="nodes")
     def __init__(
         self,
-        clients: int | Sequence[str] = 2,
+        nodes: int | Sequence[str] = 2,
         *,
         poll: Duration | tuple[Duration, Duration] = "16s",
         retry: Duration | tuple[Duration, Duration] = "1s",
@@ -212,9 +217,9 @@ class Cristian(ClockCluster):
         tolerance_ppm: float = 15.0,
         **options: Unpack[ClockOptions],
     ) -> None:
-        names = limited_names(clients, "clients", prefix="c")
+        names = limited_names(nodes, "nodes", prefix="c")
         if "server" in names:
-            raise ParameterError("clients", names, "names other than server, which is the server's")
+            raise ParameterError("nodes", names, "names other than server, which is the server's")
         config = {
             "poll": interval(poll, "poll"),
             "retry": interval(retry, "retry"),
@@ -223,9 +228,9 @@ class Cristian(ClockCluster):
             "discipline": discipline(slew_ppm, step),
             "drift_ppb": tolerance(tolerance_ppm, "tolerance_ppm"),
         }
-        nodes: dict[str, Any] = {"server": {"cristian": {"config": {**config, "server": None}}}}
-        nodes |= identical(names, {"cristian": {"config": {**config, "server": "server"}}})
-        super().__init__(nodes, **options)
+        states: dict[str, Any] = {"server": {"cristian": {"config": {**config, "server": None}}}}
+        states |= identical(names, {"cristian": {"config": {**config, "server": "server"}}})
+        super().__init__(states, **options)
 
     @property
     def clients(self) -> list[str]:
@@ -242,12 +247,12 @@ class Berkeley(ClockCluster):
 
     Parameters
     ----------
-    members : int or list of str
+    nodes : int or list of str
         How many nodes there are besides the master (``m0, m1, ...``), or their names; at most 100,000. The master is
         called ``master``.
     poll : duration or (duration, duration)
         The time from one round to the next.
-    patience : duration or (duration, duration)
+    timeout : duration or (duration, duration)
         How long the master waits for answers in a round.
     gamma : duration
         The largest difference between clocks that are averaged. Clocks further off are corrected, but not counted.
@@ -276,29 +281,30 @@ class Berkeley(ClockCluster):
     _protocol = "berkeley"
     _limit = Limit()  # it promises no bound, and the next round mends whatever has happened
 
+    @aliases(members="nodes", patience="timeout")
     def __init__(
         self,
-        members: int | Sequence[str] = 3,
+        nodes: int | Sequence[str] = 3,
         *,
         poll: Duration | tuple[Duration, Duration] = "16s",
-        patience: Duration | tuple[Duration, Duration] = "1s",
+        timeout: Duration | tuple[Duration, Duration] = "1s",
         gamma: Duration = "1s",
         slew_ppm: float = 500.0,
         step: Duration = "128ms",
         **options: Unpack[ClockOptions],
     ) -> None:
-        names = limited_names(members, "members", prefix="m")
+        names = limited_names(nodes, "nodes", prefix="m")
         if "master" in names:
-            raise ParameterError("members", names, "names other than master, which is the master's")
+            raise ParameterError("nodes", names, "names other than master, which is the master's")
         config = {
             "poll": interval(poll, "poll"),
-            "patience": interval(patience, "patience"),
+            "patience": interval(timeout, "timeout"),
             "gamma": nanoseconds(gamma, "gamma"),
             "discipline": discipline(slew_ppm, step),
         }
-        nodes: dict[str, Any] = {"master": {"berkeley": {"config": {**config, "members": names}}}}
-        nodes |= identical(names, {"berkeley": {"config": config}})
-        super().__init__(nodes, **options)
+        states: dict[str, Any] = {"master": {"berkeley": {"config": {**config, "members": names}}}}
+        states |= identical(names, {"berkeley": {"config": config}})
+        super().__init__(states, **options)
 
     @property
     def members(self) -> list[str]:
@@ -310,31 +316,34 @@ class Berkeley(ClockCluster):
         return _in_seconds(super().status(node))
 
 
-def _topology(upstreams: Any) -> dict[str, list[str]]:
+def _topology(nodes: Any) -> dict[str, list[str]]:
     """Whom each node asks."""
-    allowed = "numbers of nodes, from stratum 0 on; or a mapping of nodes to lists of those they ask"
-    if isinstance(upstreams, Mapping):
+    allowed = "a number of nodes; their numbers from stratum 0 on; or a mapping of nodes to lists of those they ask"
+    if isinstance(nodes, Integral):
+        others = units.count(nodes, "nodes") - 1
+        nodes = (1, others) if others else (1,)
+    if isinstance(nodes, Mapping):
         asked: dict[str, list[str]] = {}
-        for name, above in upstreams.items():
+        for name, above in nodes.items():
             if isinstance(above, str | Mapping) or not isinstance(above, Sequence):
-                raise ParameterTypeError(f"upstreams[{name!r}]", above, "a list of nodes")
+                raise ParameterTypeError(f"nodes[{name!r}]", above, "a list of nodes")
             asked[name] = list(above)
-        check_size("upstreams", f"{len(asked):,} nodes", len(asked), sum(map(len, asked.values())))
+        check_size("nodes", f"{len(asked):,} nodes", len(asked), sum(map(len, asked.values())))
         for name, above in asked.items():
             for it in above:
                 if it not in asked:
                     raise UnknownNode(it, tuple(asked))
             if name in above or len(set(above)) != len(above):
-                raise ParameterError(f"upstreams[{name!r}]", above, "other nodes, each of them once")
-    elif isinstance(upstreams, str) or not isinstance(upstreams, Sequence):
-        raise ParameterTypeError("upstreams", upstreams, allowed)
+                raise ParameterError(f"nodes[{name!r}]", above, "other nodes, each of them once")
+    elif isinstance(nodes, str) or not isinstance(nodes, Sequence):
+        raise ParameterTypeError("nodes", nodes, allowed)
     else:
-        widths = [units.count(width, f"upstreams[{level}]") for level, width in enumerate(upstreams)]
-        check_size("upstreams", upstreams, sum(widths), sum(above * below for above, below in pairwise(widths)))
+        widths = [units.count(width, f"nodes[{level}]") for level, width in enumerate(nodes)]
+        check_size("nodes", nodes, sum(widths), sum(above * below for above, below in pairwise(widths)))
         levels = [[f"s{level}n{i}" for i in range(width)] for level, width in enumerate(widths)]
         asked = {name: list(above) for above, level in zip([[], *levels], levels, strict=False) for name in level}
     if not asked:
-        raise ParameterError("upstreams", upstreams, allowed)
+        raise ParameterError("nodes", nodes, allowed)
     return asked
 
 

@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from ... import units
+from ..._aliases import aliases
 from ..._core import nanoseconds
-from ..._expect import INTEGER, LIST, NONE, NUMBER, TEXT, expect
 from ...clocks import Interval
 from ...cluster import Op
 from ...cluster.network import Network
 from ...cluster.plan import Plan
 from ...cluster.provocation import Limit, Provocation
-from ...cluster.workload import Load, Workload, pause
+from ...cluster.workload import Load, think_time
+from ...cluster.workload_options import (
+    KEY_OPTIONS,
+    Clients,
+    WorkloadOptions,
+    calling_nodes,
+    workload_method,
+    workload_of,
+)
 from ...errors import ClockError, ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, identical
@@ -44,7 +52,7 @@ class TrueTime(ClockCluster):
 
     Parameters
     ----------
-    daemons : int
+    nodes : int
         How many machines there are in each data centre (``dc0.d0``, ``dc0.d1``, ...). Each runs a time daemon.
     gps : int
         How many masters with a GPS receiver (``dc0.gps0``, ...) each data centre has. Their error is at most
@@ -56,7 +64,7 @@ class TrueTime(ClockCluster):
         How many data centres there are. Daemons also ask the first master of every other one.
     poll : duration or (duration, duration)
         The time from one poll of the masters to the next.
-    patience : duration or (duration, duration)
+    timeout : duration or (duration, duration)
         How long a poll waits for answers.
     tolerance_ppm : float
         The assumed limit on the drift of a machine's clock, in parts per million (us per second).
@@ -93,7 +101,7 @@ class TrueTime(ClockCluster):
     Examples
     --------
     >>> import distlab as dl
-    >>> tt = dl.TrueTime(daemons=2, drift_ppm={"dc0.d0": 150}, check_invariants=True).run_for("59s")
+    >>> tt = dl.TrueTime(nodes=2, drift_ppm={"dc0.d0": 150}, check_invariants=True).run_for("59s")
     >>> now = tt.interval("dc0.d0")
     >>> tt.now in now, round(now.epsilon, 4)
     (True, 0.0068)
@@ -124,15 +132,16 @@ class TrueTime(ClockCluster):
         ),
     }
 
+    @aliases(daemons="nodes", patience="timeout")
     def __init__(
         self,
-        daemons: int = 3,
+        nodes: int = 3,
         *,
         gps: int = 2,
         atomic: int = 1,
         datacenters: int = 1,
         poll: Duration | tuple[Duration, Duration] = "30s",
-        patience: Duration | tuple[Duration, Duration] = "1s",
+        timeout: Duration | tuple[Duration, Duration] = "1s",
         tolerance_ppm: float = 200.0,
         atomic_tolerance_ppm: float = 1.0,
         epsilon: Duration = 0.0,
@@ -142,11 +151,11 @@ class TrueTime(ClockCluster):
     ) -> None:
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
-        _check_counts(daemons, gps, atomic, datacenters)
+        _check_counts(nodes, gps, atomic, datacenters)
         centres = [f"dc{i}" for i in range(datacenters)]
         common: dict[str, Any] = {
             "poll": interval(poll, "poll"),
-            "patience": interval(patience, "patience"),
+            "patience": interval(timeout, "timeout"),
             "epsilon": nanoseconds(epsilon, "epsilon"),
             "mutant": mutant,
         }
@@ -160,21 +169,21 @@ class TrueTime(ClockCluster):
             },
             "d": {**common, "kind": "daemon", "drift_ppb": daemon_drift},
         }
-        counts = {"gps": gps, "atomic": atomic, "d": daemons}
+        counts = {"gps": gps, "atomic": atomic, "d": nodes}
         members = {dc: {kind: [f"{dc}.{kind}{i}" for i in range(n)] for kind, n in counts.items()} for dc in centres}
-        nodes: dict[str, Any] = {}
+        states: dict[str, Any] = {}
         for dc, own in members.items():
             far = [[*it["gps"], *it["atomic"]][0] for other, it in members.items() if other != dc]
             sources = {"gps": [], "atomic": own["gps"], "d": [*own["gps"], *own["atomic"], *far]}
             for kind, names in own.items():
                 config = {**kinds[kind], "sources": sources[kind]}
-                nodes |= identical(names, {"truetime": {"config": config}})
+                states |= identical(names, {"truetime": {"config": config}})
         way = units.seconds(nanoseconds(between, "between"))
         if options.get("network") is None:
             places = [i for i, own in enumerate(members.values()) for names in own.values() for _ in names]
             ways = [[0.0 if a == b else way for b in centres] for a in centres]
             options["network"] = Network(latency="1ms", places=places, between=ways)
-        super().__init__(nodes, **options)
+        super().__init__(states, **options)
         allow_recovery(
             self, 10 * common["poll"]["max"]
         )  # a daemon that restarts serves after its first successful poll
@@ -236,28 +245,20 @@ class TrueTime(ClockCluster):
         """
         return WaitOp(self, self.call(self._known(node), {"truetime": "commit"}).number)
 
-    def workload(
-        self,
-        nodes: Sequence[str] | None = None,
-        *,
-        rate: float | None = None,
-        arrivals: str = "poisson",
-        think: Any = None,
-        start: Duration | None = None,
-        until: Duration | None = None,
-        limit: int | None = None,
-    ) -> Load:
+    @aliases(nodes="clients")
+    @workload_method(unused=KEY_OPTIONS, think=None)
+    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload: machines commit again and again.
 
         Parameters
         ----------
-        nodes : list of str, optional
-            The machines that commit; all by default.
-        rate, arrivals, think, until, limit
-            As for :class:`distlab.Workload`. Without ``rate`` and ``limit``, ``think`` is 1 ms by default: some
-            of these operations take no time.
-        start : duration, optional
-            The time of the first request; now by default.
+        clients : int or list of str, optional
+            The machines that commit: their names, or for a number the first so many; all by default.
+        think : Distribution, duration, or pair of durations, optional
+            In a closed loop: how long a client waits before each request. Some requests take no time, so the default is
+            1 ms, or 0 with ``limit``.
+        **options
+            As for :class:`distlab.Workload`.
 
         Examples
         --------
@@ -267,15 +268,8 @@ class TrueTime(ClockCluster):
         >>> tt.run_for("5s").now, load.counts()["ok"]
         (7.0, 100)
         """
-        expect(LIST, NONE, nodes=nodes)
-        expect(NUMBER, NONE, rate=rate)
-        expect(TEXT, arrivals=arrivals)
-        expect(INTEGER, NONE, limit=limit)
-        names = self.daemons if nodes is None else [self._known(name) for name in nodes]
-        begin = self.now if start is None else start
-        think = pause(think, rate, limit)
-        with units.called("nodes", "clients"):
-            return self.load(Workload(names, rate, arrivals, think, start=begin, until=until, limit=limit))
+        names = calling_nodes(self, clients, self.daemons, options)
+        return self.load(workload_of(self, names, options, think=think_time(options)))
 
     def commit_wait(self, node: str, stamp: Duration) -> WaitOp:
         """Wait at a node until a time has certainly passed."""
@@ -297,8 +291,8 @@ def _check_counts(daemons: int, gps: int, atomic: int, datacenters: int) -> None
     gps, atomic = units.count(gps, "gps", least=0), units.count(atomic, "atomic", least=0)
     if gps + atomic == 0:
         raise ParameterError("gps", gps, "at least one master, gps or atomic")
-    daemons, centres = units.count(daemons, "daemons"), units.count(datacenters, "datacenters")
-    counts = {"daemons": daemons, "gps": gps, "atomic": atomic, "datacenters": centres}
+    daemons, centres = units.count(daemons, "nodes"), units.count(datacenters, "datacenters")
+    counts = {"nodes": daemons, "gps": gps, "atomic": atomic, "datacenters": centres}
     largest = max(counts, key=counts.__getitem__)
     links = centres * (daemons * (gps + atomic + centres - 1) + atomic * gps)
     check_size(largest, counts[largest], centres * (daemons + gps + atomic), links)

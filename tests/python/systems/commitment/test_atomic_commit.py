@@ -274,5 +274,4 @@ def test_bad_input_is_named(facade):
         cluster.client("db0")
     put(cluster)
     cluster.run_for("1s")
-    with pytest.raises(dl.ParameterError, match="trace"):
-        cluster.messages_per_transaction()
+    assert cluster.messages_per_transaction() == cluster.again(trace="full").messages_per_transaction() > 0

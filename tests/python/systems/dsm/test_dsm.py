@@ -340,7 +340,7 @@ def yields(value: Any) -> Any:
 
 
 BAD: dict[str, tuple[Any, type[Exception], str]] = {
-    "no machine": (lambda _: dl.Dsm(0), dl.ParameterError, "machines"),
+    "no machine": (lambda _: dl.Dsm(0), dl.ParameterError, "nodes"),
     "protocol": (lambda _: dl.Dsm(protocol="mesi"), dl.ParameterError, "protocol"),  # type: ignore[arg-type]
     "one copy everywhere": (lambda _: dl.Dsm(protocol="swap", start="everywhere"), dl.ParameterError, "start"),
     "page size": (lambda _: dl.Dsm(page_size=12), dl.ParameterError, "page_size"),

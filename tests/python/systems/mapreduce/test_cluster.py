@@ -215,7 +215,7 @@ def refusals() -> list[Any]:
         (lambda mr: mr.submit(job, "/a", "/out", format="csv"), dl.ParameterError, "format"),
         (lambda mr: mr.submit(model, "/a", "/out"), dl.ParameterError, "without data"),
         (lambda mr: mr.submit(dl.Job(lambda at, line: 1 // 0), "/a", "/out"), ZeroDivisionError, "division"),
-        (lambda mr: dl.MapReduce(0), dl.ParameterError, "machines"),
+        (lambda mr: dl.MapReduce(0), dl.ParameterError, "nodes"),
         (lambda mr: dl.MapReduce(3, slow_disks=1), dl.ParameterError, "slow_disks"),
         (lambda mr: dl.MapReduce(3, disk=dl.Disk(), disk_speed=3), dl.ParameterError, "disk"),
         (lambda mr: dl.MapReduce(3, mutant="x"), dl.ParameterError, "mutant"),

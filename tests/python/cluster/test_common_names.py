@@ -1,0 +1,236 @@
+"""Every system has the common names, and the old spellings mean the same as the new ones."""
+
+import copy
+import inspect
+import pickle
+from collections import Counter
+from dataclasses import asdict, replace
+from functools import partial
+
+import numpy as np
+import pytest
+
+import distlab as dl
+from distlab.cluster.workload_options import WorkloadOptions
+
+CLUSTERS = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
+SYSTEMS = [it for it in CLUSTERS if it._protocol]
+WITHOUT_CLIENTS = {dl.Berkeley, dl.Cristian, dl.Generals, dl.Heartbeats, dl.Ntp, dl.Swim, dl.Tcp}
+
+OLD_NAMES = {"accounts", "attempts", "chunkservers", "daemons", "every", "interval", "machines", "members", "clients"}
+OLD_NAMES |= {"participants", "patience", "period", "replicas", "retries", "retry", "servers", "upstreams", "wait"}
+#: Parameters that have one of these names, but another meaning.
+OTHER_MEANINGS = {
+    dl.Bank: {"every"},  # between transfers
+    dl.Cristian: {"retry"},  # the pause after a rejected response
+    dl.Gfs: {"replicas"},  # of a chunk
+    dl.MapReduce: {"replicas"},
+    dl.Pbft: {"retry"},  # of clients; `timeout` is that of replicas
+    dl.Rpc: {"retry"},  # a policy
+    dl.Spanner: {"replicas", "servers"},  # of a group; of a zone
+    dl.Swim: {"patience"},  # a factor
+}
+
+#: For each new name a value that is the default of no system.
+VALUES = {"nodes": 6, "timeout": "7ms", "tries": 2, "heartbeat": "70ms"}
+ALIASES = [(it, *pair) for it in SYSTEMS for pair in getattr(it.__init__, "__aliases__", {}).items()]
+NEEDS = {
+    dl.Dsm: {"variables": {"x": ("P", 0)}, "protocol": "ivy"},
+    dl.Spanner: {"epsilon": "1ms", "lease": "100ms"},
+    dl.Berkeley: {"poll": "100ms"},
+    dl.TrueTime: {"poll": "100ms"},
+}
+
+each_system = pytest.mark.parametrize("system", SYSTEMS, ids=lambda it: it.__name__)
+
+
+class Sink(dl.Node):
+    def on_call(self, cx, op, call):
+        cx.send("n1", ("got", op))
+        cx.reply(op)
+
+    def on_message(self, cx, sender, msg):
+        pass
+
+
+def run(system, *arguments, **options):
+    """Run a system briefly, with requests if it takes any, on a network that makes timeouts and retries matter."""
+    network = dl.Network(latency="2ms", loss=0.1, fifo=True)
+    cluster = system(*arguments, **NEEDS.get(system, {}), **options, network=network, seed=1)
+    if system not in WITHOUT_CLIENTS:
+        keys = {"keys": 2, "mix": "F"} if system in (dl.Transactions, dl.Spanner) else {}
+        cluster.workload(clients=2, rate="100/s", until="1s", **keys)
+    return cluster.run(until="1.2s")
+
+
+@each_system
+def test_system_uses_the_common_names(system):
+    parameters = inspect.signature(system).parameters
+    assert OLD_NAMES & parameters.keys() == OTHER_MEANINGS.get(system, set())
+    if system is dl.Tcp:
+        assert system(nodes=2).nodes == ["a", "b"]
+        with pytest.raises(dl.ParameterError, match="^nodes: expected 2"):
+            system(nodes=3)
+    else:
+        assert len(system(nodes=7).nodes) == len(system(nodes=6).nodes) + 1
+
+
+@pytest.mark.parametrize(("system", "old", "new"), ALIASES, ids=lambda it: getattr(it, "__name__", it))
+def test_old_spelling_gives_the_same_run(system, old, new):
+    value = VALUES[new]
+    before, now = run(system, **{old: value}), run(system, **{new: value})
+    assert before.fingerprint == now.fingerprint != run(system).fingerprint
+    assert before._diary().replay == now._diary().replay
+    assert f"{new}={value!r}" in before._diary().replay
+    with pytest.raises(dl.ParameterTypeError, match=f"^{old}: is the old name of {new}, and both"):
+        system(**{old: value, new: value})
+    for name in (old, new):
+        with pytest.raises(dl.ParameterError, match=f"^{name}: "):
+            system(**{name: -1})
+
+
+def test_old_keyword_beside_a_positional_argument_is_refused():
+    with pytest.raises(dl.ParameterTypeError, match="^chunkservers: is the old name of nodes"):
+        dl.Gfs(4, chunkservers=4)
+
+
+def test_spanner_spreads_nodes_over_its_zones():
+    assert dl.Spanner(nodes=4).nodes == ["z0.0", "z0.1", "z1.0", "z2.0"]
+    assert run(dl.Spanner, nodes=9).fingerprint == run(dl.Spanner, servers=3).fingerprint
+    assert run(dl.Spanner, nodes=4).history.check("strict-serializable").ok
+    with pytest.raises(dl.ParameterError, match="^nodes: expected at least 3"):
+        dl.Spanner(nodes=2)
+    with pytest.raises(dl.ParameterTypeError, match="^servers: .*nodes"):
+        dl.Spanner(nodes=6, servers=2)
+
+
+def test_time_masters_of_spanner_take_both_spellings():
+    old, new, usual = ({"patience": "1ms"}, {"timeout": "1ms"}, {})
+    found = [dl.Spanner(truetime=it).run_for("50ms").fingerprint for it in (old, new, usual)]
+    assert found[0] == found[1] != found[2]
+
+
+@pytest.mark.parametrize(("kind", "first"), [(dl.Timeout, "9s"), (dl.Phi, 4.0)])
+def test_detector_shows_heartbeat_and_saves_every(kind, first):
+    old, new = kind(first, every="2s"), kind(first, heartbeat="2s")
+    assert old == new == kind(first, "2s") == pickle.loads(pickle.dumps(new)) == copy.copy(new) != kind(first)
+    assert new.heartbeat == new.every == asdict(new)["every"] == "2s"
+    assert "heartbeat='2s'" in repr(old) and "heartbeat='2s'" in dl.Heartbeats(2, detector=old)._diary().replay
+    assert replace(old, every="3s") == replace(old, heartbeat="3s") == kind(first, "3s")
+    with pytest.raises(dl.ParameterError, match=r"^detector\.every: "):
+        kind(every=0)
+
+
+def test_sweep_takes_old_spellings():
+    for experiment in (dl.election_times, partial(dl.unavailability_times, count=1, replicas=1)):
+        old, new = (dl.sweep(experiment, {name: [4]}, seeds=2) for name in ("servers", "nodes"))
+        assert np.array_equal(old["value"], new["value"]) and not any(old["error"])
+
+
+def test_scorecard_takes_old_spellings_and_subclasses_that_use_them():
+    class Old(dl.Dsm):
+        def __init__(self, machines=2, retry="1s", **options):
+            super().__init__(machines=machines, retry=retry, **options)
+
+    for protocol, options in ((Old, {}), (dl.Dsm, {"machines": 3})):
+        assert dl.scorecard(protocol, mutants=["open_acquire"], runs=1, until="10ms", **options).scores
+
+
+# -- workloads ------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("system", CLUSTERS, ids=lambda it: it.__name__)
+def test_workload_lists_and_documents_the_common_parameters_in_order(system):
+    names, common = list(inspect.signature(system.workload).parameters), ["clients", *WorkloadOptions.__annotations__]
+    assert names[names.index("clients") :][: len(common)] == common
+    described = dl.cluster.options.entries(inspect.getdoc(system.workload))
+    assert {it.lstrip("*") for it in described} == set(names) - {"self"}
+
+
+@each_system
+def test_workload_starts_or_says_that_there_are_no_clients(system):
+    cluster = system(**NEEDS.get(system, {}))
+    if system in WITHOUT_CLIENTS:
+        with pytest.raises(dl.ParameterError, match=f"{system.__name__} has no clients and takes no workload"):
+            cluster.workload(cluster.nodes[:1])
+        return
+    load = cluster.workload(clients=2, rate="50/s", arrivals="fixed", start="1s", limit=4)
+    cluster.run(until="2s")
+    assert load.columns["invoked"] == pytest.approx([1, 1.02, 1.04, 1.06], abs=0.021)
+
+
+@pytest.mark.parametrize(
+    ("system", "old"), [(dl.Dsm, "machines"), (dl.MutualExclusion, "nodes"), (dl.TrueTime, "nodes")]
+)
+def test_workload_takes_the_old_name_of_clients(system, old):
+    def fingerprint(name, clients):
+        cluster = system(**NEEDS.get(system, {}))
+        cluster.workload(**{name: clients}, limit=5)
+        return cluster.run_for("1s").fingerprint
+
+    first = getattr(system(), "daemons", system().nodes)[:2]
+    assert fingerprint(old, first) == fingerprint("clients", first) == fingerprint("clients", 2)
+    assert fingerprint("clients", 2) != fingerprint("clients", None)
+
+
+def test_workload_refuses_options_that_it_would_ignore_and_adds_no_client():
+    gfs = dl.Gfs()
+    with pytest.raises(dl.ParameterError, match="^keys: .*a workload of Gfs does not use it"):
+        gfs.workload(keys=5)
+    with pytest.raises(dl.ParameterError, match="^rate: "):
+        gfs.workload(rate="fast")
+    with pytest.raises(TypeError, match=r"^Gfs.workload\(\) got an unexpected keyword argument 'rat'"):
+        gfs.workload(rat=5)
+    assert gfs.clients == []
+
+
+# -- message counts -------------------------------------------------------------------------------------------
+
+
+@each_system
+def test_message_counts_are_the_same_with_and_without_a_trace(system):
+    cluster = run(system, trace="off")
+    counts = cluster.message_counts(all_kinds=True)
+    assert counts == Counter(row["label"] for row in cluster.again().trace.rows("send"))
+    assert sum(counts.values()) == cluster.metrics["sent"] > 0
+    assert cluster.message_counts().items() <= counts.items()
+
+
+@pytest.mark.parametrize("options", [{}, {"trace": "full"}, {"network": dl.Network(count_kinds=True)}])
+def test_message_counts_of_python_nodes(options):
+    cluster = dl.Cluster.of([Sink(), Sink()], **options)
+    cluster.workload(1, rate=100, limit=3)
+    assert cluster.run().message_counts() == {"got": 3}
+    loaded = dl.load(cluster.save(), [Sink])
+    if options:
+        assert loaded.message_counts() == {"got": 3}
+    else:
+        with pytest.raises(dl.ParameterError, match=r"use Network\(count_kinds=True\)"):
+            loaded.message_counts()
+
+
+def test_clearing_the_trace_resets_the_message_counts_of_rpc():
+    assert run(dl.Rpc).set_trace("full", clear=True).message_counts() == {}
+
+
+# -- sizes and rates ------------------------------------------------------------------------------------------
+
+
+def test_text_and_numbers_give_the_same_settings():
+    for name in ("bandwidth", "interface", "backbone"):
+        assert dl.Network(**{name: "100Mbit/s"}).to_data()[name] == 12_500_000
+    assert dl.Disk(speed="1MiB/s").to_data()["speed"] == 2**20
+    for system, text, numbers in [
+        (dl.Gfs, {"clone_rate": "8Mbps"}, {"clone_rate": 10**6}),
+        (dl.MapReduce, {"disk_speed": "1MB/s", "sort": "1Gbps"}, {"disk_speed": 10**6, "sort": 125e6}),
+        (dl.Dsm, {"backbone": "10Mbit/s"}, {"backbone": 1.25e6}),
+        (dl.Dynamo, {"hint_rate": "120/min"}, {"hint_rate": 2}),
+        (dl.Tcp, {"mss": "0.5kB"}, {"mss": 500}),
+    ]:
+        assert system(**text).save() == system(**numbers).save() != system().save(), system
+    a, b = [("connect",), ("send", "2kB"), ("close",)], [("listen",), ("recv", "2kB"), ("close",)]
+    assert sum(it.bytes for it in dl.Tcp(a, b).run().segments) == 2_000
+    gfs = dl.Gfs().install({"/f": dl.Zeros("4kB")})
+    load = gfs.workload(commands=[("read", "/f", "1kB", "2kB")], limit=1)
+    op = gfs.client("ann").read("/f", "1kB", "2KiB")
+    assert gfs.run_until(op) and len(op.result) == 2_048 and gfs.run_for("1s") and load.counts()["ok"] == 1
