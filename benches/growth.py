@@ -177,7 +177,7 @@ SYSTEMS: Mapping[str, Entry] = {
     "Generals": Entry(lambda size, options: dl.Generals(size.nodes, **options).run(), ("nodes",), MANY_NODES),
     "Gfs": Entry(gfs, sizes={"keys": {"keys": 200, "operations": 400}, "nodes": {"nodes": 30}}),
     "Heartbeats": Entry(
-        periodic(dl.Heartbeats, 0.1, every="100ms"), TIMERS, {"nodes": {"nodes": 10, "operations": 20}}
+        periodic(dl.Heartbeats, 0.1, heartbeat="100ms"), TIMERS, {"nodes": {"nodes": 10, "operations": 20}}
     ),
     "MapReduce": Entry(map_reduce, TIMERS, {"operations": {"operations": 200}, "nodes": {"nodes": 20}}),
     "MutualExclusion": Entry(lambda size, options: loaded(dl.MutualExclusion(size.nodes, **options), size), TIMERS),

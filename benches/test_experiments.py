@@ -38,7 +38,7 @@ def test_built_in_experiment(benchmark, how):
     if how == "alone":
         benchmark.pedantic(dl.election_times, kwargs={"count": RUNS}, rounds=5)
     else:
-        benchmark.pedantic(dl.sweep, (dl.election_times, {"servers": [5]}, RUNS), rounds=5)
+        benchmark.pedantic(dl.sweep, (dl.election_times, {"nodes": [5]}, RUNS), rounds=5)
 
 
 def test_shrink_a_plan_of_many_faults(benchmark):
@@ -61,7 +61,7 @@ def test_cores_have_equal_shares_of_a_sweep(benchmark):
         return found
 
     before = by_thread()
-    benchmark.pedantic(dl.sweep, (dl.election_times, {"servers": [5]}, RUNS), rounds=5)
+    benchmark.pedantic(dl.sweep, (dl.election_times, {"nodes": [5]}, RUNS), rounds=5)
     worked = {it: ticks - before.get(it, 0) for it, ticks in by_thread().items()}
     own = worked.pop(str(threading.main_thread().native_id))
     busy = sorted((ticks for ticks in worked.values() if ticks > 0), reverse=True)

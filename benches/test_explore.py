@@ -52,7 +52,7 @@ def test_specification_of_the_core(benchmark, rate, threads):
 
 @pytest.mark.parametrize("threads", [1, 2])
 def test_cluster_of_three_participants(benchmark, rate, threads):
-    cluster = dl.TwoPhaseCommit(3, retry=None)
+    cluster = dl.TwoPhaseCommit(3, timeout=None)
     cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
     faults = dl.Budget(crashes=1, drops=1, timeouts=2)
     found = benchmark.pedantic(

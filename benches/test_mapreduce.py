@@ -23,7 +23,7 @@ def total(word, ones):
 
 def run(seed, job, faults=()):
     # A coordinator that crashes goes on, too: else half of the jobs would end early, and look fast.
-    mr = dl.MapReduce(machines=8, seed=seed, trace="off", checkpoint="5s" if faults else None).install(MANUAL)
+    mr = dl.MapReduce(nodes=8, seed=seed, trace="off", checkpoint="5s" if faults else None).install(MANUAL)
     if faults:
         mr.nemesis(*faults, until="8s")
     done = mr.submit(job, "/manual/*", "/counts")

@@ -40,7 +40,7 @@ func main() {
 def test_calls(measured, semantics, transport):
     def setup():
         options = {"semantics": semantics, "transport": transport, "trace": "off", "latency": "1ms"}
-        rpc = dl.Rpc("arith", clients=4, **options)
+        rpc = dl.Rpc("arith", nodes=4, **options)
         rpc.workload("ArithService.Multiply", {"A": 7, "B": 8}, limit=CALLS)
         return rpc
 
