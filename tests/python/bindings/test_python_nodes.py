@@ -514,6 +514,7 @@ def test_a_history_shows_calls_in_the_terms_of_checkers() -> None:
     assert set(history["load"]) == {0}
 
 
+@pytest.mark.slow
 def test_a_thousand_runs_leave_nothing_behind() -> None:
     import gc
     import tracemalloc

@@ -20,6 +20,7 @@ TABLE_4 = {
 FRESH_AT_ONCE = {"LNKD-SSD": 0.974, "LNKD-DISK": 0.439, "YMMR": 0.893, "WAN": 0.33}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TABLE_4)
 def test_latencies_are_as_published(name: str) -> None:
     reads, writes = TABLE_4[name]
@@ -32,6 +33,7 @@ def test_latencies_are_as_published(name: str) -> None:
         assert found.write.quantile(0.999) * 1e3 == pytest.approx(write, rel=slack), f"w={number}"
 
 
+@pytest.mark.slow
 def test_freshness_is_as_published() -> None:
     quorum, disk = dl.Quorum(3, r=1, w=1), dl.Quorum.published["LNKD-DISK"]
     for name, expected in FRESH_AT_ONCE.items():

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 import distlab as dl
 from distlab.clocks import Hybrid, Interval, Lamport, Vector, possible_relations
+from support.tiers import scaled
 
 PROCESSES = 4
 
@@ -41,7 +42,7 @@ def stamps(events, start, receive):
     return found
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=scaled(50, 400), deadline=None)
 @given(executions())
 def test_vectors_are_ordered_exactly_as_the_events(events):
     before = happens_before(events)
@@ -56,7 +57,7 @@ def test_vectors_are_ordered_exactly_as_the_events(events):
                 assert (a < b) == (expected == "before") and (a >= b) == (expected in ("after", "equal"))
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=scaled(50, 400), deadline=None)
 @given(executions())
 def test_lamport_stamps_grow_along_causality_and_leave_open_what_they_say(events):
     before = happens_before(events)

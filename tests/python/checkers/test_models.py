@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 mpl.use("Agg")
 
@@ -381,7 +382,9 @@ def test_violations_are_raised_with_their_verdict():
     assert back.verdict == verdict
 
 
-@pytest.mark.parametrize("figure", ["2.18", "2.19", "2.22", "2.26", "2.28", "6.1, first set", "6.1, second set"])
+@pytest.mark.parametrize(
+    "figure", ["2.18", *map(slow, ["2.19", "2.22", "2.26", "2.28", "6.1, first set", "6.1, second set"])]
+)
 def test_every_verdict_has_a_picture_and_a_page(figure):
     history = dl.History.parse(FIGURES[figure][0])
     ladder = history.classify(shrink=True)

@@ -10,6 +10,7 @@ from matplotlib.text import Annotation
 import distlab as dl
 from distlab.checkers.verdict import MODELS
 from distlab.errors.vacuous import quietly
+from support.tiers import scaled
 
 TRANSACTIONAL = MODELS[MODELS.index("strict-serializable") :]
 
@@ -71,7 +72,7 @@ def drawn(verdict):
 
 @pytest.mark.parametrize("model", MODELS)
 def test_the_reason_is_that_of_the_counterexample(model):
-    found = violations(model, 25)
+    found = violations(model, scaled(8, 25))
     for verdict in found:
         part = verdict.counterexample
         alone = part.check(model, shrink=False)
@@ -80,7 +81,7 @@ def test_the_reason_is_that_of_the_counterexample(model):
         assert {row for edge in verdict.edges for row in edge[:2]} <= set(verdict.rows)
         known = {op.process for op in part} | {part.native.name(row) for row in range(len(part))}
         assert names(verdict.reason) <= known, verdict.reason
-    for verdict in sorted(found, key=lambda it: -len(names(it.reason)))[:2]:
+    for verdict in sorted(found, key=lambda it: -len(names(it.reason)))[: scaled(1, 2)]:
         assert names(verdict.reason) <= names(drawn(verdict)), verdict.reason
 
 

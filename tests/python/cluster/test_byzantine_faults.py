@@ -132,6 +132,7 @@ def test_impossible_lies_are_refused_by_name(lie, problem):
         dl.Raft(3).lie("n0", sender="n9")
 
 
+@pytest.mark.slow
 def test_an_exploration_tries_every_slight_lie():
     raft = dl.Raft(3, seed=1)
     options = {"invariants": ["ElectionSafety"], "liars": ["n2"]}

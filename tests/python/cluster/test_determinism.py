@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 
 def stormy(seed):
@@ -29,7 +30,7 @@ def stormy(seed):
 
 
 def test_a_run_is_the_same_twice_forked_and_saved():
-    for seed in range(5):
+    for seed in range(scaled(2, 5)):
         first, second = stormy(seed).run(until="4s"), stormy(seed).run(until="4s")
         loaded = dl.load(first.save())
         runs = [run.run(until="10s") for run in (first, second, first.fork(), loaded)]
@@ -152,7 +153,7 @@ def test_trials_are_forks():
 
 
 def test_chaos_under_many_seeds_breaks_nothing():
-    for seed in range(int(os.environ.get("DISTLAB_SEEDS", "60"))):
+    for seed in range(int(os.environ.get("DISTLAB_SEEDS", scaled(4, 60)))):
         raft = stormy(seed).set_trace("summary", clear=True)
         raft.run(until="10s")
         assert raft.run_until(raft.has_leader), f"seed {seed}: no leader after the storm"

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 
 class Ear(dl.Node):
@@ -315,7 +316,7 @@ def inked(axes, colours):
     return float(colours(inside).mean())
 
 
-@pytest.mark.parametrize("nodes", [200, 600, 1_800])
+@pytest.mark.parametrize("nodes", [slow(200), slow(600), 1_800])
 def test_lifelines_do_not_cover_the_messages(nodes):
     cluster = dl.Cluster.of([{"echo": {}}] * nodes, trace="full")
     cluster.inject("n0", "n1", {"echo": {"ping": 5}}).run(until="1s")

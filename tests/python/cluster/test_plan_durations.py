@@ -9,6 +9,7 @@ from datetime import timedelta
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 MS = 1_000_000
 
@@ -99,7 +100,7 @@ def test_a_plan_file_that_is_refused_names_the_cause(text, cause, tmp_path):
 
 def test_a_plan_is_ordered_after_adding_whatever_was_done_to_the_list_before():
     dice, plan, entries = random.Random(1), dl.Plan(), []
-    for number in range(300):
+    for number in range(scaled(100, 300)):
         new = [
             (float(dice.randrange(9)), {"crash": {"node": f"n{number}.{i}"}}) for i in range(dice.choice([1, 1, 20]))
         ]

@@ -9,6 +9,7 @@ import pytest
 
 import distlab as dl
 from distlab.cluster.faults import STRIKES
+from support.tiers import scaled
 
 
 def plan_of(seed=7, until="20s", hazards=("crash", "partition", "lossy", "pause"), **options):
@@ -66,11 +67,11 @@ def test_a_file_of_a_newer_version_says_so(tmp_path):
 
 
 def test_no_file_that_is_damaged_does_anything_but_say_so(tmp_path):
-    """Thousands of files with bytes changed, left out, and put in."""
+    """Files with bytes changed, left out, and put in."""
     dice, path = random.Random(7), tmp_path / "plan.json"
     whole = plan_of(hazards=list(STRIKES), until="4s").save(path).read_bytes()
-    opened = 0
-    for _ in range(3_000):
+    opened, files = 0, scaled(400, 3_000)
+    for _ in range(files):
         data = bytearray(whole)
         for _ in range(dice.randrange(1, 4)):
             at = dice.randrange(len(data))
@@ -82,7 +83,7 @@ def test_no_file_that_is_damaged_does_anything_but_say_so(tmp_path):
             opened += 1
         except dl.SaveFileError:
             pass
-    assert 0 < opened < 3_000
+    assert 0 < opened < files
 
 
 def test_plans_are_joined_cut_and_moved():

@@ -330,10 +330,14 @@ def test_programs_are_refused_with_their_place():
         dl.Goroutines("func main() { " + "(" * 10_000 + "1" + ")" * 10_000 + " }")
 
 
-def test_loops_in_no_time_and_programs_without_end_are_named():
+def test_a_loop_in_no_time_is_named():
     with pytest.raises(dl.LivelockError, match="line 3") as raised:
         dl.Goroutines("func main() {\n    ready := false\n    for !ready {}\n}").run()
     assert raised.value.line == 3
+
+
+@pytest.mark.slow
+def test_a_program_without_end_is_named():
     with pytest.raises(dl.BudgetExceeded, match="until when"):
         dl.Goroutines("func main() { for { time.Sleep(time.Second) } }").run()
 

@@ -63,6 +63,7 @@ def test_readme_lists_every_page():
     assert [page.name for page in ROOT.glob("docs/*.md") if f"](docs/{page.name}) |" not in readme] == []
 
 
+@pytest.mark.slow
 def test_website_has_no_warnings(tmp_path):
     pytest.importorskip("myst_nb", reason="the extra docs is not installed")
     command = [

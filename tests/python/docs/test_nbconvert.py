@@ -1,21 +1,21 @@
 """What nbconvert makes of a notebook with moving pictures: a page with still ones, since nothing runs there."""
 
+import json
+
 import pytest
 
 from support.paths import ROOT
 from support.pictures import launched
-
-nbconvert = pytest.importorskip("nbconvert")
-nbformat = pytest.importorskip("nbformat")
 
 FOLDER = ROOT / "notebooks"
 
 
 def stored(path):
     """How many pictures a notebook holds, and how many of its outputs are players."""
-    found = nbformat.read(path, as_version=4)
-    data = [it.get("data", {}) for cell in found.cells for it in cell.get("outputs", [])]
-    return sum("image/png" in it for it in data), sum(it.get("text/plain", "").startswith("<Player") for it in data)
+    found = json.loads(path.read_text(encoding="utf-8"))
+    data = [it.get("data", {}) for cell in found["cells"] for it in cell.get("outputs", [])]
+    players = ["".join(it.get("text/plain", "")).startswith("<Player") for it in data]
+    return sum("image/png" in it for it in data), sum(players)
 
 
 MOVING = [path for path in sorted(FOLDER.glob("*.ipynb")) if stored(path)[1]]
@@ -25,8 +25,10 @@ def test_there_are_notebooks_with_moving_pictures():
     assert MOVING
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")  # its own
 def test_still_pictures_are_seen(tmp_path):
+    nbconvert = pytest.importorskip("nbconvert")
     with launched() as browser:
         for path in MOVING:
             text, _ = nbconvert.HTMLExporter().from_filename(str(path))
@@ -44,8 +46,10 @@ def test_still_pictures_are_seen(tmp_path):
             context.close()
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")  # its own
 def test_other_formats_have_them_too():
+    nbconvert = pytest.importorskip("nbconvert")
     text, resources = nbconvert.MarkdownExporter().from_filename(str(MOVING[0]))
     assert len([it for it in resources["outputs"] if it.endswith(".png")]) == stored(MOVING[0])[0]
     assert text.count(".png)") == stored(MOVING[0])[0]

@@ -1,6 +1,6 @@
 """Every notebook runs from top to bottom, within a minute, and shows its pictures where nothing can run.
 
-``UPDATE=1`` keeps what the notebooks show now.
+The default tier runs the first one. ``UPDATE=1`` runs all, and stores their new outputs.
 """
 
 import base64
@@ -14,13 +14,12 @@ import pytest
 
 from distlab.__main__ import main
 from support.paths import ROOT
-
-nbclient = pytest.importorskip("nbclient")
-nbformat = pytest.importorskip("nbformat")
+from support.tiers import slow
 
 FOLDER = ROOT / "notebooks"
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
 SECONDS = 240
+QUICK = NOTEBOOKS if "UPDATE" in os.environ else NOTEBOOKS[:1]
 
 
 def pictures(notebook):
@@ -79,8 +78,9 @@ def test_the_index_lists_every_notebook_with_a_question():
     assert re.findall(r"^\| \[.+\]\((.+)\) \| .+\? \|$", index, re.MULTILINE) == [path.name for path in NOTEBOOKS]
 
 
-@pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [it if it in QUICK else slow(it) for it in NOTEBOOKS], ids=lambda path: path.stem)
 def test_notebook_runs(path):
+    nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
     stored = nbformat.read(path, as_version=4)
     fresh = nbformat.read(path, as_version=4)
     nbformat.validate(stored)

@@ -7,6 +7,7 @@ import pytest
 import distlab as dl
 from distlab.cluster.faults import STRIKES
 from distlab.cluster.plan import brief
+from support.tiers import scaled
 
 
 def candidates(plan, seed):
@@ -49,7 +50,7 @@ def kinds(plan):
     return found
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(scaled(10, 40)))
 def test_no_candidate_exceeds_a_random_plan(seed):
     dice = random.Random(seed)
     names = [dice.choice(["crash", "torn_crash", "wipe", "pause", "lie"]), *dice.sample(sorted(STRIKES), 2)]
@@ -121,4 +122,4 @@ def test_a_shrunk_failure_of_a_swarm_keeps_most_down():
 
     found = dl.swarm(make, runs=100, until="1s", check=few_late_restarts)
     assert len(found.failures) > 5
-    assert {peaks(it.shrink().plan)[0] for it in found.failures} == {1}
+    assert {peaks(it.shrink().plan)[0] for it in found.failures[: scaled(6, None)]} == {1}

@@ -104,6 +104,7 @@ def test_a_failure_says_how_to_have_it_again_and_keeps_everything(pytester, run)
     assert script.ret == 1 and "InvariantViolation" in str(script.stderr)
 
 
+@pytest.mark.slow
 def test_it_works_under_xdist(pytester, run):
     pytester.makepyfile(BROKEN + "\n    def test_fine(dl_seed):\n        assert dl_seed\n")
     alone, beside = run("-p", "no:xdist", "--dl-artifacts=kept"), run("-n2", "--dl-artifacts=kept")
@@ -112,6 +113,7 @@ def test_it_works_under_xdist(pytester, run):
     assert replay_of(alone) == replay_of(beside)
 
 
+@pytest.mark.slow
 def test_it_works_beside_hypothesis(pytester, run):
     pytester.makepyfile(
         """
@@ -175,6 +177,7 @@ def test_fixtures_of_a_module_are_made_once_and_those_of_a_test_for_each_run(pyt
     run().assert_outcomes(passed=2)
 
 
+@pytest.mark.slow
 def test_a_fixture_of_a_module_that_ends_badly_is_an_error(pytester, run):
     pytester.makepyfile(
         """
@@ -195,6 +198,7 @@ def test_a_fixture_of_a_module_that_ends_badly_is_an_error(pytester, run):
     result.stdout.fnmatch_lines(["*ValueError: the end*"])
 
 
+@pytest.mark.slow
 def test_a_run_under_faults_is_all_it_takes(pytester, run):
     """Of faults that distlab draws itself, too, the least is shown, and nothing of distlab's inside."""
     pytester.makepyfile(
@@ -299,6 +303,7 @@ def test_a_seed_that_skips_or_passes_does_not_end_the_others(pytester, run):
     result.stdout.fnmatch_lines(["FAILED *::test_skips_and_fails*", "FAILED *::test_bug_that_is_gone*"])
 
 
+@pytest.mark.slow
 def test_nonsense_is_refused(pytester, run):
     pytester.makepyfile("import pytest\n\n@pytest.mark.distlab(runs=0)\ndef test_none(dl_seed): pass\n")
     assert run().ret != 0

@@ -10,6 +10,7 @@ import pytest
 
 import distlab as dl
 from support.paths import ROOT
+from support.tiers import slow
 
 pytest_plugins = ["pytester"]
 
@@ -157,7 +158,7 @@ def python(*arguments, cwd, given=None):
     return ran.stdout
 
 
-@pytest.mark.parametrize("defined_in", ["script", "module"])
+@pytest.mark.parametrize("defined_in", [slow("script"), "module"])
 def test_every_replay_fails_in_the_same_way_in_a_new_process(tmp_path, defined_in):
     (tmp_path / "project").mkdir()
     (tmp_path / "project" / "nodes.py").write_text(NODES)
@@ -233,6 +234,7 @@ def test_a_failure_that_does_not_repeat_is_still_raised():
     assert "not deterministic" in caught.value.__notes__[0]
 
 
+@pytest.mark.slow
 def test_the_guide_ends_with_a_shrunk_failure_in_pytest_and_a_replay_that_fails(pytester):
     guide = (ROOT / "docs" / "testing-your-protocol.md").read_text(encoding="utf-8")
     sources = [it.source for it in doctest.DocTestParser().get_examples(guide)]

@@ -3,6 +3,7 @@
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 
 def raft(seed, **options):
@@ -14,8 +15,9 @@ def careless(seed):
 
 
 def test_raft_survives_what_it_promises_to():
-    found = dl.swarm(raft, runs=60, until="6s", sometimes=["leader crashed between append and commit", "truncated"])
-    assert found.ok and found.runs == 60, found.failures[:1] or found
+    runs = scaled(30, 60)
+    found = dl.swarm(raft, runs=runs, until="6s", sometimes=["leader crashed between append and commit", "truncated"])
+    assert found.ok and found.runs == runs, found.failures[:1] or found
     assert found.raise_if_bad() is found
     assert found.coverage["leader crashed"] > found.coverage["leader crashed between append and commit"] > 0
 
@@ -26,6 +28,7 @@ def test_runs_are_the_same_however_many_there_are():
     assert {it.seed for it in one.failures} == {it.seed for it in other.failures if it.seed < 12}
 
 
+@pytest.mark.slow
 def test_a_failure_shrinks_and_the_code_that_it_prints_runs_it_again():
     found = dl.swarm(careless, runs=300, until="5s", enough=1)
     first = found.failures[0]
@@ -149,7 +152,7 @@ def test_nodes_written_in_python_are_swarmed_too():
     ids=lambda it: getattr(it, "__name__", ""),
 )
 def test_every_protocol_survives_what_it_declares(protocol, options):
-    found = dl.swarm(lambda seed: protocol(seed=seed, **options), runs=25, until="4s")
+    found = dl.swarm(lambda seed: protocol(seed=seed, **options), runs=scaled(5, 25), until="4s")
     assert found.ok, found.failures[0]
 
 
@@ -164,7 +167,7 @@ def test_changes_of_membership_alone_break_nothing():
             provoked.begin(cluster)
             return cluster
 
-        assert dl.swarm(make, runs=20, until="5s").ok
+        assert dl.swarm(make, runs=scaled(4, 20), until="5s").ok
 
 
 def test_a_cluster_that_promises_something_else_is_replayed_with_it():

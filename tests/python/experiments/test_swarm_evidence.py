@@ -10,6 +10,7 @@ from dataclasses import replace
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 pytest_plugins = ["pytester"]
 
@@ -75,8 +76,9 @@ def loaded(kind, load, seed):
 @pytest.mark.parametrize("load", [*LOADS, "tolerance"])
 @pytest.mark.parametrize("kind", [Register, Silent, Refuses, Shrugs, Hangs, Wedged])
 def test_a_node_must_serve_after_the_repair_under_every_kind_of_workload(kind, load):
-    found = dl.swarm(lambda seed: loaded(kind, load, seed), runs=3, until="2s")
-    assert [it.broken for it in found.failures] == ([] if kind is Register else ["serves again"] * 3)
+    runs = scaled(1, 3)
+    found = dl.swarm(lambda seed: loaded(kind, load, seed), runs=runs, until="2s")
+    assert [it.broken for it in found.failures] == ([] if kind is Register else ["serves again"] * runs)
     assert found.vacuous is None
 
 

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import textwrap
+import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from hashlib import sha256
@@ -19,6 +20,7 @@ import pytest
 import distlab as dl
 from support import executors, sweeps
 from support.paths import PYTHON_TESTS
+from support.tiers import scaled
 
 
 @pytest.fixture(autouse=True)
@@ -224,7 +226,7 @@ def quorums(groups):
 found = quorums({frozenset(it) for it in (("a", "b"), ("b", "c"), ("c", "d"))})
 print(dl.sweep(found, {"x": [1]}, keep=sys.argv[1], seeds=%s)["value"].tolist())
 """
-    for seeds in (1, 2, 3):
+    for seeds in scaled((1, 2), (1, 2, 3)):
         command = [sys.executable, "-c", script % seeds, tmp_path / "runs.jsonl"]
         ran = subprocess.run(command, capture_output=True, text=True, timeout=100, check=True)
         assert ran.stdout == f"{[3] * seeds}\n"
@@ -262,7 +264,7 @@ def test_after_ctrl_c_it_goes_on_where_it_stopped(tmp_path):
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(PYTHON_TESTS), os.environ.get("PYTHONPATH", "")])}
     process = subprocess.Popen([sys.executable, "-c", script], env=environment, stderr=subprocess.PIPE, text=True)
     while process.poll() is None and not (path.exists() and path.read_text().count("\n") > 5):
-        pass
+        time.sleep(0.01)
     process.send_signal(signal.SIGINT)
     _, said = process.communicate(timeout=60)
     assert "KeyboardInterrupt" in said

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 DAY = 86_400
 
@@ -19,7 +20,7 @@ def days(servers, replicas, count=100, **options):
     return dl.unavailability_times(servers, replicas, count, volumes=10 * servers, **options).mean() / DAY
 
 
-@pytest.mark.parametrize(("replicas", "published"), RING.items())
+@pytest.mark.parametrize(("replicas", "published"), [(1, RING[1]), (2, RING[2]), slow(3, RING[3])])
 def test_figure_7_on_a_ring(replicas, published):
     """24 h between failures, 4 h to copy a server; by a factor of 1.3 as published."""
     for servers, expected in published.items():
@@ -33,6 +34,7 @@ def test_a_single_copy_is_gone_with_the_first_failure():
         assert abs(times.mean() * servers - 1) < 4 / 2_000**0.5
 
 
+@pytest.mark.slow
 def test_many_servers_at_work_make_up_for_scattered_copies():
     """Figure 7 (b) and (c): copies anywhere are lost sooner than on a ring, unless all servers help to replace them."""
     ring, slowly, all_at_once = (days(96, 3, 60, placement=it) for it in ("ring", "random_sequential", "random"))
@@ -50,6 +52,7 @@ def test_figure_5_every_server_adds_throughput_until_clients_wait_for_latency_al
         assert found == sorted(found) and found[-1] > 0.9 * 1_000 / latency
 
 
+@pytest.mark.slow
 def test_figure_6_the_order_of_events_when_a_server_is_lost():
     """24 servers, 5,000 volumes of 3 copies, ten clients that read and one that writes; a loss at 0:30."""
     run = dl.chain_throughput(losses=[("30min", 0)], every="10s")

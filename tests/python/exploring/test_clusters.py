@@ -336,6 +336,7 @@ def test_connections_can_be_explored():
     assert found.ok and found.complete
 
 
+@pytest.mark.slow
 def test_a_call_over_a_connection_can_be_explored():
     rpc = dl.Rpc("counter", clients=["ann"], semantics="at-most-once", transport="tcp", check_invariants=True)
     rpc.client("ann").call("Counter.Add", 1)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 
 @dataclass(frozen=True)
@@ -95,7 +96,7 @@ def all_know(view):
     return all(not view.up(it) or stage(view, it) in ("committed", "aborted") for it in SERVERS[1:])
 
 
-@pytest.mark.parametrize("options", [{}, {"presumed_abort": True}, {"cooperative": True}, {"acks": True}])
+@pytest.mark.parametrize("options", [{}, {"presumed_abort": True}, slow({"cooperative": True}), slow({"acks": True})])
 def test_two_phase_commit_is_atomic_whatever_crashes(options):
     faults = dl.Budget(crashes=2, recoveries=2)
     found = commitment(**options).explore(
@@ -111,6 +112,7 @@ def test_two_phase_commit_is_atomic_whatever_crashes(options):
     assert "Agreement" in {it.name for it in found.properties}
 
 
+@pytest.mark.slow
 def test_two_phase_commit_is_atomic_in_any_order_of_messages():
     found = commitment().explore(faults=dl.Budget(crashes=1, drops=1, timeouts=2), crashable=SERVERS)
     assert found.ok and found.complete and found.distinct > 10_000
@@ -214,7 +216,7 @@ def elected(**options):
     return raft.run_for("20ms")
 
 
-@pytest.mark.parametrize(("mutant", "invariant"), [("count_before_sync", "LeaderCompleteness"), (None, None)])
+@pytest.mark.parametrize(("mutant", "invariant"), [("count_before_sync", "LeaderCompleteness"), slow(None, None)])
 def test_a_leader_that_counts_itself_before_its_disk_has_synced(mutant, invariant):
     raft = elected(mutant=mutant, disk=dl.Disk(sync="5ms"))
     leader = raft.leader
@@ -240,7 +242,7 @@ def test_entries_that_are_accepted_without_a_look_at_what_comes_before(mutant, i
     assert (found.violation and found.violation.property) == invariant
 
 
-@pytest.mark.parametrize("mutant", ["no_dedup", None])
+@pytest.mark.parametrize("mutant", ["no_dedup", slow(None)])
 def test_a_command_that_is_carried_out_twice(mutant):
     raft = elected(mutant=mutant)
     raft.client("c")

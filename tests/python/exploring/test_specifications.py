@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 
 class Walk(dl.Spec):
@@ -481,7 +482,7 @@ print(found.to_pytest("test_small"))
 """
 
 
-@pytest.mark.parametrize("is_notebook", [False, True])
+@pytest.mark.parametrize("is_notebook", [False, slow(True)])
 def test_a_pasted_test_contains_what_cannot_be_imported(is_notebook, tmp_path):
     """That of a notebook or a script, with all that it uses."""
     script = tmp_path / "script.py"

@@ -7,6 +7,7 @@ import time
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 specs = dl.specs
 
@@ -16,8 +17,8 @@ COUNTS = [
     (specs.TwoPhase(5), 8_832, 17),
     (specs.TwoPhase(6), 50_816, 20),
     (specs.TwoPhase(7), 296_448, 23),
-    (specs.TwoPhase(8), 1_745_408, 26),
-    (specs.TwoPhase(9), 10_340_352, 29),
+    slow(specs.TwoPhase(8), 1_745_408, 26),
+    slow(specs.TwoPhase(9), 10_340_352, 29),
     (specs.Peterson(), 42, 11),
     (specs.DiningPhilosophers(5), 67, 29),
     (specs.EWD840(3), 302, 9),
@@ -25,7 +26,7 @@ COUNTS = [
     (specs.AlternatingBit(2, 2), 240, 10),
     (specs.Paxos(1), 265, 14),
     (specs.Paxos(2), 16_668, 21),
-    (specs.Paxos(3), 1_194_428, 28),
+    slow(specs.Paxos(3), 1_194_428, 28),
     *((specs.Pings(k, m), (2 * m + 1) ** k, 2 * m * k + 1) for k, m in [(1, 1), (2, 3), (3, 4), (4, 2)]),
     *((specs.Pings(k, m, loss=True), (3 * m + 1) ** k, 2 * m * k + 1) for k, m in [(1, 1), (2, 3), (3, 4), (4, 2)]),
 ]

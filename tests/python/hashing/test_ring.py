@@ -20,6 +20,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 H = dl.hashing
 KEYS = np.random.default_rng(1).integers(0, 2**64, 100_000, np.uint64)
@@ -426,10 +427,10 @@ class TestLaws:
     @pytest.mark.parametrize(
         ("v", "rings", "published", "interval", "digits"),
         [
-            (1, 700, 0.9979, (0.005, 5.25), (0.001, 0.01)),
+            slow(1, 700, 0.9979, (0.005, 5.25), (0.001, 0.01)),
             (10, 200, 0.3152, (0.37, 1.98), (0.01, 0.01)),
             (100, 20, 0.0997, (0.76, 1.28), (0.01, 0.01)),
-            (1000, 14, 0.0316, (0.92, 1.09), (0.01, 0.01)),
+            slow(1000, 14, 0.0316, (0.92, 1.09), (0.01, 0.01)),
         ],
     )
     def test_truth_46_ring_table_of_the_jump_hash_paper(self, v, rings, published, interval, digits):

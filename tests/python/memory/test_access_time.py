@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 import distlab as dl
 from distlab.memory import ContiguousMemory, PagedMemory, emat
+from support.tiers import scaled
 
 NOTES = {"t": 5, "m": 100, "n": 3}
 
@@ -59,7 +60,7 @@ def test_arrays_agree_with_the_printed_formulas(form):
     np.testing.assert_allclose(sum(parts), expected, rtol=1e-9)
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=scaled(30, 200), deadline=None)
 @given(
     term=st.sampled_from(["h", "t", "m", "n", "p", "S", "dirty_fraction", "h2", "t2", "cache_hit_rate"]),
     rates=st.lists(st.floats(0.01, 0.99), min_size=5, max_size=5),
@@ -171,7 +172,7 @@ def test_fits_choose_different_holes(fit, start):
     assert memory.allocate("x", 2) == start and memory.fit == fit
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=scaled(30, 200), deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 6), st.integers(1, 12)), max_size=40), st.integers(1, 40))
 def test_pieces_and_holes_always_tile_the_memory(steps, size):
     for fit in ("first", "best", "worst", "next"):

@@ -10,6 +10,7 @@ import pytest
 import distlab as dl
 from distlab.memory import generators, paging
 from support.bad_input import COUNT, FLAG, NOTHING, NUMBER, OPTIONAL, SIGNED, WHOLE, Call
+from support.tiers import slow
 
 mpl.use("Agg")
 
@@ -391,6 +392,8 @@ def test_nonsense_is_refused_and_the_parameter_is_named(call):
     assert call.complaints() == []
 
 
-@pytest.mark.parametrize("call", list(plot_calls()), ids=lambda it: it.name)
+@pytest.mark.parametrize(
+    "call", [slow(it) if it.name == "emat_surface" else it for it in plot_calls()], ids=lambda it: it.name
+)
 def test_pictures_refuse_nonsense(call):
     assert call.complaints() == []

@@ -6,6 +6,7 @@ import pytest
 
 import distlab as dl
 from support.mmu_reference import Reference
+from support.tiers import scaled
 
 memory = dl.memory
 KiB, MiB, GiB, TiB, PiB = (2**it for it in (10, 20, 30, 40, 50))
@@ -424,7 +425,7 @@ class Alike:
 
 @pytest.mark.parametrize("part", range(8))
 def test_translations_and_replays_do_what_the_plain_model_does(part):
-    for seed in range(part * 1000, part * 1000 + 60):
+    for seed in range(part * 1000, part * 1000 + scaled(10, 60)):
         alike = Alike(seed)
         try:
             alike.run()
@@ -437,7 +438,7 @@ POLICIES = [it for it in memory.paging.POLICIES if it != "opt"]
 
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_replay_is_a_loop_of_translations(policy):
-    for seed in range(24):
+    for seed in range(scaled(4, 24)):
         rng = np.random.default_rng(seed)
         tlb_policy = ["lru", "fifo", "random", "tree-plru"][seed % 4]
         parts = [memory.Tlb(4, 2, tlb_policy), memory.Tlb(4, 4, tlb_policy), memory.Tlb(8, 4, tlb_policy)]

@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 import distlab as dl
 from distlab.memory import paging
 from distlab.memory.paging import OUTCOMES, POLICIES, compare, miss_ratio_curve, simulate, stack_distances
+from support.tiers import scaled
 
 BELADY = [1, 2, 3, 4, 1, 2, 5, 1, 2, 3, 4, 5]
 FAR = np.uint64(0x9E3779B97F4A7C15)
@@ -230,13 +231,13 @@ def plain(refs, frames, policy):
     return outcomes
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=scaled(30, 150), deadline=None)
 @given(strings, st.integers(1, 6), st.sampled_from(["fifo", "lru", "mru", "opt"]))
 def test_each_reference_meets_what_it_meets_in_a_list(refs, frames, policy):
     assert (simulate(refs, frames, policy).outcomes > 0).tolist() == plain(refs, frames, policy)
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=scaled(20, 60), deadline=None)
 @given(strings, st.integers(1, 6), st.sampled_from(POLICIES), st.integers(0, 5))
 def test_counts_outcomes_victims_and_frames_tell_the_same_story(refs, frames, policy, seed):
     writes = [at % 3 == 0 for at in range(len(refs))]
@@ -261,7 +262,7 @@ def test_counts_outcomes_victims_and_frames_tell_the_same_story(refs, frames, po
     assert (quick.hits, quick.evictions, quick.outcomes) == (found.hits, found.evictions, None)
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=scaled(20, 60), deadline=None)
 @given(strings)
 def test_lru_is_a_stack_algorithm_and_one_pass_counts_all_sizes(refs):
     curve = miss_ratio_curve(refs)

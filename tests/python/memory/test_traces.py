@@ -18,6 +18,7 @@ import pytest
 
 import distlab as dl
 from distlab.memory import MemoryTrace, RequestTrace, generators
+from support.tiers import slow
 
 SMALL = b"""==7== Lackey, an example Valgrind tool
 I  04000ffe,3
@@ -365,9 +366,9 @@ def test_sample_is_small_and_interesting_and_names_nobodys_folders() -> None:
 @pytest.mark.parametrize(
     "flags",
     [
-        (),
-        ("--time-stamp=yes",),
-        ("--trace-superblocks=yes",),
+        slow(()),
+        slow(("--time-stamp=yes",)),
+        slow(("--trace-superblocks=yes",)),
         ("-v", "--time-stamp=yes", "--trace-superblocks=yes", "--detailed-counts=yes"),
     ],
     ids=" ".join,

@@ -16,6 +16,7 @@ import pytest
 
 import distlab as dl
 from distlab._setting import Setting
+from support.tiers import slow
 
 mpl.use("Agg")
 
@@ -258,6 +259,11 @@ def nonsense(sorts: frozenset[str]) -> list[Any]:
 WAYS = [it for it in calls() if is_way_in(it)]
 
 
+def tiered(cases):
+    """The cases of a test that runs its calls to the end: long experiments are left to the full tier."""
+    return [slow(it) if str(it) in ("promises", "chain_throughput", "Quorum.simulate") else it for it in cases]
+
+
 @pytest.fixture(autouse=True)
 def _close():
     yield
@@ -275,7 +281,7 @@ def test_nonsense_is_refused_by_the_name_of_its_parameter(call):
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("call", WAYS, ids=str)
+@pytest.mark.parametrize("call", tiered(WAYS), ids=str)
 def test_what_numpy_has_is_as_good(call):
     for it in call.parameters():
         for value in [value for sort in sorted(sorts_of(it) - {"None"}) for value in SORTS[sort][0]]:
@@ -300,7 +306,7 @@ WHATEVER = [
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("call", WHATEVER, ids=str)
+@pytest.mark.parametrize("call", tiered(WHATEVER), ids=str)
 def test_nothing_is_answered_with_an_error_of_python(call):
     found = []
     for it in [it for it in call.parameters() if not sorts_of(it) and it.name != "ax"]:

@@ -206,6 +206,7 @@ def test_a_schema_of_other_columns_is_refused():
 # --- memory -------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_memory_is_given_back_whatever_becomes_of_a_stream():
     big = Table(100_000, n=np.arange(100_000), t=["some text"] * 100_000)  # about 2.5 MB
 

@@ -11,6 +11,7 @@ import pytest
 
 import distlab as dl
 from distlab.cluster.options import ClusterOptions
+from support.tiers import slow
 
 FACADES = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
 SHARED = [it.name for it in inspect.signature(dl.Cluster).parameters.values() if it.kind is it.KEYWORD_ONLY]
@@ -60,7 +61,9 @@ def test_a_name_that_is_misspelt_is_an_error_with_a_suggestion():
         assert not hasattr(dl, name)
 
 
-@pytest.mark.parametrize("text", ["dl.Tran", "dl.Raft(se", "dl.Ntp(off", "dl.Cluster.of([], tr", "raft.run_u"])
+@pytest.mark.parametrize(
+    "text", ["dl.Raft(se", *map(slow, ["dl.Tran", "dl.Ntp(off", "dl.Cluster.of([], tr", "raft.run_u"])]
+)
 @pytest.mark.parametrize("jedi", [True, False])
 def test_notebooks_complete(text, jedi):
     """In a process of their own, as a notebook's kernel is: among pytest's modules jedi loses its way."""

@@ -10,6 +10,8 @@ import sys
 
 import pytest
 
+from support.tiers import slow
+
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs fork and RLIMIT_AS")
 
 RUNNER = """
@@ -120,8 +122,13 @@ def outcomes(codes, *, interrupts):
     return dict(zip(codes, map(json.loads, ran.stdout.splitlines()), strict=True))
 
 
-def test_huge_input_gets_a_typed_error():
-    found = outcomes(TOO_LARGE, interrupts=False)
+AT_ONCE = [code for code, error in TOO_LARGE.items() if error in (NO_ROOM, ENDLESS)]
+"""Refused before the work starts. The others run until they reach a limit."""
+
+
+@pytest.mark.parametrize("codes", [AT_ONCE, slow([it for it in TOO_LARGE if it not in AT_ONCE])], ids=["early", "late"])
+def test_huge_input_gets_a_typed_error(codes):
+    found = outcomes(codes, interrupts=False)
     assert {code: it for code, it in found.items() if TOO_LARGE[code] not in it} == {}
 
 

@@ -4,8 +4,9 @@ import os
 import random
 
 import distlab as dl
+from support.tiers import scaled
 
-SCALE = float(os.environ.get("DISTLAB_SWARM_SCALE", 1))
+SCALE = float(os.environ.get("DISTLAB_SWARM_SCALE", scaled(0.3, 1)))
 """Multiplies the number of runs of each swarm, for a longer search."""
 
 

@@ -2,8 +2,25 @@
 
 import contextlib
 
+import distlab as dl
 from distlab.widgets._picture import source
 from support.pictures import READY, Page
+
+
+def raft(seed=7):
+    network = dl.Network(latency=dl.Uniform("1ms", "8ms"), loss=0.03, duplicate=0.03)
+    cluster = dl.Raft(5, seed=seed, network=network, disk=dl.Disk(sync="1ms"))
+    cluster.workload(clients=2, rate=12, until="4s")
+    return cluster
+
+
+def branched_player():
+    branches = {
+        "no leader": ("0.6s", lambda it: it.crash(it.leader)),
+        "split": ("0.9s", lambda it: it.partition(it.nodes[:2], it.nodes[2:])),
+        "a pause": ("0.4s", lambda it: it.pause("n1")),
+    }
+    return dl.player(raft(), until="1.5s", title="Raft", branches=branches)
 
 
 class Driven(Page):

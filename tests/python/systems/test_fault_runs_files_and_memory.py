@@ -3,6 +3,7 @@
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 PROTOCOLS = ("swap", "ivy", "single_writer", "treadmarks", "eager")
 
@@ -59,7 +60,7 @@ def test_single_writer_survives_reordered_messages():
         dsm.workload(rate=300, until="2s")
         return dsm
 
-    assert dl.swarm(make, runs=30, until="2s").ok
+    assert dl.swarm(make, runs=scaled(6, 30), until="2s").ok
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)

@@ -91,6 +91,7 @@ def test_timestamp_order_stays_serializable_with_many_prepared_transactions():
     assert cluster.history.check("strict-serializable").ok
 
 
+@pytest.mark.slow
 def test_many_timers_of_one_coordinator():
     def cost(clients):
         cluster = dl.TwoPhaseCommit(3, seed=1)

@@ -5,6 +5,8 @@ import pytest
 import distlab as dl
 from support.pictures import Page, embed, launched
 
+pytestmark = pytest.mark.slow
+
 #: What pages have been seen to say about the elements that pictures are made of, and worse.
 FOREIGN = """<style>
   dl { display: block; margin: 3em } dt { float: left; width: 20%; clear: left; font-weight: bold } dd { margin-left: 40% }

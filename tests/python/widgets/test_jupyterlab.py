@@ -10,6 +10,8 @@ import pytest
 
 from support.pictures import PATIENCE, free_port, launched, served, wait_until
 
+pytestmark = pytest.mark.slow
+
 for needed in ("jupyterlab", "ipykernel", "anywidget"):
     pytest.importorskip(needed)
 

@@ -7,6 +7,8 @@ import pytest
 
 from support.pictures import PATIENCE, free_port, launched, served
 
+pytestmark = pytest.mark.slow
+
 for needed in ("marimo", "anywidget"):
     pytest.importorskip(needed)
 

@@ -13,6 +13,7 @@ from distlab.widgets import _player, _recording
 from distlab.widgets._picture import source
 from support import pictures
 from support.pictures import needs_node
+from support.tiers import scaled, slow
 
 
 def in_node(tmp_path, script, **values):
@@ -73,6 +74,7 @@ CLUSTERS = {
     "bank": (lambda: dl.Bank(3, seed=3), 0.02),
     "python": (relays, 0.2),
 }
+NAMES = [slow(it) if it in ("raft", "other raft") else it for it in CLUSTERS]  # "later" is a Raft cluster too
 
 
 def moments(cluster, until, count, seed=0):
@@ -83,7 +85,7 @@ def moments(cluster, until, count, seed=0):
 # -- recordings against plain runs ----------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("name", CLUSTERS)
+@pytest.mark.parametrize("name", NAMES)
 def test_the_given_cluster_stays_as_it_is(name):
     make, until = CLUSTERS[name]
     cluster, twin = make(), make()
@@ -93,7 +95,7 @@ def test_the_given_cluster_stays_as_it_is(name):
     assert cluster.run(until=until).fingerprint == twin.run(until=until).fingerprint
 
 
-@pytest.mark.parametrize("name", CLUSTERS)
+@pytest.mark.parametrize("name", NAMES)
 def test_any_moment_is_that_of_a_plain_run(name):
     make, until = CLUSTERS[name]
     show, plain = dl.player(make(), until=until), make()
@@ -105,7 +107,7 @@ def test_any_moment_is_that_of_a_plain_run(name):
     assert rest.run_for("0.5s").fingerprint == plain.run(until=until).run_for("0.5s").fingerprint
 
 
-@pytest.mark.parametrize("name", CLUSTERS)
+@pytest.mark.parametrize("name", NAMES)
 def test_to_look_where_something_happened_is_enough(name, monkeypatch):
     make, until = CLUSTERS[name]
 
@@ -223,7 +225,7 @@ def scene_matches(scene, cluster):
 
 
 @needs_node
-@pytest.mark.parametrize("name", CLUSTERS)
+@pytest.mark.parametrize("name", NAMES)
 def test_what_is_shown_at_any_time_is_what_the_core_says(tmp_path, name):
     make, until = CLUSTERS[name]
     plain = make()
@@ -258,7 +260,7 @@ def test_branches_show_what_forks_do_and_share_what_was_before(tmp_path):
     show = dl.player(raft(), until="1.4s", branches={"a": ("0.41s", lambda it: it.crash("n2"))})
     show.branch("b", lambda it: it.recover("n2").cut("n0", "n1"), "0.7s", of="a")
     show.branch("c", lambda it: it.pause("n0"), "0.2s", of="b")
-    times = moments(raft(), 1.4, 24, seed=3)
+    times = moments(raft(), 1.4, scaled(8, 24), seed=3)
     forks = {
         0: [],
         1: [(0.41, lambda it: it.crash("n2"))],

@@ -8,7 +8,9 @@ import pytest
 import distlab as dl
 from distlab.widgets._recording import DELIVERED, LOST, Message
 from support.pictures import READY, TWO_FRAMES, launched
-from support.players import Driven, Live, opening
+from support.players import Driven, Live, branched_player, opening, raft
+
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
@@ -24,37 +26,12 @@ def opened(browser, tmp_path):
         yield found
 
 
-def raft(seed=7):
-    network = dl.Network(latency=dl.Uniform("1ms", "8ms"), loss=0.03, duplicate=0.03)
-    cluster = dl.Raft(5, seed=seed, network=network, disk=dl.Disk(sync="1ms"))
-    cluster.workload(clients=2, rate=12, until="4s")
-    return cluster
-
-
 @pytest.fixture(scope="module")
 def show():
-    branches = {
-        "no leader": ("0.6s", lambda it: it.crash(it.leader)),
-        "split": ("0.9s", lambda it: it.partition(it.nodes[:2], it.nodes[2:])),
-        "a pause": ("0.4s", lambda it: it.pause("n1")),
-    }
-    return dl.player(raft(), until="1.5s", title="Raft", branches=branches)
+    return branched_player()
 
 
 BLUE, ORANGE = (0, 114, 178), (230, 159, 0)
-
-
-def test_a_page_from_a_file_draws_and_asks_nobody(opened, show):
-    driven = opened(show)
-    driven.seek(0.21)
-    assert driven.ink() > 5_000
-    assert driven.errors == []
-    assert [it.startswith("file://") for it in driven.requests] == [True]
-    assert driven.page.locator(".dlst-title").inner_text() == "Raft"
-    label = driven.page.locator(".dlst-stage canvas").get_attribute("aria-label")
-    assert label.startswith("7 nodes at 0.210000 s")
-    assert driven.page.locator(".dlpl-verbs button").count() == 0
-    assert "running kernel" in driven.page.locator(".dlpl-hint").inner_text()
 
 
 def test_roles_have_colours_and_the_down_are_crossed_out(opened, show):

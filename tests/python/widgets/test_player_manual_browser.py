@@ -6,6 +6,8 @@ import distlab as dl
 from support.pictures import launched
 from support.players import Live, opening
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def browser():

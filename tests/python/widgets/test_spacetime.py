@@ -16,6 +16,7 @@ from distlab.widgets._picture import source
 from support import pictures
 from support.pictures import needs_node
 from support.spacetime_traces import commit, many, raft
+from support.tiers import scaled
 
 # -- the module in Node.js ------------------------------------------------------------------------------------------
 
@@ -59,7 +60,7 @@ def test_times_that_are_no_whole_nanoseconds_arrive_exactly(tmp_path):
 
 
 @needs_node
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(scaled(1, 3)))
 @pytest.mark.parametrize("make", [raft, commit])
 def test_cones_are_those_of_the_core(tmp_path, make, seed):
     trace = make(seed).trace

@@ -10,6 +10,8 @@ from distlab.widgets._picture import source
 from support.pictures import READY, TWO_FRAMES, Page, launched
 from support.spacetime_traces import many, raft
 
+pytestmark = pytest.mark.slow
+
 ARROW_LIMIT = 5_000
 
 

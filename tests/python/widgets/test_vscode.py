@@ -15,6 +15,8 @@ import pytest
 from support.paths import ROOT
 from support.pictures import PATIENCE, free_port, launched, served, wait_until
 
+pytestmark = pytest.mark.slow
+
 playwright = pytest.importorskip("playwright.sync_api")
 nbclient = pytest.importorskip("nbclient")
 nbformat = pytest.importorskip("nbformat")

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 BOTH = [dl.TwoPhaseCommit, dl.ThreePhaseCommit]
 DELAY = 0.005
@@ -191,13 +192,13 @@ def test_two_phase_commit_is_strict_serializable_under_everything(seed):
 
 
 def test_histories_show_lost_isolation():
-    found = 0
-    for seed in range(10):
+    found, seeds = 0, scaled(3, 10)
+    for seed in range(seeds):
         cluster = dl.TwoPhaseCommit(2, seed=seed, network=dl.Network(latency=("1ms", "9ms")), mutant="unlock_early")
         load = cluster.workload(clients=6, rate=800, keys=3, mix={"read_modify_write": 1.0}, until="2s")
         cluster.run(until="4s")
         found += not load.history.check("serializable").ok
-    assert found > 5
+    assert found > seeds / 2
 
 
 @pytest.mark.parametrize("facade", BOTH)

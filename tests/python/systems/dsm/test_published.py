@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 
 def test_locks_barriers_and_pages_take_what_was_published() -> None:
@@ -38,7 +39,7 @@ PUBLISHED: dict[str, Any] = {
 """How it is run, and how many times as fast eight machines were: with links of their own, and on an Ethernet."""
 
 
-@pytest.mark.parametrize("name", PUBLISHED)
+@pytest.mark.parametrize("name", [it if it == "tsp" else slow(it) for it in PUBLISHED])
 def test_eight_machines_are_as_much_faster_as_published(name: str) -> None:
     options, atm, ethernet = PUBLISHED[name]
     for published, backbone in (atm, None), (ethernet, 1.25e6):

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 DELAY = dl.Network(latency="1ms")
 
@@ -22,7 +23,7 @@ def whole(shop: dl.Dynamo) -> None:
 
 
 def test_nothing_is_lost_under_faults() -> None:
-    dl.swarm(lambda seed: dl.Dynamo(5, seed=seed), runs=30, until="10s", check=whole).raise_if_bad()
+    dl.swarm(lambda seed: dl.Dynamo(5, seed=seed), runs=scaled(6, 30), until="10s", check=whole).raise_if_bad()
 
 
 def test_nothing_is_lost_under_faults_while_members_change() -> None:
@@ -31,7 +32,7 @@ def test_nothing_is_lost_under_faults_while_members_change() -> None:
         shop.at("2s").do(lambda it: it.join("new")).at("5s").do(lambda it: it.leave("n1"))
         return shop
 
-    dl.swarm(changing, runs=20, until="10s", within=("crash", "partition"), check=whole).raise_if_bad()
+    dl.swarm(changing, runs=scaled(5, 20), until="10s", within=("crash", "partition"), check=whole).raise_if_bad()
 
 
 def test_what_is_written_during_a_cut_is_there_afterwards() -> None:

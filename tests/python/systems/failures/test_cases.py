@@ -10,6 +10,7 @@ import pytest
 
 import distlab as dl
 from support.paths import CASE_FILES
+from support.tiers import scaled
 
 CASES = CASE_FILES / "failures.json"
 DELAY = dl.Network(latency="1ms")
@@ -100,7 +101,7 @@ def lost_in_a_row(given: Any, expect: Any) -> None:
 def first_detection(given: Any, expect: Any) -> None:
     members, periods = given["members"], []
     targets: Any = "random" if given["targets"] == "random" else "round robin"
-    for seed in range(600):
+    for seed in range(scaled(150, 600)):
         swim = dl.Swim(members, targets=targets, network=DELAY, seed=seed, trace="off")
         begin = 1 + seed % (2 * members)
         swim.run(until=begin - MOMENT).crash(f"n{seed % members}")
@@ -115,6 +116,7 @@ def first_detection(given: Any, expect: Any) -> None:
         assert longest_wait(members) == most
 
 
+@pytest.mark.slow
 def test_fifty_members_find_a_dead_one_as_soon_as_ten() -> None:
     """Das et al. (2002): 1/(1 - (1 - 1/(n-1))^(n-1)) periods, which is 1.573 for 50 and e/(e-1) for any number."""
     first_detection({"members": 50, "targets": "random"}, {"mean_periods": 1.573, "one_prober_at_most": None})
@@ -227,7 +229,7 @@ def availability(given: Any, expect: Any) -> None:
     every, lasts = dl.Exponential(given["mtbf_s"]), dl.Exponential(given["mttr_s"])
     hazard = dl.Hazard("crash", every=every, lasts=lasts, scope="each_zone" if zones else "each")
     cluster, shares = dl.Raft(nodes), []
-    for seed in range(40):
+    for seed in range(scaled(8, 40)):
         plan = cluster.fork().nemesis(hazard, until=until, most_down=len(nodes), zones=zones, seed=seed)
         up, last, served = len(nodes), 0.0, 0.0
         for at, fault in plan:

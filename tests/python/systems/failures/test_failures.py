@@ -10,6 +10,7 @@ import pytest
 
 import distlab as dl
 from distlab.experiments.promises import every_system
+from support.tiers import scaled
 
 DELAY = dl.Network(latency="1ms")
 SYSTEMS = [dl.Heartbeats, dl.Swim, dl.Generals, dl.Pbft]
@@ -20,7 +21,7 @@ SYSTEMS = [dl.Heartbeats, dl.Swim, dl.Generals, dl.Pbft]
 
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_what_is_promised_holds_under_random_faults(system):
-    dl.swarm(lambda seed: system(seed=seed), runs=30).raise_if_bad()
+    dl.swarm(lambda seed: system(seed=seed), runs=scaled(6, 30)).raise_if_bad()
 
 
 def test_faults_that_hit_nothing_are_counted():

@@ -3,6 +3,7 @@
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 HURRIED = {"chunk_size": 64, "record_limit": 32, "block_size": 16, "lease": "3s", "heartbeat": "0.2s", "retry": "0.1s"}
 
@@ -69,8 +70,8 @@ def test_promote_hands_the_office_over() -> None:
 
 
 def test_storms_with_elected_masters_keep_every_promise() -> None:
-    found = dl.swarm(lambda seed: elected(**HURRIED | {"seed": seed}), runs=30)
-    assert found.runs == 30 and not found.failures, found
+    found = dl.swarm(lambda seed: elected(**HURRIED | {"seed": seed}), runs=scaled(8, 30))
+    assert found.runs == scaled(8, 30) and not found.failures, found
 
 
 def test_a_saved_cluster_has_its_masters_whole(tmp_path) -> None:

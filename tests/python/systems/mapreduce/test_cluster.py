@@ -335,6 +335,7 @@ def test_local_input_meets_no_network():
 # -- sizes only -------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_exponential_tasks_end_by_the_harmonic_law():
     """The last of k tasks ends after H_k / mu; after half of that if each is done twice at once."""
     k, mean = 12, 100.0
@@ -379,6 +380,7 @@ def test_a_tenth_of_the_published_sort():
     assert 200 < rates["time"][rates["output"] > 0].min() < 270
 
 
+@pytest.mark.slow
 def test_a_tenth_of_the_published_sort_with_crashes():
     """933 s instead of 891 if 200 of 1,746 workers are killed. No slow machine helps another slow one."""
     ratios = []

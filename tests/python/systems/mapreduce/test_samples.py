@@ -27,6 +27,7 @@ def test_sample_texts_follow_zipfs_law() -> None:
         assert counts[rank - 1] == pytest.approx(200_000 / rank / whole, rel=0.15)
 
 
+@pytest.mark.slow
 def test_jobs_are_on_average_those_of_august_2004() -> None:
     """Row 37: 3,351 map tasks and 55 reduce tasks; 3,288 TB read, 758 made in between and 193 written by 29,423 jobs."""
     jobs = [it.model for it in dl.mapreduce.published_jobs(20_000)]

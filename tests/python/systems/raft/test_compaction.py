@@ -6,6 +6,7 @@ import pytest
 
 import distlab as dl
 from distlab.raft import Compaction, Entry, LogSnapshot
+from support.tiers import slow
 
 
 def lagging(**options):
@@ -328,7 +329,7 @@ def test_reads_by_session_are_not_linearizable():
 @pytest.mark.parametrize("unreliable", [False, True])
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("partitions", [False, True])
-@pytest.mark.parametrize("snapshots", [False, True])
+@pytest.mark.parametrize("snapshots", [slow(False), True])
 @pytest.mark.parametrize(("clients", "keys"), [(1, 1), (7, 10)])
 def test_the_matrix_of_the_course(unreliable, restarts, partitions, snapshots, clients, keys):
     network = dl.Network(latency=("0ms", "27ms"), loss=0.1) if unreliable else dl.Network(latency="1ms")

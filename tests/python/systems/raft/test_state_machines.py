@@ -6,6 +6,7 @@ import random
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 MACHINES = ["kv", "counter", "lock", "queue", "list"]
 
@@ -110,7 +111,7 @@ def stale(machine, seed, **options):
     return raft.run(until="2s").heal().run(until="4s").history
 
 
-@pytest.mark.parametrize("machine", [*MACHINES, Bank], ids=str)
+@pytest.mark.parametrize("machine", [slow(it) if it in ("list", Bank) else it for it in (*MACHINES, Bank)], ids=str)
 def test_stale_reads_are_found_with_every_machine(machine):
     assert found(stale(machine, seed) for seed in range(10)) is not None
 

@@ -6,6 +6,7 @@ import re
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 MULTIPLY = ("ArithService.Multiply", {"A": 7, "B": 8})
 GO = {"transport": "tcp", "semantics": "maybe"}
@@ -573,7 +574,7 @@ def test_no_call_runs_twice_when_clients_restart_while_methods_run():
 def test_calls_keep_their_promise_under_random_faults(semantics, transport):
     options = {"clients": 3, "semantics": semantics, "transport": transport}
     sometimes = ["rpc paused" if (semantics, transport) == ("maybe", "tcp") else "rpc crashed"]
-    found = dl.swarm(lambda seed: dl.Rpc("counter", seed=seed, **options), runs=15, sometimes=sometimes)
+    found = dl.swarm(lambda seed: dl.Rpc("counter", seed=seed, **options), runs=scaled(6, 15), sometimes=sometimes)
     assert found.ok, found.failures[:1] or found
 
 
@@ -589,7 +590,7 @@ def test_a_call_that_fails_has_no_effect_under_random_faults(semantics, transpor
     def paid(rpc):
         assert "fail" in {it.status for it in rpc.history}
 
-    dl.swarm(till, runs=15, check=paid).raise_if_bad()
+    dl.swarm(till, runs=scaled(4, 15), check=paid).raise_if_bad()
 
 
 @pytest.mark.parametrize("congestion", ["none", "reno"])

@@ -3,6 +3,7 @@
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 
 class Ledger(dl.Service):
@@ -208,7 +209,7 @@ def test_every_order_is_noted_once_under_random_faults(transport):
         assert rpc.service_state("ledger") == {"entries": [f"order {it + 1}" for it in range(count)]}
         assert {it.status for it in rpc.history} <= {"ok", "info", "pending"}
 
-    dl.swarm(orders, runs=25, check=noted).raise_if_bad()
+    dl.swarm(orders, runs=scaled(6, 25), check=noted).raise_if_bad()
 
 
 # -- patience -------------------------------------------------------------------------------------------------

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 CONTROLS = {
     "occ": {"control": "occ"},
@@ -116,7 +117,7 @@ def test_interleaved_trades_lose_an_update_without_control_and_none_with_it(cont
 
 @pytest.mark.parametrize("mix", ["stock", {"read": 0.5, "read_modify_write": 0.5}])
 def test_workloads_are_strictly_serializable_under_crashes_and_loss(control, mix):
-    for seed in range(3):
+    for seed in range(scaled(1, 3)):
         network = dl.Network(latency=dl.LogNormal("2ms", sigma=0.6), loss=0.03, duplicate=0.05)
         cluster = dl.Transactions(
             3, seed=seed, network=network, disk=dl.Disk(sync="1ms"), check_invariants=True, **control
