@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from datetime import timedelta
 from fractions import Fraction
 
@@ -89,9 +90,12 @@ def test_an_offset_may_be_negative(value: object) -> None:
         signed_nanoseconds("-101000d")
 
 
+with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # new versions of numpy want a unit
+    WITHOUT_UNIT = [np.timedelta64("NaT"), np.timedelta64(5)]
+
 NO_DURATIONS = [
     *(None, True, np.True_, [1], b"5ms", 1j, object(), np.array([1.0]), np.datetime64("2020-01-01")),
-    *(np.timedelta64("NaT"), np.timedelta64(1, "Y"), np.timedelta64(5)),
+    *(*WITHOUT_UNIT, np.timedelta64("NaT", "s"), np.timedelta64(1, "Y")),
 ]
 
 
