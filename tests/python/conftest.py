@@ -1,5 +1,6 @@
 """Selects the tier of tests, and prepares the processes that run them."""
 
+import gc
 import os
 import signal
 
@@ -20,6 +21,17 @@ os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 def pytest_configure():
     if TIER and not FULL:
         raise pytest.UsageError(f"DISTLAB_TESTS={TIER!r}: expected 'all', or no value for the default tier")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Hides the imported modules and the collected tests from the garbage collector, which would scan them all often."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def is_named(item):

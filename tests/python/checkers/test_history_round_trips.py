@@ -10,7 +10,7 @@ import pytest
 import distlab as dl
 from support.tiers import scaled
 
-SEEDS = int(os.environ.get("DISTLAB_SEEDS", scaled(15, 40)))
+SEEDS = int(os.environ.get("DISTLAB_SEEDS", scaled(10, 40)))
 
 BIG = 1_700_000_000_000_000_000
 """Nanoseconds since 1970: floating point is exact only to 256 of them."""

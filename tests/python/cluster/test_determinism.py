@@ -131,7 +131,10 @@ def test_other_processes_agree_whatever_their_hashes():
 
 
 def test_sets_of_text_have_one_order_in_every_process():
-    runs = [json.loads(told("from support import set_runs; set_runs.main()", str(hash_seed))) for hash_seed in range(4)]
+    runs = [
+        json.loads(told("from support import set_runs; set_runs.main()", str(hash_seed)))
+        for hash_seed in range(scaled(2, 4))
+    ]
     for name, first in runs[0].items():
         assert all(run[name] == first for run in runs), name
     forked, saved, straight = runs[0]["gossip"]

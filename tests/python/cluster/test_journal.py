@@ -5,6 +5,7 @@ import random
 import pytest
 
 import distlab as dl
+from support.tiers import scaled
 
 
 class Pong(dl.Node):
@@ -40,7 +41,7 @@ def anything(raft, dice):
     return dice.choice(deeds)
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(scaled(15, 40)))
 def test_the_replay_is_the_same_run(seed):
     dice = random.Random(seed)
     network = dl.Network(latency=dice.choice(["1ms", ("0.5ms", "2ms")]))

@@ -148,6 +148,7 @@ def test_it_works_beside_hypothesis(pytester, run):
     result.stdout.fnmatch_lines(["*function-scoped fixture 'other'*"])
 
 
+@pytest.mark.slow
 def test_fixtures_of_a_module_are_made_once_and_those_of_a_test_for_each_run(pytester, run):
     pytester.makepyfile(
         """
@@ -244,6 +245,7 @@ def test_skips_errors_and_expected_failures_are_what_they_were(pytester, run):
     run().assert_outcomes(skipped=1, xfailed=1, errors=1)
 
 
+@pytest.mark.slow
 def test_a_seed_that_skips_or_passes_does_not_end_the_others(pytester, run):
     pytester.makepyfile(
         """

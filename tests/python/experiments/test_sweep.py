@@ -217,6 +217,7 @@ def test_an_experiment_is_also_what_it_holds(make, tmp_path):
             dl.sweep(other, {"x": [1, 2]}, keep=path, **options)
 
 
+@pytest.mark.slow
 def test_an_experiment_is_the_same_in_every_process(tmp_path):
     """Whatever the order of text in its sets; and the seeds of a lambda may stand beside it."""
     script = """

@@ -8,6 +8,7 @@ import pytest
 
 import distlab as dl
 from support.bad_input import ANY, COUNT, FLAG, NAME, NOTHING, OPTIONAL, WHOLE, Call
+from support.tiers import slow
 
 mpl.use("Agg")
 
@@ -342,7 +343,11 @@ def test_nonsense_is_refused_and_the_parameter_is_named(call):
     assert call.complaints() == []
 
 
-@pytest.mark.parametrize("call", list(plot_calls()), ids=lambda it: it.name)
+@pytest.mark.parametrize(
+    "call",
+    [slow(it) if it.name in ("vnode_balance", "ring_change") else it for it in plot_calls()],
+    ids=lambda it: it.name,
+)
 def test_pictures_refuse_nonsense(call):
     assert call.complaints() == []
 

@@ -66,6 +66,7 @@ def test_what_changed_hands_keeps_its_former_colour_outside():
         dl.plot.ring(after, before=HashRing(3))
 
 
+@pytest.mark.slow
 def test_the_parts_of_a_large_ring_add_up():
     for ring in (HashRing(12, vnodes=40), HashRing(3, vnodes=5, bits=128), HashRing(1, vnodes=1)):
         ax = dl.plot.ring(ring, keys=dl.hashing.sample_keys("words", 100))
@@ -85,6 +86,7 @@ def test_names_of_many_servers_stay_inside_the_ring():
     assert -0.78 < box.x0 < box.x1 < 0.78 and -0.78 < box.y0 < box.y1 < 0.78
 
 
+@pytest.mark.slow
 def test_thousands_of_virtual_nodes_are_drawn_as_one():
     before = HashRing(100)
     after = before.copy()

@@ -260,8 +260,9 @@ WAYS = [it for it in calls() if is_way_in(it)]
 
 
 def tiered(cases):
-    """The cases of a test that runs its calls to the end: long experiments are left to the full tier."""
-    return [slow(it) if str(it) in ("promises", "chain_throughput", "Quorum.simulate") else it for it in cases]
+    """The cases of a test that runs its calls to the end: plots and long experiments are left to the full tier."""
+    long = ("promises", "chain_throughput", "Quorum.simulate", "Dsm.workload")
+    return [slow(it) if str(it) in long or it.module == "plot" else it for it in cases]
 
 
 @pytest.fixture(autouse=True)

@@ -64,7 +64,7 @@ def test_a_name_that_is_misspelt_is_an_error_with_a_suggestion():
 @pytest.mark.parametrize(
     "text", ["dl.Raft(se", *map(slow, ["dl.Tran", "dl.Ntp(off", "dl.Cluster.of([], tr", "raft.run_u"])]
 )
-@pytest.mark.parametrize("jedi", [True, False])
+@pytest.mark.parametrize("jedi", [slow(True), False])
 def test_notebooks_complete(text, jedi):
     """In a process of their own, as a notebook's kernel is: among pytest's modules jedi loses its way."""
     wanted = {

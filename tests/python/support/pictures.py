@@ -1,6 +1,7 @@
 """What tests of moving pictures need: their modules in Node.js, a browser, and servers of notebooks."""
 
 import contextlib
+import importlib.util
 import json
 import os
 import shutil
@@ -28,6 +29,12 @@ READY = "html[data-ready=yes]"
 #: Seconds that anything may take on a slow machine that does other things besides.
 PATIENCE = 120
 TWO_FRAMES = "() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))"
+
+
+def needs(*packages):
+    """A marker that skips unless these packages are installed. It does not import them: JupyterLab takes seconds."""
+    missing = [it for it in packages if importlib.util.find_spec(it) is None]
+    return pytest.mark.skipif(bool(missing), reason=f"not installed: {', '.join(missing)}")
 
 
 def in_node(tmp_path, name, script, **values):

@@ -5,6 +5,7 @@ import time
 import pytest
 
 import distlab as dl
+from support.tiers import slow
 
 
 def growth(run, small, large):
@@ -46,10 +47,10 @@ def test_report_of_a_queue_has_one_edge_for_each_waiter():
     ("system", "options"),
     [
         (dl.TwoPhaseCommit, {}),
-        (dl.ThreePhaseCommit, {}),
-        (dl.Spanner, {}),
-        (dl.Transactions, {"control": "2pl", "deadlock": "wound_wait"}),
-        (dl.Transactions, {"control": "timestamp"}),
+        slow(dl.ThreePhaseCommit, {}),
+        slow(dl.Spanner, {}),
+        slow(dl.Transactions, {"control": "2pl", "deadlock": "wound_wait"}),
+        slow(dl.Transactions, {"control": "timestamp"}),
     ],
 )
 def test_many_clients_that_rarely_conflict(system, options):
@@ -59,6 +60,7 @@ def test_many_clients_that_rarely_conflict(system, options):
     assert growth(run, 100, 2_000) < 5
 
 
+@pytest.mark.slow
 def test_many_keys_of_pbft():
     def run(operations):
         return loaded(dl.Pbft(4, seed=1), 4, operations, keys=10 * operations, reads=0)

@@ -43,6 +43,7 @@ def cost_per_event(run, size):
     return (time.process_time() - began) / events
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", RUNS)
 def test_ten_times_the_size_costs_about_the_same_for_each_event(name):
     small = sorted(cost_per_event(RUNS[name], 1) for _ in range(3))[1]

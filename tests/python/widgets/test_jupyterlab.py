@@ -8,12 +8,9 @@ import urllib.request
 
 import pytest
 
-from support.pictures import PATIENCE, free_port, launched, served, wait_until
+from support.pictures import PATIENCE, free_port, launched, needs, served, wait_until
 
-pytestmark = pytest.mark.slow
-
-for needed in ("jupyterlab", "ipykernel", "anywidget"):
-    pytest.importorskip(needed)
+pytestmark = [pytest.mark.slow, needs("jupyterlab", "ipykernel", "anywidget")]
 
 CELLS = [
     "import distlab as dl\n"

@@ -5,12 +5,9 @@ import sys
 
 import pytest
 
-from support.pictures import PATIENCE, free_port, launched, served
+from support.pictures import PATIENCE, free_port, launched, needs, served
 
-pytestmark = pytest.mark.slow
-
-for needed in ("marimo", "anywidget"):
-    pytest.importorskip(needed)
+pytestmark = [pytest.mark.slow, needs("marimo", "anywidget")]
 
 NOTEBOOK = """
 import marimo

@@ -255,6 +255,7 @@ def test_messages_arrive_when_and_where_the_core_says(tmp_path):
     assert some > 50
 
 
+@pytest.mark.slow
 @needs_node
 def test_branches_show_what_forks_do_and_share_what_was_before(tmp_path):
     show = dl.player(raft(), until="1.4s", branches={"a": ("0.41s", lambda it: it.crash("n2"))})

@@ -13,14 +13,9 @@ from pathlib import Path
 import pytest
 
 from support.paths import ROOT
-from support.pictures import PATIENCE, free_port, launched, served, wait_until
+from support.pictures import PATIENCE, free_port, launched, needs, served, wait_until
 
-pytestmark = pytest.mark.slow
-
-playwright = pytest.importorskip("playwright.sync_api")
-nbclient = pytest.importorskip("nbclient")
-nbformat = pytest.importorskip("nbformat")
-pytest.importorskip("anywidget")
+pytestmark = [pytest.mark.slow, needs("playwright", "nbclient", "nbformat", "anywidget")]
 
 #: Where `.ci/browser` puts it.
 INSTALLED = ROOT / ".venv" / "code-server" / "bin" / "code-server"
@@ -94,10 +89,12 @@ class Editor:
 
     def seen(self, selector):
         """What of a selector can be seen in all outputs, by the frames that they are in."""
+        from playwright.sync_api import Error
+
         found = []
         for frame in self.page.frames:
             shown = frame.locator(selector).locator("visible=true")
-            with contextlib.suppress(playwright.Error):  # a frame that is being loaded shows nothing yet
+            with contextlib.suppress(Error):  # a frame that is being loaded shows nothing yet
                 found += shown.evaluate_all("(all) => all.map((it) => it.naturalWidth ?? it.innerText)")
         return found
 
@@ -108,6 +105,9 @@ def editor(tmp_path_factory):
         pytest.skip("there is no VS Code here: micromamba create -p .venv/code-server -c conda-forge code-server")
     root = tmp_path_factory.mktemp("vscode") / "root"
     root.mkdir()
+    import nbclient
+    import nbformat
+
     notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(it) for it in CELLS])
     nbclient.NotebookClient(notebook, kernel_name="python3", timeout=PATIENCE).execute()
     nbformat.write(notebook, root / "saved.ipynb")

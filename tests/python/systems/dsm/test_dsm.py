@@ -11,6 +11,7 @@ import pytest
 
 import distlab as dl
 from support.paths import CASE_FILES
+from support.tiers import slow
 
 CASES = json.loads((CASE_FILES / "dsm.json").read_text(encoding="utf-8"))
 
@@ -553,7 +554,7 @@ def polls(m: Any, work: str, locked: bool) -> Any:
 
 
 @pytest.mark.parametrize(
-    ("protocol", "locked", "work"), [("treadmarks", True, "1ms"), ("ivy", True, "2s"), ("ivy", False, "20s")]
+    ("protocol", "locked", "work"), [("treadmarks", True, "1ms"), slow("ivy", True, "2s"), slow("ivy", False, "20s")]
 )
 def test_a_program_may_wait_for_a_flag(protocol: Any, locked: bool, work: str) -> None:
     dsm = dl.Dsm(2, variables={"flag": ("P", 0)}, locks=["A"], protocol=protocol, network=dl.Network(latency="10us"))

@@ -47,11 +47,13 @@ def test_eight_machines_are_as_much_faster_as_published(name: str) -> None:
         assert found[8] == pytest.approx(published, rel=0.15), backbone
 
 
+@pytest.mark.slow
 def test_the_costs_of_jacobi_add_up() -> None:
     found = dl.dsm.speed_up("jacobi", machines=[8], sizes={"rounds": 20, "alone": 237 / 5})
     assert found[8] == pytest.approx(7.5, rel=0.03)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("start", ["divided", "everywhere", "first"])
 def test_lazy_makes_fewer_diffs_than_eager(start: Any) -> None:
     """Row 40, on the paper's grid: published are a quarter fewer.

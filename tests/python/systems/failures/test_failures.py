@@ -10,7 +10,7 @@ import pytest
 
 import distlab as dl
 from distlab.experiments.promises import every_system
-from support.tiers import scaled
+from support.tiers import scaled, slow
 
 DELAY = dl.Network(latency="1ms")
 SYSTEMS = [dl.Heartbeats, dl.Swim, dl.Generals, dl.Pbft]
@@ -58,7 +58,13 @@ BROKEN_BEYOND = {
 """What breaks first in each system under one kind of fault more than it tolerates."""
 
 
-@pytest.mark.parametrize("system", every_system(), ids=lambda it: it.__name__)
+LONG = (dl.Transactions, dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Spanner, dl.Dynamo, dl.Pbft, dl.Gfs)
+"""The default tier has other swarms of these systems."""
+
+
+@pytest.mark.parametrize(
+    "system", [slow(it) if it in LONG else it for it in every_system()], ids=lambda it: it.__name__
+)
 def test_a_promise_holds_and_one_more_kind_of_fault_breaks_it(system):
     assert system._limit is not None, "say what is one too many for it"
     (promise,) = dl.promises(system).promises
@@ -210,6 +216,7 @@ def test_a_copy_of_a_heartbeat_is_no_interval(model):
         assert beats.run(until="100s").quality().mistakes == 0, seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("model", ["normal", "exponential"])
 def test_phi_trusts_everybody_again_after_random_faults(model):
     dl.swarm(lambda seed: dl.Heartbeats(seed=seed, detector=dl.Phi(8, model=model)), 100).raise_if_bad()

@@ -226,6 +226,7 @@ def test_how_long_until_everything_has_its_replicas_again() -> None:
     assert least <= gfs.now - begin <= least * 23.2 / 18.0 + 5
 
 
+@pytest.mark.slow
 def test_two_servers_have_as_many_chunks_in_common_as_chance_has_it() -> None:
     """With 16,000 chunks on each of 227 servers 142; the paper found 266. Here a tenth."""
     gfs = dl.Gfs(227, chunk_size="1MB", trace="off").install({"/f": dl.Generated("121GB")})

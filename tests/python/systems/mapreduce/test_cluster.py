@@ -321,6 +321,7 @@ def test_map_tasks_run_where_their_input_is_and_then_in_its_rack():
         assert sum(read.values()) == 4 * len(paths)
 
 
+@pytest.mark.slow
 def test_local_input_meets_no_network():
     times = []
     for backbone in (None, "1MB"):
@@ -365,6 +366,7 @@ def sort(seed: int = 0, backups: bool = True, killed: int = 0) -> dl.JobOp:
     return job
 
 
+@pytest.mark.slow
 def test_a_tenth_of_the_published_sort():
     """891 s; 1,283 s without backups. Three per cent of the tasks have one."""
     normal, alone = sort(), sort(backups=False)

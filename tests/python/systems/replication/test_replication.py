@@ -9,6 +9,7 @@ import pytest
 
 import distlab as dl
 from support.paths import CASE_FILES
+from support.tiers import scaled
 
 CASES = json.loads((CASE_FILES / "replication.json").read_text())
 SCHEMES: dict[str, Any] = {"primary_backup": dl.PrimaryBackup, "chain": dl.Chain, "active": dl.ActiveReplication}
@@ -272,7 +273,7 @@ FACADES = [dl.PrimaryBackup, dl.Chain, dl.ActiveReplication]
 
 @pytest.mark.parametrize("kind", FACADES)
 def test_whatever_is_promised_is_survived(kind: Any) -> None:
-    found = dl.swarm(lambda seed: kind(3, seed=seed), runs=10)
+    found = dl.swarm(lambda seed: kind(3, seed=seed), runs=scaled(4, 10))
     assert not found.failures, found.failures[0]
 
 
@@ -375,6 +376,7 @@ PUBLISHED = {  # requests a second at each share of updates, read off their figu
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scheme", PUBLISHED)
 def test_throughput_of_van_renesse_and_schneider(scheme: str) -> None:
     """Their figure 4: 25 clients with one request under way each; 3 % for what is drawn by lot, there and here."""
@@ -384,6 +386,7 @@ def test_throughput_of_van_renesse_and_schneider(scheme: str) -> None:
         assert found == pytest.approx(published, rel=0.03), updates
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("servers", "equal"), [(2, 0.077), (10, 0.13)])
 def test_reads_anywhere_are_worth_it_up_to_some_share_of_updates(servers: int, equal: float) -> None:
     times = {"first": 50, "others": 20, "read": 5}

@@ -565,7 +565,9 @@ def test_every_rule_that_is_broken_breaks_its_invariant_in_a_swarm(system):
 
 
 def test_no_call_runs_twice_when_clients_restart_while_methods_run():
-    found = dl.swarm(lambda seed: dl.Rpc("counter", clients=3, seed=seed, compute=("0ms", "100ms")), runs=40)
+    found = dl.swarm(
+        lambda seed: dl.Rpc("counter", clients=3, seed=seed, compute=("0ms", "100ms")), runs=scaled(15, 40)
+    )
     assert found.ok, found.failures[:1] or found
 
 

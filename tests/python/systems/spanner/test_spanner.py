@@ -177,6 +177,7 @@ def test_table_3_of_the_paper() -> None:
         assert bank.run_until(read := ann.read("x")) and read.latency == pytest.approx(0.001)
 
 
+@pytest.mark.slow
 def test_leaders_that_go_come_back_as_their_leases_end() -> None:
     """Row 25, figure 5 of the paper: what was answered s seconds after a zone with all leaders has gone, in thousands."""
     published = [5, 15, 37, 69, 113, 169, 234, 309, 396, 489]  # of 50,000 reads a second

@@ -194,6 +194,7 @@ def test_transactions_that_are_tried_again_commit_at_last():
     assert max(op.attempts for op in ops) > 1
 
 
+@pytest.mark.slow
 def test_contention_turns_the_tables():
     table = dl.contention(skews=(0.0, 1.0), duration="1s")
     rows = {(name, skew): i for i, (name, skew) in enumerate(zip(table["control"], table["skew"], strict=True))}
