@@ -120,7 +120,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         if not nodes:
             raise ParameterError("nodes", nodes, "at least one node")
         settings = as_data(seed, network, disk, service, trace, manual, limits)
-        if self._counts_kinds:
+        if self._protocol:  # a built-in system has few kinds of messages, so counting them is cheap
             settings["network"]["count_kinds"] = True
         self._begin(settings, nodes)
         if isinstance(service, Mapping):

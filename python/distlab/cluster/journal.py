@@ -254,15 +254,12 @@ class Diary(NamedTuple):
             lines.insert(0, refusal(problem))
         return "\n".join(lines)
 
-    def again(self, events: int, *, count_kinds: bool = False) -> Cluster:
+    def again(self, events: int) -> Cluster:
         """Return a new cluster that has repeated the run up to ``events`` events; later calls are planned."""
         if self.made is None or self.left_out:
             raise ValueError("it was read from a file, or too much was done to it")
         arguments, options = self.made
-        cluster = self.kind.__new__(self.kind, *arguments, **options)
-        if count_kinds:
-            cluster._counts_kinds = True  # the constructor reads it
-        self.kind.__init__(cluster, *arguments, **options)
+        cluster = self.kind(*arguments, **options)
         if self.tolerance is not None:
             cluster.tolerance = self.tolerance
 

@@ -70,7 +70,8 @@ class Network(Setting):
     backbone : float or str, optional
         Bytes per second that all messages share; with ``places``, only those between different places. None: no limit.
     count_kinds : bool
-        Whether ``metrics["kinds"]`` counts messages by kind, so that :meth:`Cluster.message_counts` needs no trace.
+        Whether ``metrics["kinds"]`` counts messages by kind, for :meth:`Cluster.message_counts`. Built-in systems
+        always count them.
 
     Examples
     --------

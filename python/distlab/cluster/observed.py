@@ -29,7 +29,6 @@ class Observed(Journal):
     _world: World
     _asked_before: int
     tolerance: Tolerance
-    _counts_kinds: bool = False  # whether messages are counted by kind whatever the network says
     # The kinds that message_counts() shows, or None for all. A tuple also sets their order.
     _request_kinds: ClassVar[Collection[str] | None] = None
     _counts_from_trace: ClassVar[bool] = False  # whether clearing a full trace also resets message_counts()
@@ -172,7 +171,8 @@ class Observed(Journal):
     @property
     def metrics(self) -> dict[str, Any]:
         """Counters by name: events; messages sent, delivered and lost; bytes; timers; writes; notes by label."""
-        return self._world.metrics()
+        metrics = self._world.metrics()
+        return metrics | {"kinds": dict(sorted(metrics["kinds"].items()))}  # the order that loading a cluster gives
 
     def message_counts(self, *, all_kinds: bool = False) -> dict[str, int]:
         """Count the messages that nodes have sent to each other, by kind.
@@ -182,13 +182,14 @@ class Observed(Journal):
         all_kinds : bool
             Whether to also count background messages, such as heartbeats and view changes. ``PrimaryBackup``,
             ``Chain``, ``ActiveReplication``, ``Pbft``, ``Dynamo``, ``Gfs`` and ``MapReduce`` otherwise count only the
-            messages of client requests. All other clusters always count every kind.
+            messages of client requests. All other clusters always count every kind. The first three also accept the old
+            name ``configuring``.
 
-        Notes
-        -----
-        Those systems and ``Swim`` count while they run, and so does any cluster with ``Network(count_kinds=True)`` or
-        ``trace="full"``. Otherwise each call repeats the run to count, as :meth:`again` does. That takes as long as the
-        run, and is not possible for a cluster that was loaded from a file.
+        Raises
+        ------
+        ParameterError
+            If the messages were not counted. Built-in systems count them as they run. A cluster of your own nodes needs
+            ``Network(count_kinds=True)`` or ``trace="full"``; ``cluster.again().message_counts()`` repeats its run.
 
         Examples
         --------
@@ -204,19 +205,19 @@ class Observed(Journal):
         return {kind: counts[kind] for kind in order if kind in counts and (shown is None or kind in shown)}
 
     def _sent_by_kind(self) -> Mapping[str, int]:
-        """Count all messages: from the counters or the trace if one of them is complete, else in a repeated run."""
+        """Count all messages: from the counters or the trace, if one of them is complete."""
         if self._counts_from_trace and (trace := self.trace).level == "full" and not trace.dropped:
             return self._traced_kinds()
         metrics = self._world.metrics()
         if sum(metrics["kinds"].values()) == metrics["sent"]:
             return dict(metrics["kinds"])
-        if sum((traced := self._traced_kinds()).values()) >= metrics["sent"]:
+        if sum((traced := self._traced_kinds()).values()) == metrics["sent"]:
             return traced
-        try:
-            return dict(cast("Cluster", self)._repeated({}, count_kinds=True).metrics["kinds"])
-        except ParameterError as error:
-            problem = "messages were not counted by kind, and the run cannot be repeated: use Network(count_kinds=True)"
-            raise ParameterError("network.count_kinds", False, "True", problem) from error
+        problem = (
+            "messages were not counted by kind: create the cluster with network=Network(count_kinds=True), or repeat "
+            "its run with cluster.again().message_counts()"
+        )
+        raise ParameterError("network.count_kinds", False, "True", problem)
 
     def _traced_kinds(self) -> Mapping[str, int]:
         """Count the messages in the trace."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Self, cast
 
@@ -47,16 +47,13 @@ class Repeatable(Journal):
         >>> len(raft.trace.rows("send")), len(raft.again().trace.rows("send"))
         (0, 72)
         """
-        return self._repeated({"trace": units.choice(trace, "trace", ("off", "summary", "full"))})
-
-    def _repeated(self, changes: Mapping[str, Any], *, count_kinds: bool = False) -> Self:
-        """Repeat the run with changed options, which must not affect its events."""
         diary, allowed = self._diary(), "one that was made here, with seeds alone for chance"
         if diary.made is None or diary.left_out:
             raise ParameterError("cluster", self, allowed, "it was read from a file, or too much was done to it")
         arguments, options = diary.made
+        level = units.choice(trace, "trace", ("off", "summary", "full"))
         world = cast("Cluster", self)._world
-        found = diary._replace(made=(arguments, {**options, **changes})).again(world.events, count_kinds=count_kinds)
+        found = diary._replace(made=(arguments, {**options, "trace": level})).again(world.events)
         if not world.manual:
             found._world.run_until(world.now)
         if found._world.fingerprint != world.fingerprint:

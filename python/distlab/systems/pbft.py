@@ -98,7 +98,6 @@ class Pbft(StoreCluster):
     """
 
     _protocol = "pbft"
-    _counts_kinds = True
     _request_kinds = PHASES
     _limit = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
     _roles = ("primary",)

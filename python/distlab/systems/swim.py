@@ -95,7 +95,6 @@ class Swim(DetectingCluster):
     """
 
     _protocol = "swim"
-    _counts_kinds = True
     _limit = Limit(("lie",), within=("crash",), options={"nodes": 5})
     _suspects = "declares dead"
     _kept = ("_config",)

@@ -194,19 +194,28 @@ def test_message_counts_are_the_same_with_and_without_a_trace(system):
     assert counts == Counter(row["label"] for row in cluster.again().trace.rows("send"))
     assert sum(counts.values()) == cluster.metrics["sent"] > 0
     assert cluster.message_counts().items() <= counts.items()
+    assert dl.load(cluster.save()).message_counts(all_kinds=True) == counts
 
 
-@pytest.mark.parametrize("options", [{}, {"trace": "full"}, {"network": dl.Network(count_kinds=True)}])
+@pytest.mark.parametrize("options", [{"trace": "full"}, {"network": dl.Network(count_kinds=True)}])
 def test_message_counts_of_python_nodes(options):
     cluster = dl.Cluster.of([Sink(), Sink()], **options)
     cluster.workload(1, rate=100, limit=3)
-    assert cluster.run().message_counts() == {"got": 3}
-    loaded = dl.load(cluster.save(), [Sink])
-    if options:
-        assert loaded.message_counts() == {"got": 3}
-    else:
-        with pytest.raises(dl.ParameterError, match=r"use Network\(count_kinds=True\)"):
-            loaded.message_counts()
+    assert cluster.run().message_counts() == dl.load(cluster.save(), [Sink]).message_counts() == {"got": 3}
+
+
+def test_message_counts_never_runs_a_handler_again():
+    seen = []
+    cluster = dl.Cluster.of([Sink(), Sink()])
+    cluster.workload(1, rate=100, limit=3)
+    raft = dl.Raft(3)
+    for it in (cluster, raft):
+        it.at("1ms").do(lambda _: seen.append("planned"))
+        it.run_for("1s")
+    with pytest.raises(dl.ParameterError, match=r"Network\(count_kinds=True\).*again\(\)"):
+        cluster.message_counts()
+    assert raft.message_counts()["request_vote"] >= 2 and len(seen) == 2
+    assert cluster.again().message_counts() == {"got": 3}
 
 
 def test_clearing_the_trace_resets_the_message_counts_of_rpc():

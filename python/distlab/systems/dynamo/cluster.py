@@ -166,7 +166,6 @@ class Dynamo(ClientCluster):
         amid={"with hints": Amid("hints")},
     )
     _protocol = "dynamo"
-    _counts_kinds = True
     _request_kinds = frozenset(REQUESTS)
     _limit = Limit(("disk_lies",), within=("crash",))
     _provoked = MappingProxyType(PROVOKED)

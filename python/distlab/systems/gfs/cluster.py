@@ -155,7 +155,6 @@ class Gfs(Cluster):
     """
 
     _protocol = "gfs"
-    _counts_kinds = True
     _request_kinds = ABOUT_FILES
     _limit = Limit(("wipe",))
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # where in a node, and in what it says, the file system is

@@ -79,7 +79,6 @@ class ReplicatedCluster(StoreCluster):
     tolerance = TOLERANCE
     _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # a server starts in the first
     _limit = LIMIT
-    _counts_kinds = True
     _request_kinds = frozenset(ABOUT_REQUESTS)
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
     _provoked = PROVOKED
