@@ -1,12 +1,12 @@
-"""Old names of parameters: they are still accepted, while signatures, help and replays show the new ones."""
+"""Old names of parameters: calls and signatures have both names, while reprs and replays show the new ones."""
 
 from __future__ import annotations
 
 import inspect
 import re
 import sys
-from collections.abc import Callable, Collection, Mapping
-from functools import partial, wraps
+from collections.abc import Callable, Mapping
+from functools import wraps
 from typing import Any, ParamSpec, TypeVar
 
 from .errors import ParameterError, ParameterTypeError
@@ -18,81 +18,121 @@ _R = TypeVar("_R")
 
 
 def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]:
-    """Decorate a function so that it also accepts old keywords, each given as ``old="new"``.
+    """Decorate a function so that it also accepts old names of its parameters, each given as ``old="new"``.
 
-    The function keeps its signature, also for type checkers, and gets the table as its attribute ``__aliases__``. An
-    error about an argument names the keyword that the caller used.
+    Type checkers see the new names; ``inspect.signature`` lists both. A call may use both if one has its default
+    value, as after ``BoundArguments.apply_defaults``. An error names the keyword that the caller used.
 
     Examples
     --------
     >>> @aliases(servers="nodes")
-    ... def majority(nodes: int = 3) -> int:
+    ... def majority(nodes=3):
     ...     return nodes // 2 + 1
-    >>> majority(servers=5)
-    3
-    >>> majority(5, servers=5)
+    >>> inspect.signature(majority)
+    <Signature (servers=3, *, nodes=3)>
+    >>> majority(5), majority(servers=5), majority(nodes=5), majority(3, nodes=5)
+    (3, 3, 3, 3)
+    >>> majority(servers=5, nodes=7)
     Traceback (most recent call last):
     ...
     distlab.ParameterTypeError: servers: is the old name of nodes, and both were given; use only nodes
     """
 
     def decorate(function: Callable[_P, _R]) -> Callable[_P, _R]:
+        signature = inspect.signature(function)
+        positional = [it for it in signature.parameters.values() if it.kind is it.POSITIONAL_OR_KEYWORD]
+
         @wraps(function)
-        def call(*arguments: Any, **options: Any) -> _R:
-            used = {old: new for old, new in new_by_old.items() if old in options}
-            if not used:
-                return function(*arguments, **options)
+        def call(*given: Any, **options: Any) -> _R:
+            if not options:
+                return function(*given, **options)
             if sys._getframe(1).f_globals.get("__name__") == "dataclasses":
                 # replace() passes every saved field, under its old name, beside the caller's changes.
-                options = {name: it for name, it in options.items() if used.get(name) not in options}
-            options = renamed(options, used, positional=_positional(function)[: len(arguments)])
+                options = {name: it for name, it in options.items() if new_by_old.get(name) not in options}
+            options = _without_repeats(call, options)
+            used = {old: new for old, new in new_by_old.items() if old in options}
+            arguments, options = list(given), renamed(options, used)
+            for place, parameter in enumerate(positional[: len(given)]):
+                if parameter.name in options and parameter.name in new_by_old.values():
+                    arguments[place] = _either(parameter, given[place], options.pop(parameter.name))
             try:
                 return function(*arguments, **options)
             except (ParameterError, ParameterTypeError) as error:
                 for old, new in used.items():
                     error.parameter = re.sub(rf"^(\w+\.)?{new}\b", rf"\g<1>{old}", error.parameter)
-                error.args = (error.parameter, *error.args[1:])
+                    error.args = (error.parameter, *error.args[1:])
                 raise
 
-        vars(call)["__aliases__"] = new_by_old
+        vars(call).update(__aliases__=new_by_old, __signature__=_with_old_names(signature, new_by_old))
         return call
 
     return decorate
 
 
-def renamed(
-    options: Mapping[str, Any], new_by_old: Mapping[str, str], *, positional: Collection[str] = ()
-) -> dict[str, Any]:
-    """Return keyword arguments under their new names; refuse one that is also given by that name or by position."""
+def _with_old_names(signature: inspect.Signature, new_by_old: Mapping[str, str]) -> inspect.Signature:
+    """Add old names: a positional one keeps its place and the new name is the first keyword; the others come last."""
+    listed, first, last = dict(signature.parameters), [], []
     for old, new in new_by_old.items():
-        if old in options and (new in options or new in positional):
+        if (it := listed.get(new)) is None:
+            continue  # one of **options, which the base class lists
+        if it.kind is it.KEYWORD_ONLY:
+            last.append(it.replace(name=old))
+        else:
+            listed[new] = it.replace(name=old)
+            first.append(it.replace(kind=it.KEYWORD_ONLY))
+    return signature.replace(parameters=sorted([*first, *listed.values(), *last], key=lambda it: it.kind))
+
+
+def _is_default(parameter: inspect.Parameter, value: Any) -> bool:
+    return repr(value) == repr(parameter.default)  # == would confuse True with 1, and raise for arrays
+
+
+def _either(parameter: inspect.Parameter, by_position: Any, by_name: Any) -> Any:
+    """Return the one of two values of a parameter that is not its default."""
+    if _is_default(parameter, by_name):
+        return by_position
+    if _is_default(parameter, by_position):
+        return by_name
+    problem = f"was given twice: {by_position!r} by position, and {by_name!r} by name"
+    raise ParameterTypeError(parameter.name, by_name, "one value", problem)
+
+
+def _without_repeats(function: Any, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Where both names of a parameter are given, leave out one that has the default value."""
+    kept = dict(options)
+    for old, new in _aliases_of(function).items():
+        if old in kept and new in kept:
+            parameter = inspect.signature(function).parameters[new]
+            if defaults := [name for name in (old, new) if _is_default(parameter, kept[name])]:
+                del kept[defaults[0]]
+    return kept
+
+
+def renamed(options: Mapping[str, Any], new_by_old: Mapping[str, str]) -> dict[str, Any]:
+    """Return keyword arguments under their new names; refuse one that is given under both names."""
+    for old, new in new_by_old.items():
+        if old in options and new in options:
             problem = f"is the old name of {new}, and both were given; use only {new}"
             raise ParameterTypeError(old, options[old], f"either {new} or {old}", problem)
     return {new_by_old.get(name, name): value for name, value in options.items()}
 
 
 def with_new_names(function: Any, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return keyword arguments for a function or class as its signature names them."""
-    while isinstance(function, partial):
-        function = function.func
-    return renamed(options, _aliases_of(function))
+    """Return keyword arguments for a function or class under their new names."""
+    return renamed(_without_repeats(function, options), _aliases_of(function))
 
 
-def with_defaults(function: Any, defaults: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return ``defaults`` and the ``options`` that override them as arguments of a function or class.
+def with_defaults(kind: Any, defaults: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return ``defaults`` and the ``options`` that override them as arguments of a class.
 
-    A default is spelled as the options spell it, or the signature of a user's subclass.
+    A default gets its old name if the options use that, or the constructor of a user's subclass.
     """
-    bases = function.__mro__ if inspect.isclass(function) else ()
-    in_use = {*options, *(inspect.signature(function).parameters if bases else ())}
-    old_by_new = {new: old for base in bases for old, new in _aliases_of(base).items() if old in in_use}
+    bases = kind.__mro__ if inspect.isclass(kind) else ()
+    in_use = {*options, *(inspect.signature(kind).parameters.keys() - _aliases_of(kind).keys() if bases else ())}
+    pairs = [pair for base in bases for pair in _aliases_of(base).items()]
+    old_by_new = {new: old for old, new in pairs if old in in_use and new not in options}
     return {old_by_new.get(name, name): value for name, value in defaults.items()} | dict(options)
 
 
 def _aliases_of(function: Any) -> Mapping[str, str]:
     return getattr(function.__init__ if inspect.isclass(function) else function, "__aliases__", {})
-
-
-def _positional(function: Callable[..., Any]) -> list[str]:
-    parameters = inspect.signature(function).parameters.values()
-    return [it.name for it in parameters if it.kind <= it.POSITIONAL_OR_KEYWORD]

@@ -527,11 +527,11 @@ class Content:
     def __new__(cls, source: Any = None) -> Self: ...
     @staticmethod
     def zeros(count: int) -> Content:
-        """Return ``count`` zero bytes."""
+        """Return ``count`` zero bytes. :class:`distlab.Zeros` also takes a size as text."""
 
     @staticmethod
     def generated(count: int, seed: int) -> Content:
-        """Return ``count`` pseudorandom bytes."""
+        """Return ``count`` pseudorandom bytes. :class:`distlab.Generated` also takes a size as text."""
 
     @staticmethod
     def load(saved: bytes) -> Content:

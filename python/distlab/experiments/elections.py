@@ -61,6 +61,8 @@ def election_times(
         How much simulated time a trial may take before it is given up.
     seed : int
         The seed of the random numbers. Trial ``i`` has the seed ``seed * count + i``.
+    servers
+        The old name of ``nodes``.
 
     Returns
     -------

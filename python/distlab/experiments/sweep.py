@@ -15,7 +15,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._aliases import with_new_names
 from .._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
 from .._room import collected, fits
 from ..checkers.records import table
@@ -265,9 +264,7 @@ def _takes(experiment: Experiment, point: Mapping[str, Any]) -> None:
     batch = getattr(experiment, "of_seeds", None)
     try:
         found = inspect.signature(experiment if batch is None else batch)
-        found.bind(
-            **with_new_names(experiment if batch is None else batch, point), **{"seed" if batch is None else "seeds": 0}
-        )
+        found.bind(**point, **{"seed" if batch is None else "seeds": 0})
     except ValueError:  # something built in, which does not tell
         return
     except TypeError as error:

@@ -69,6 +69,8 @@ def unavailability_times(
         How much simulated time a trial may take before it is given up.
     seed : int
         The seed of the random numbers. Trial ``i`` has the seed ``seed * count + i``.
+    servers
+        The old name of ``nodes``.
 
     Returns
     -------
@@ -168,6 +170,10 @@ def chain_throughput(
         As for :func:`unavailability_times`. By default 150 GB are sent with 6.25 MB/s.
     seed : int
         The seed of the random numbers.
+    servers
+        The old name of ``nodes``.
+    patience
+        The old name of ``timeout``.
 
     Returns
     -------

@@ -132,6 +132,8 @@ class Job(Savable):
     deterministic : bool
         Whether the functions always give the same for the same input. Then each task is computed once, however often
         the cluster runs it. Otherwise it is computed for each attempt, with random numbers of its own.
+    attempts
+        The old name of ``tries``.
 
     Examples
     --------

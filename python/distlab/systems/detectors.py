@@ -79,6 +79,8 @@ class Timeout(_HeartbeatDetector):
         How long a node may be silent before it is suspected.
     heartbeat : duration, optional
         The time between heartbeats; by default a quarter of the timeout.
+    every
+        The old name of ``heartbeat``.
 
     Raises
     ------
@@ -134,6 +136,8 @@ class Phi(_HeartbeatDetector):
         A time by which every heartbeat may be late without raising phi, for example the longest garbage collection.
     model : {"normal", "exponential"}
         How intervals are distributed. ``"exponential"``, as in Cassandra, uses the mean only.
+    every
+        The old name of ``heartbeat``.
 
     Raises
     ------

@@ -99,6 +99,8 @@ class Generals(Cluster):
         A rule that every general breaks, for mutation tests: one of ``Generals.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    wait
+        The old name of ``timeout``.
 
     Raises
     ------

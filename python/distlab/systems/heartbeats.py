@@ -42,6 +42,8 @@ class Heartbeats(DetectingCluster):
         A rule that every node breaks, for mutation tests: one of ``Heartbeats.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    every
+        The old name of ``heartbeat``.
 
     Raises
     ------

@@ -180,6 +180,8 @@ class MutualExclusion(Cluster):
             The nodes that enter: their names, or for a number the first so many; all by default.
         **options
             As for :class:`distlab.Workload`.
+        nodes
+            The old name of ``clients``.
 
         Examples
         --------

@@ -64,6 +64,8 @@ class Swim(DetectingCluster):
         A rule that every member breaks, for mutation tests: one of ``Swim.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    every
+        The old name of ``heartbeat``.
 
     Raises
     ------

@@ -212,6 +212,10 @@ class Transactions(Cluster):
         A rule that is broken, for mutation tests: one of ``Transactions.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    attempts
+        The old name of ``tries``.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------
@@ -574,6 +578,8 @@ def contention(
         The simulated time of each run.
     seed : int
         Seed of every run.
+    servers
+        The old name of ``nodes``.
 
     Returns
     -------

@@ -11,7 +11,9 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from distlab.cluster.options import entries
 from distlab.cluster.workload_options import WorkloadOptions
+from support.public_calls import calls
 
 CLUSTERS = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
 SYSTEMS = [it for it in CLUSTERS if it._protocol]
@@ -66,7 +68,10 @@ def run(system, *arguments, **options):
 @each_system
 def test_system_uses_the_common_names(system):
     parameters = inspect.signature(system).parameters
-    assert OLD_NAMES & parameters.keys() == OTHER_MEANINGS.get(system, set())
+    old = getattr(system.__init__, "__aliases__", {})
+    assert OLD_NAMES & parameters.keys() - old.keys() == OTHER_MEANINGS.get(system, set())
+    keywords = [it.name for it in parameters.values() if it.kind is it.KEYWORD_ONLY]
+    assert "nodes" in (next(iter(parameters)), keywords[0])
     if system is dl.Tcp:
         assert system(nodes=2).nodes == ["a", "b"]
         with pytest.raises(dl.ParameterError, match="^nodes: expected 2"):
@@ -89,9 +94,43 @@ def test_old_spelling_gives_the_same_run(system, old, new):
             system(**{name: -1})
 
 
-def test_old_keyword_beside_a_positional_argument_is_refused():
-    with pytest.raises(dl.ParameterTypeError, match="^chunkservers: is the old name of nodes"):
-        dl.Gfs(4, chunkservers=4)
+@pytest.mark.parametrize(("system", "old", "new"), ALIASES, ids=lambda it: getattr(it, "__name__", it))
+def test_bound_arguments_with_their_defaults_can_be_passed_back(system, old, new):
+    expected = system(**{new: VALUES[new]}, trace="off").run_for("1ms").save()
+    for name in (old, new):
+        bound = inspect.signature(system).bind(**{name: VALUES[new]}, trace="off")
+        bound.apply_defaults()
+        cluster = system(*bound.args, **bound.kwargs).run_for("1ms")
+        assert cluster.save() == cluster.again(trace="off").save() == expected
+
+
+@pytest.mark.parametrize("name", ["chunkservers", "nodes"])
+def test_keyword_beside_a_positional_argument_is_refused(name):
+    with pytest.raises(dl.ParameterTypeError, match="^nodes: was given twice: 4 by position, and 6 by name"):
+        dl.Gfs(4, **{name: 6})
+
+
+def test_every_old_name_is_in_the_signature_and_is_documented_as_old():
+    found = [(it, old, new) for it in calls() for old, new in it.aliases.items() if it.method != "message_counts"]
+    assert len(found) > 40
+    for call, old, new in found:
+        assert {old, new} <= inspect.signature(call.it).parameters.keys(), call
+        assert entries(inspect.getdoc(call.it))[old] == f"{old}\n    The old name of ``{new}``.", call
+
+
+def test_timeout_and_tries_of_rpc_set_its_retry_policy():
+    def make(**options):
+        return dl.Rpc(semantics="at-most-once", **options).save()
+
+    assert make(timeout="7ms", tries=2) == make(retry=dl.Retry("7ms", factor=2, tries=2)) != make()
+    for options, message in [
+        ({"timeout": 0}, "timeout: "),
+        ({"timeout": "1s", "transport": "tcp"}, "timeout: expected None over TCP"),
+        ({"tries": 3}, "tries: expected None, since calls are sent until they are answered"),
+        ({"tries": 3, "retry": dl.Retry("1s")}, "tries: expected None beside retry"),
+    ]:
+        with pytest.raises(dl.ParameterError, match=f"^{message}"):
+            dl.Rpc(**options)
 
 
 def test_spanner_spreads_nodes_over_its_zones():
@@ -132,7 +171,7 @@ def test_scorecard_takes_old_spellings_and_subclasses_that_use_them():
         def __init__(self, machines=2, retry="1s", **options):
             super().__init__(machines=machines, retry=retry, **options)
 
-    for protocol, options in ((Old, {}), (dl.Dsm, {"machines": 3})):
+    for protocol, options in ((Old, {}), (dl.Dsm, {"machines": 3}), (dl.Dsm, {"nodes": 4})):
         assert dl.scorecard(protocol, mutants=["open_acquire"], runs=1, until="10ms", **options).scores
 
 
@@ -143,7 +182,7 @@ def test_scorecard_takes_old_spellings_and_subclasses_that_use_them():
 def test_workload_lists_and_documents_the_common_parameters_in_order(system):
     names, common = list(inspect.signature(system.workload).parameters), ["clients", *WorkloadOptions.__annotations__]
     assert names[names.index("clients") :][: len(common)] == common
-    described = dl.cluster.options.entries(inspect.getdoc(system.workload))
+    described = entries(inspect.getdoc(system.workload))
     assert {it.lstrip("*") for it in described} == set(names) - {"self"}
 
 

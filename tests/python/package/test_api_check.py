@@ -118,13 +118,6 @@ def test_things_may_move_where_the_old_place_still_leads_to_them(released):
     assert run(released)[0] == 0
 
 
-def test_renamed_parameter_is_offered_under_its_alias_with_the_old_default(released):
-    edit(released, "_base", "lose=True): ...", 'drop=True): ...\n    crash.__aliases__ = {"lose": "drop"}')
-    assert run(released)[0] == 0
-    edit(released, "_base", "drop=True", "drop=False")
-    assert "crash(lose): parameter default was changed: True -> False" in run(released)[1]
-
-
 def test_a_correction_has_a_reason_and_is_one(released):
     (released / "v1" / "corrections.toml").write_text('"tiny.*.run(until)" = "it was never read"\n')
     code, said = run(released)

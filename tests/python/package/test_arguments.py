@@ -230,6 +230,8 @@ def give(call: Call, parameter: inspect.Parameter, value: Any) -> Any:
     """Calls it with this value, and with what is right for the others."""
     function, bound = prepared(call)
     bound.arguments.update(ALSO.get(str(call).removeprefix(f"{call.module}."), {}))
+    for old in [old for old, new in call.aliases.items() if new == parameter.name]:
+        bound.arguments[old] = bound.signature.parameters[old].default  # the example may have given it by position
     bound.arguments[parameter.name] = (value,) if parameter.kind is parameter.VAR_POSITIONAL else value
     return function(*bound.args, **bound.kwargs)
 

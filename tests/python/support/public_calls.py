@@ -54,12 +54,18 @@ class Call:
     def it(self) -> Any:
         return getattr(self.home, self.method or self.owner)
 
+    @property
+    def aliases(self) -> dict[str, str]:
+        """The new name of each renamed parameter, by its old name."""
+        return getattr(self.it.__init__ if isinstance(self.it, type) else self.it, "__aliases__", {})
+
     def parameters(self) -> list[inspect.Parameter]:
+        """Return the parameters, each under its current name only."""
         try:
             found = inspect.signature(self.it).parameters.values()
         except ValueError:  # of an enumeration
             return []
-        return [it for it in found if it.name != "self" and it.kind is not it.VAR_KEYWORD]
+        return [it for it in found if it.name not in ("self", *self.aliases) and it.kind is not it.VAR_KEYWORD]
 
 
 def calls() -> Iterator[Call]:

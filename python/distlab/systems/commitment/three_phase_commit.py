@@ -100,6 +100,10 @@ class ThreePhaseCommit(AtomicCommit):
         A rule that every node breaks, for mutation tests: one of ``ThreePhaseCommit.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    participants
+        The old name of ``nodes``.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------

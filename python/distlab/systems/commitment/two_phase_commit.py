@@ -54,6 +54,10 @@ class TwoPhaseCommit(AtomicCommit):
         A rule that every node breaks, for mutation tests: one of ``TwoPhaseCommit.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    participants
+        The old name of ``nodes``.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------

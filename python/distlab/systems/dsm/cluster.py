@@ -110,6 +110,10 @@ class Dsm(Cluster):
         A rule that is broken, for mutation tests: one of ``Dsm.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    machines
+        The old name of ``nodes``.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------
@@ -496,6 +500,8 @@ class Dsm(Cluster):
             Whether the machines run critical sections: lock, read, write, read, unlock. The workload adds locks of its
             own, and variables if there are none. It needs ``rate``, and ``until`` or ``limit``, which it exceeds to
             complete its sections. Requests come at fixed intervals; ``arrivals``, ``think`` and ``reads`` do not apply.
+        machines
+            The old name of ``clients``.
 
         Examples
         --------
@@ -805,6 +811,8 @@ def speed_up(
         For a program by name, how much there is to do.
     **options
         As for :class:`distlab.Dsm`.
+    machines
+        The old name of ``nodes``.
 
     Examples
     --------

@@ -217,6 +217,8 @@ class GfsClient:
             The record. It must not be empty, and never lies in two chunks.
         tries : int, optional
             How often to try. By default until it succeeds; then the record may be in the file more than once.
+        attempts
+            The old name of ``tries``.
 
         Examples
         --------

@@ -133,6 +133,10 @@ class Gfs(Cluster):
         A rule that is broken, for mutation tests: one of ``Gfs.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    chunkservers
+        The old name of ``nodes``.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------

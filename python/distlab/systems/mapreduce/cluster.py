@@ -82,6 +82,10 @@ class MapReduce(Gfs):
         A rule that is broken, for mutation tests: one of ``MapReduce.mutants``.
     **options
         As for :class:`distlab.Gfs`.
+    machines
+        The old name of ``nodes``.
+    retry
+        The old name of ``timeout``.
 
     Examples
     --------

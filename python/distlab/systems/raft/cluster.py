@@ -115,6 +115,8 @@ class Raft(StoreCluster):
         A rule that every server breaks, for mutation tests: one of ``Raft.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------

@@ -45,6 +45,8 @@ class ActiveReplication(ReplicatedCluster):
         A rule that is broken, for mutation tests: one of ``ActiveReplication.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------

@@ -61,6 +61,8 @@ class Chain(ReplicatedCluster):
         A rule that is broken, for mutation tests: one of ``Chain.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------

@@ -61,6 +61,8 @@ class PrimaryBackup(ReplicatedCluster):
         A rule that is broken, for mutation tests: one of ``PrimaryBackup.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    retry
+        The old name of ``timeout``.
 
     Raises
     ------

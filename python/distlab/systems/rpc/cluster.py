@@ -159,6 +159,8 @@ class RpcClient:
         reply : {bool, int, float, str, list, dict}, optional
             The expected type of the result. If it has another type, the call ends with ``"info"``, since the method has
             run; over TCP the client then reads nothing more from this connection, as in Go.
+        attempt
+            The old name of ``timeout``.
 
         Examples
         --------
@@ -198,9 +200,13 @@ class Rpc(Cluster):
         follow from ``services``.
     semantics : {"exactly-once", "at-most-once", "at-least-once", "maybe"}
         How often a method may run for one call. With ``"maybe"`` a request is sent only once.
+    timeout : duration, optional
+        How long a client waits for the response to its first datagram: by default 100 ms. Each further wait is twice as
+        long. Over TCP, give each call its own ``timeout`` instead.
+    tries : int, optional
+        The most requests for one call, with the semantics ``"at-most-once"``; 5 by default.
     retry : Retry, optional
-        When a request is sent again: by default after 100 ms, then after twice as long each time. With
-        ``"at-most-once"`` there are at most 5 requests.
+        Instead of ``timeout`` and ``tries``: a policy that also sets backoff, jitter, hedging and a retry budget.
     transport : {"datagrams", "tcp"}
         What carries the messages. TCP with ``semantics="maybe"`` behaves like Go's ``net/rpc``: nothing is sent again,
         there is no timeout, and a client whose connection has broken never connects again; so
@@ -219,6 +225,8 @@ class Rpc(Cluster):
         What to record. Without a full trace, calls have no ``stack``.
     **options
         As for :class:`distlab.Cluster`.
+    clients
+        The old name of ``nodes``.
 
     Raises
     ------
@@ -278,6 +286,8 @@ class Rpc(Cluster):
         nodes: int | Sequence[str] = 1,
         *,
         semantics: Literal["exactly-once", "at-most-once", "at-least-once", "maybe"] = "exactly-once",
+        timeout: Duration | None = None,
+        tries: int | None = None,
         retry: Retry | None = None,
         transport: Literal["datagrams", "tcp"] = "datagrams",
         codec: Literal["json", "compact"] = "json",
@@ -294,6 +304,8 @@ class Rpc(Cluster):
         units.choice(semantics, "semantics", SEMANTICS)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
+        if timeout is not None and units.choice(transport, "transport", ("datagrams", "tcp")) == "tcp":
+            raise ParameterError("timeout", timeout, "None over TCP, which retransmits by itself: use call(timeout=)")
         offers = _offers(services)
         names = client_names(nodes, KEY_ENTRIES * len(offers), "nodes")
         if taken := [name for name in names if name in offers]:
@@ -306,7 +318,7 @@ class Rpc(Cluster):
         }
         self._config: dict[str, Any] = {
             "semantics": semantics.replace("-", "_"),
-            "retry": _retry(retry, semantics),
+            "retry": _retry(retry, timeout, tries, semantics),
             "codec": units.choice(codec, "codec", ("json", "compact")),
             "transport": units.choice(transport, "transport", ("datagrams", "tcp")),
             "services": {name: node for node, (name, _) in offers.items()},
@@ -561,12 +573,19 @@ def _shown(service: Any) -> Any:
     return state_of(machine_class(content["kind"]), decode(content["state"])) if kind == "custom" else content
 
 
-def _retry(retry: Any, semantics: str) -> dict[str, Any]:
-    """The core's settings, refused where they would break a promise."""
+def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> dict[str, Any]:
+    """Return the retry policy as data for the simulator; refuse one that contradicts the delivery semantics."""
+    prefix = "" if retry is None else "retry."
     if retry is None:
-        retry = Retry("100ms", factor=2)
+        if timeout is not None:
+            units.positive(timeout, "timeout")
+        most = None if tries is None else units.count(tries, "tries", most=10**6)
+        retry = Retry("100ms" if timeout is None else timeout, factor=2, tries=most)
     elif not isinstance(retry, Retry):
-        raise ParameterTypeError("retry", retry, "a distlab.Retry")
+        raise ParameterTypeError("retry", retry, "a distlab.Retry; timeout= takes a duration")
+    elif timeout is not None or tries is not None:
+        name, given = ("tries", tries) if timeout is None else ("timeout", timeout)
+        raise ParameterError(name, given, "None beside retry, which sets that itself")
     data = cast("dict[str, Any]", retry.to_data())
     insists = semantics in ("at-least-once", "exactly-once")
     for name in ("tries", "budget") if insists else ("hedge", "budget") if semantics == "maybe" else ():
@@ -574,9 +593,9 @@ def _retry(retry: Any, semantics: str) -> dict[str, Any]:
             why = (
                 f"calls are sent until they are answered ({semantics})" if insists else "nothing is sent again (maybe)"
             )
-            raise ParameterError(f"retry.{name}", getattr(retry, name), f"None, since {why}")
+            raise ParameterError(prefix + name, getattr(retry, name), f"None, since {why}")
     if semantics == "maybe" and data["tries"] not in (None, 1):
-        raise ParameterError("retry.tries", retry.tries, "None, since nothing is sent again (maybe)")
+        raise ParameterError(f"{prefix}tries", retry.tries, "None, since nothing is sent again (maybe)")
     if semantics == "at-most-once" and data["tries"] is None:
         data["tries"] = _TRIES
     return data

@@ -93,6 +93,8 @@ class Service:
             The most time for the whole call; never more than the caller of this method has left.
         timeout : duration, optional
             How long each request waits for an answer.
+        attempt
+            The old name of ``timeout``.
         """
         return Question(method, args, deadline, timeout)
 

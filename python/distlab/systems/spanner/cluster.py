@@ -104,15 +104,15 @@ class Spanner(Cluster):
     ----------
     groups : int or list of str
         How many groups there are (``g0, g1, ...``), or their names.
+    nodes : int, optional
+        How many servers there are, spread evenly over the zones. By default every server has one replica, but there are
+        at most 25 in a zone.
     replicas : int
         How many replicas each group has, in different zones if there are enough.
     zones : int or list of str, optional
         The zones, or how many; by default as many as replicas. Their servers are called ``us.0, us.1, ...``.
     home : str, optional
         The zone in which all groups are led at the start; by default every zone leads as many.
-    nodes : int, optional
-        How many servers there are, spread evenly over the zones. By default every server has one replica, but there are
-        at most 25 in a zone.
     servers : int, optional
         Instead of ``nodes``: how many servers each zone has.
     epsilon : duration, optional
@@ -149,6 +149,8 @@ class Spanner(Cluster):
         A rule that is broken, for mutation tests: one of ``Spanner.mutants``.
     **options
         As for :class:`distlab.Cluster`.
+    attempts
+        The old name of ``tries``.
 
     Raises
     ------
@@ -203,10 +205,10 @@ class Spanner(Cluster):
         self,
         groups: int | Sequence[str] = 2,
         *,
+        nodes: int | None = None,
         replicas: int = 3,
         zones: int | Sequence[str] | None = None,
         home: str | None = None,
-        nodes: int | None = None,
         servers: int | None = None,
         epsilon: Duration | None = None,
         truetime: Mapping[str, Any] | None = None,

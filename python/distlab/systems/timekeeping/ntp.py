@@ -51,6 +51,8 @@ class Ntp(ClockCluster):
         A rule that every node breaks, for mutation tests: one of ``Ntp.mutants``.
     **options
         As for :class:`distlab.ClockCluster`.
+    upstreams
+        The old name of ``nodes``.
 
     Raises
     ------
@@ -186,6 +188,8 @@ class Cristian(ClockCluster):
         Whether to check the invariants after every step: ErrorBound, SlewRate.
     **options
         As for :class:`distlab.ClockCluster`.
+    clients
+        The old name of ``nodes``.
 
     Notes
     -----
@@ -262,6 +266,10 @@ class Berkeley(ClockCluster):
         Whether to check the invariant after every step: SlewRate.
     **options
         As for :class:`distlab.ClockCluster`.
+    members
+        The old name of ``nodes``.
+    patience
+        The old name of ``timeout``.
 
     Notes
     -----

@@ -85,6 +85,10 @@ class TrueTime(ClockCluster):
         A rule that every node breaks, for mutation tests: one of ``TrueTime.mutants``.
     **options
         As for :class:`distlab.ClockCluster`.
+    daemons
+        The old name of ``nodes``.
+    patience
+        The old name of ``timeout``.
 
     Raises
     ------
@@ -259,6 +263,8 @@ class TrueTime(ClockCluster):
             1 ms, or 0 with ``limit``.
         **options
             As for :class:`distlab.Workload`.
+        nodes
+            The old name of ``clients``.
 
         Examples
         --------
