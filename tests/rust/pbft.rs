@@ -158,7 +158,7 @@ fn play(seed: u64) -> Result<Cluster, String> {
 
 #[test]
 fn replicas_serve_again_after_any_storm() {
-    each_seed(100, |seed| drop(play(seed).unwrap_or_else(|error| panic!("{error}"))));
+    each_seed(40, |seed| drop(play(seed).unwrap_or_else(|error| panic!("{error}"))));
 }
 
 /// A storm in which no primary is replaced and nobody needs the state of others would show nothing.

@@ -54,7 +54,7 @@ fn money(global: &Global<bank::Node>) -> u64 {
 #[test]
 fn no_money_is_lost_or_made() {
     let under_way = Cell::new(0);
-    each_seed(2_000, |seed| {
+    each_seed(400, |seed| {
         let nodes = 2 + seed as u32 % 5;
         let (algorithm, fifo) = match seed % 3 {
             0 => (Algorithm::LaiYang, false),

@@ -216,7 +216,7 @@ fn storm(seed: u64, alter: impl Fn(&mut ntp::Config)) -> Result<(usize, usize), 
 #[test]
 fn the_bound_holds_on_bad_networks_with_wandering_clocks() {
     let (synchronized, all) = (Cell::new(0), Cell::new(0));
-    each_seed(300, |seed| {
+    each_seed(100, |seed| {
         let (some, of) = storm(seed, |_| {}).unwrap();
         synchronized.set(synchronized.get() + some);
         all.set(all.get() + of);

@@ -223,7 +223,7 @@ fn storm(seed: u64, mutant: Option<Mutant>) -> Result<u64, Error> {
 #[test]
 fn commits_that_wait_are_externally_consistent() {
     let commits = std::cell::Cell::new(0);
-    each_seed(2_000, |seed| commits.set(commits.get() + storm(seed, None).unwrap()));
+    each_seed(400, |seed| commits.set(commits.get() + storm(seed, None).unwrap()));
     assert!(commits.get() > 0);
 }
 

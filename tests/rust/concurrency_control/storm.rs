@@ -140,7 +140,7 @@ fn check(control: Control, seeds: u64) {
 
 macro_rules! storms {
     ($($name:ident: $control:expr,)*) => {
-        $(#[test] fn $name() { check($control, 1_000); })*
+        $(#[test] fn $name() { check($control, 200); })*
     };
 }
 

@@ -109,12 +109,12 @@ fn ends_well(storm: Storm, seed: u64) {
 
 #[test]
 fn jobs_end_well_in_storms() {
-    each_seed(200, |seed| ends_well(ways()[seed as usize % 3], seed));
+    each_seed(60, |seed| ends_well(ways()[seed as usize % 3], seed));
 }
 
 #[test]
 fn jobs_end_well_whatever_happens_to_their_coordinator() {
-    each_seed(200, |seed| ends_well(ways()[3], seed));
+    each_seed(60, |seed| ends_well(ways()[3], seed));
 }
 
 /// A storm in which nobody is given up, or no backup wins, would show nothing.

@@ -76,6 +76,7 @@ fn every_order_with_a_read_without_locks_is_serializable() {
 }
 
 #[test]
+#[ignore = "slow: make test-all"]
 fn a_new_leader_makes_no_difference() {
     let (broken, states, all) = explored(None, 1, false, 150_000);
     assert_eq!((broken, all), (None, true), "{states} states");

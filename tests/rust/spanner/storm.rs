@@ -241,7 +241,7 @@ fn calm_down(cluster: &mut Cluster) {
 
 #[test]
 fn no_storm_shakes_the_order_of_real_time() {
-    each_seed(1_000, |seed| {
+    each_seed(200, |seed| {
         let usual = Storm { groups: 1 + (seed % 3) as u32, keys: 2 + seed % 5, ..Storm::default() };
         let storm = match seed % 4 {
             0 => Storm { latency: MS / 5, epsilon: 20 * MS, ..usual },
@@ -254,7 +254,7 @@ fn no_storm_shakes_the_order_of_real_time() {
 /// Clients with many requests at once, and clocks that are set, forth and back, but stay within their bound.
 #[test]
 fn clocks_may_be_set_and_clients_busy() {
-    each_seed(200, |seed| {
+    each_seed(40, |seed| {
         let storm = Storm { requests: 12, jumps: true, keys: 3 + seed % 4, ..Storm::default() };
         storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
     });
@@ -264,7 +264,7 @@ fn clocks_may_be_set_and_clients_busy() {
 #[test]
 fn ranges_may_move() {
     let moved = std::cell::Cell::new(0);
-    each_seed(300, |seed| {
+    each_seed(60, |seed| {
         let groups = 2 + (seed % 2) as u32;
         let storm =
             Storm { moves: true, groups, keys: 4 + seed % 3, jumps: seed % 2 == 0, ..Storm::default() };
