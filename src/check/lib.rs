@@ -2,6 +2,7 @@
 //!
 //! - [`consistency`] checks a history against a consistency model.
 //! - [`causality`] computes the happened-before relation of a trace.
+//! - [`races`] finds data races in shared memory, and [`stale_chunks`] stale reads in a file system.
 //! - [`explore`] is the model checker, and [`interleavings`] applies it to Go programs.
 //! - [`plans`] runs fault plans, and shrinks those that fail.
 pub mod causality;
@@ -9,3 +10,5 @@ pub mod consistency;
 pub mod explore;
 pub mod interleavings;
 pub mod plans;
+pub mod races;
+pub mod stale_chunks;

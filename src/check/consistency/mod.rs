@@ -14,7 +14,7 @@
 #[cfg(test)]
 mod agreement;
 #[cfg(test)]
-mod arbitrary;
+pub(crate) mod arbitrary;
 pub mod budget;
 pub mod causal;
 pub mod error;

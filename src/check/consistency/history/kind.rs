@@ -115,7 +115,7 @@ impl Kinds {
 
     /// The kind of this name, or of a name that means the same (`get` is `read`); a new one if it is new.
     pub fn intern(&mut self, name: &str) -> Kind {
-        let known = KNOWN.iter().position(|(known, others)| *known == name || others.contains(&name));
+        let known = Kind::named(name).map(|kind| kind.0.into());
         let index = known.or_else(|| self.names.get_index_of(name)).unwrap_or_else(|| {
             self.names.insert(name.into());
             self.names.len() - 1
@@ -140,6 +140,12 @@ impl Kinds {
 }
 
 impl Kind {
+    /// Returns the built-in kind that has this name or synonym.
+    pub fn named(name: &str) -> Option<Self> {
+        let index = KNOWN.iter().position(|(known, others)| *known == name || others.contains(&name));
+        index.map(|index| Self(index as u16))
+    }
+
     /// Whether this is one of the kinds that every table knows.
     pub fn is_known(self) -> bool {
         (self.0 as usize) < KNOWN.len()

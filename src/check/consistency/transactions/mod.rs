@@ -25,6 +25,7 @@ pub mod lists;
 mod meter;
 pub mod realtime;
 pub mod registers;
+pub mod timestamps;
 
 pub use self::committed::Committed;
 use self::keys::Keys;

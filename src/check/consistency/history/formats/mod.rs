@@ -10,6 +10,7 @@ pub mod jepsen;
 mod keys;
 pub mod notation;
 mod tabs;
+pub mod writer;
 
 /// Text that is no history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
