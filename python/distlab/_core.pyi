@@ -164,7 +164,14 @@ class History:
         """Check a model, without the interpreter lock unless the specification is written in Python."""
     def stale(self) -> list[tuple[int, list[int]]]:
         """Return the reads that miss writes answered before, each with those writes, by row (for siblings)."""
-
+    def serial_order(self, stamps: Sequence[int | None]) -> list[int] | None:
+        """Return the committed rows in timestamp order if each read then returns the last write. Takes O(n log n)."""
+    def to_edn(self, rows: Iterable[tuple[Any, ...]], initial: object) -> str:
+        """Return the history as a Jepsen log. Each row has the original ``process, function, kind, key, argument,
+        result`` of an operation, and whether it is a transaction, is a query, and reads the past."""
+    @staticmethod
+    def edn(value: object) -> str:
+        """Return a value in EDN."""
     def ladder(self) -> tuple[list[str], dict[str, list[str]]]:
         """Return the models that apply to the history, and for every model the models that it implies."""
     @property
@@ -707,6 +714,27 @@ _Parts: TypeAlias = tuple[list[int], list[int], list[int], list[int], bool]
 
 def membership_change(config: _Parts, how: str, changes: Sequence[tuple[str, int]]) -> _Parts:
     """Return the configuration after ``changes`` (``"voter"``, ``"learner"``, ``"remove"``), made as ``how`` says."""
+
+def find_races(
+    logs: Sequence[tuple[NDArray[np.uint64], NDArray[np.uint32], NDArray[np.uint32], int, int]],
+    variables: Sequence[int],
+) -> list[tuple[int, list[tuple[int, str]]]]:
+    """Return each data race as the index of a variable, and two machines with their accesses. A log is its columns
+    ``at, size, kind`` and its numbers of earlier epochs and barriers; ``variables`` are ascending first addresses."""
+
+def stale_chunk_reads(
+    versions: Sequence[tuple[int, int, float]],
+    replacements: Sequence[tuple[int, int, float]],
+    moves: Sequence[tuple[str, str | None, float]],
+    reads: Sequence[tuple[str, float, Sequence[tuple[int, int]]]],
+    files: Callable[[list[str]], Sequence[tuple[str, float, Sequence[int]]]],
+) -> list[int]:
+    """Return the indexes of the stale reads. The rows are ``(chunk, version, time)``, ``(copy, original, time)``,
+    ``(path, new path or None, completed)`` and ``(path, invoked, [(chunk, version)])``. If the chunks of files are
+    needed, ``files`` is called once with their paths, and returns ``(path, deleted, chunks)`` of each."""
+
+def misordered_commits(commits: Sequence[tuple[int, int, int]]) -> list[tuple[int, int]]:
+    """Return the pairs of commits ``(begin, end, stamp)`` that violate external consistency, by index."""
 
 def arrow_stream(columns: list[tuple[str, str, int, list[NDArray[np.uint8] | None]]], rows: int) -> object:
     """Return a stream of one batch, as a capsule for ``__arrow_c_stream__``. Each column is its name, format, number

@@ -1,10 +1,8 @@
-"""Transactions with timestamps: an order of all of them that only needs to be tried."""
+"""Prove that transactions are serializable by the order of their timestamps."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
-
-import numpy as np
+from typing import TYPE_CHECKING
 
 from ._history_columns import NO_STAMP
 
@@ -22,40 +20,16 @@ SERIAL = (
     "monotonic-atomic-view",
     "read-committed",
 )
-"""The models of which one order of all transactions is a proof, whatever their processes and times are."""
+"""The models that any serial order satisfies, whatever the processes and times of the transactions are."""
 
 
 def in_order(history: History) -> tuple[int, ...] | None:
-    """Return the rows by timestamp, if every read then finds what was written last; None if not, or without stamps.
+    """Return the committed rows in timestamp order if each read then returns the last write, and otherwise None.
 
-    Takes O(n log n), where a search may take for ever: values that repeat, such as balances, do not say who wrote them.
+    Takes O(n log n), while a search for an order can take exponential time if values repeat, as balances do.
     """
-    stamps, columns = history._stamps, history.columns
-    if stamps is None:
+    if history._stamps is None:
         return None
-    done = np.flatnonzero(columns["status"] == 0)
-    accesses = columns["argument"]
-    if (stamps[done] == NO_STAMP).any() or any(columns["kind"][row] != "txn" for row in done.tolist()):
-        return None
-    reads_only = np.array([all(it[0] == "r" for it in accesses[row]) for row in done.tolist()], np.bool_)
-    # A read at some time sees what was written at that time.
-    order = tuple(done[np.lexsort((reads_only, stamps[done]))].tolist())
-    held: dict[Any, Any] = {}
-    for row in order:
-        for kind, key, value in accesses[row]:
-            if kind == "r":
-                found = held.get(key, history.initial)
-                if not _same(found, value) and not (value is None and key not in held):
-                    return None
-            elif kind == "append":
-                held[key] = [*(held.get(key, history.initial) or ()), value]
-            else:
-                held[key] = value
-    return order
-
-
-def _same(one: Any, other: Any) -> bool:
-    """Whether two values are the same; True is not 1."""
-    if isinstance(one, list | tuple) and isinstance(other, list | tuple):
-        return len(one) == len(other) and all(map(_same, one, other))
-    return type(one) is type(other) and bool(one == other)
+    stamps = [None if it == NO_STAMP else it for it in history._stamps.tolist()]
+    order = history._read_by(None).native.serial_order(stamps)
+    return None if order is None else tuple(order)

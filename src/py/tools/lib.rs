@@ -3,6 +3,7 @@
 
 mod arrow;
 mod causality;
+mod checkers;
 mod clocks;
 mod concurrency;
 mod hashing;
@@ -24,6 +25,7 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<history::PyHistory>()?;
     arrow::register(m)?;
     causality::register(m)?;
+    checkers::register(m)?;
     clocks::register(m)?;
     concurrency::register(m)?;
     hashing::register(m)?;

@@ -1,4 +1,5 @@
 //! Values of histories as Python values and back.
+use distlab_check::consistency::history::formats::edn::DEEPEST;
 use distlab_check::consistency::history::number;
 use distlab_py_convert::errors::class::HistoryError;
 use distlab_sim::Value;
@@ -27,8 +28,10 @@ fn numeral<'py>(py: Python<'py>, digits: &str) -> PyResult<Bound<'py, PyAny>> {
     }
 }
 
-/// How deep lists may lie inside each other.
-const DEEPEST: usize = 200;
+/// Returns the error for a value that is nested too deeply.
+pub(crate) fn too_deep() -> PyErr {
+    HistoryError::new_err(("value", None::<()>, format!("values nested at most {DEEPEST} levels deep")))
+}
 
 /// A value of a history: None, bool, numbers, str and lists of these as they are; a dict as the list of its pairs and a
 /// set as a list, in order, so that equal ones are equal; anything else by its repr.
@@ -38,8 +41,7 @@ pub fn value_of(object: &Bound<'_, PyAny>) -> PyResult<Value> {
 
 fn nested(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {
     if depth > DEEPEST {
-        let allowed = format!("values nested at most {DEEPEST} levels deep");
-        return Err(HistoryError::new_err(("value", None::<()>, allowed)));
+        return Err(too_deep());
     }
     let inner = |it: &Bound<'_, PyAny>| nested(it, depth + 1);
     Ok(if object.is_none() {

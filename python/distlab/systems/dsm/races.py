@@ -1,4 +1,4 @@
-"""What the machines did to the memory: traces, and data races (Perkovic and Keleher 1996)."""
+"""Convert the access logs of machines to memory traces, and present the data races in them."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from ... import _core
 from ..._saved import savable
 from ...errors import ParameterError
 from ...memory.traces import MemoryTrace
@@ -60,84 +61,42 @@ def trace_of(log: NDArray[Any]) -> MemoryTrace:
 
 
 def find_races(
-    logs: Sequence[NDArray[Any]], before: Sequence[int], names: Mapping[int, str], machines: Sequence[str]
+    logs: Sequence[NDArray[Any]],
+    before: Sequence[int],
+    names: Mapping[int, str],
+    machines: Sequence[str],
+    barriers: Sequence[int] | None = None,
 ) -> list[Race]:
     """Find all pairs of machines that race for a variable or an array.
-
-    Each place remembers in which epoch each machine has read and written it last. An epoch ends when a lock is released
-    or a barrier reached; a vector clock for each machine says which epochs of others came before.
 
     Parameters
     ----------
     logs : sequence of array
         The events of each machine, in order.
     before : sequence of int
-        How many epochs of each machine had ended before those.
+        The number of epochs of each machine before its log. An epoch ends with a release or an arrival at a barrier.
     names : mapping of int to str
-        By address, in ascending order: the variable or array that begins there.
+        The names of the variables and arrays by their first address, in ascending order.
     machines : sequence of str
-        Their names.
+        The names of the machines.
+    barriers : sequence of int, optional
+        The number of arrivals of each machine before its log. Needed only if a log begins inside a barrier.
     """
-    accesses = np.concatenate([it[it["kind"] <= WRITE] for it in logs])
-    if not len(accesses):
-        return []
-    # Between two borders nothing is ever accessed in part.
-    borders = np.unique(np.concatenate([accesses["at"], accesses["at"] + accesses["size"], np.array([*names], "u8")]))
-    starts = np.array([*names], "u8")
-    owner = np.searchsorted(starts, borders, "right") - 1
-    count = len(logs)
-    last = np.zeros((2, count, len(borders)), np.int64)  # by machine: in which epoch, from 1
-    clocks = np.zeros((count, count), np.int64)
-    epochs, met, places = [it + 1 for it in before], [0] * count, [0] * count
-    released: dict[tuple[int, int], NDArray[np.int64]] = {}
-    arrived: dict[int, list[NDArray[np.int64]]] = {}
-    found: dict[Race, None] = {}
-
-    def access(machine: int, event: Any) -> None:
-        first, end = np.searchsorted(borders, [event["at"], event["at"] + event["size"]])
-        for kind in (WRITE,) if event["kind"] == READ else (WRITE, READ):
-            unordered = last[kind, :, first:end] > clocks[machine][:, None]
-            unordered[machine] = False
-            for other in np.flatnonzero(unordered.any(axis=1)):
-                for place in np.unique(owner[first:end][unordered[other]]):
-                    pair = sorted([(int(other), kind), (machine, int(event["kind"]))])
-                    words = tuple("read" if it == READ else "write" for _, it in pair)
-                    race = Race(names[int(starts[place])], tuple(machines[it] for it, _ in pair), words)  # type: ignore[arg-type]
-                    found[race] = None
-        last[event["kind"], machine, first:end] = epochs[machine]
-
-    def go_on(machine: int) -> bool:
-        """Takes the next event of a machine, if all that it waits for has happened."""
-        event = logs[machine][places[machine]]
-        kind = event["kind"]
-        if kind <= WRITE:
-            access(machine, event)
-        elif kind == ACQUIRE:
-            other, epoch = int(event["at"]), int(event["size"])
-            known = released.get((other, epoch))
-            if known is None and epoch >= before[other]:
-                return False
-            if known is not None:
-                np.maximum(clocks[machine], known, out=clocks[machine])
-        elif kind in (RELEASE, ARRIVE):
-            clocks[machine, machine] = epochs[machine]
-            if kind == RELEASE:
-                released[machine, epochs[machine] - 1] = clocks[machine].copy()
-            else:
-                met[machine] += 1
-                arrived.setdefault(met[machine], []).append(clocks[machine].copy())
-            epochs[machine] += 1
-        elif kind == DEPART:
-            if len(arrived[met[machine]]) < count:
-                return False
-            clocks[machine] = np.max(arrived[met[machine]], axis=0)
-        places[machine] += 1
-        return True
-
-    goes = True
-    while goes:
-        goes = False
-        for machine in range(count):
-            while places[machine] < len(logs[machine]) and go_on(machine):
-                goes = True
+    # A program that was stopped at a barrier leaves unequal counts behind, so they are used only where they are needed.
+    if barriers is None or not any(map(_begins_inside_barrier, logs)):
+        barriers = [0] * len(logs)
+    columns = [
+        (log["at"].astype(np.uint64), log["size"].astype(np.uint32), log["kind"].astype(np.uint32), epochs, arrivals)
+        for log, epochs, arrivals in zip(logs, before, barriers, strict=True)
+    ]
+    variables = list(names.values())
+    found = {
+        Race(variables[variable], (machines[one], machines[other]), (first, second))
+        for variable, ((one, first), (other, second)) in _core.find_races(columns, list(names))
+    }
     return sorted(found)
+
+
+def _begins_inside_barrier(log: NDArray[Any]) -> bool:
+    kinds = log["kind"]
+    return DEPART in kinds[(kinds == ARRIVE) | (kinds == DEPART)][:1]

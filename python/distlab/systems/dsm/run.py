@@ -173,7 +173,8 @@ class Run(Op):
         cluster = self._cluster
         earlier = [cluster._log(name)[:end] for name, end in zip(cluster.nodes, self._kept["first"], strict=True)]
         before = [int(np.isin(it["kind"], [logs.RELEASE, logs.ARRIVE]).sum()) for it in earlier]
-        return logs.find_races(self._logs(), before, cluster._names_by_address(), cluster.nodes)
+        barriers = [int((it["kind"] == logs.ARRIVE).sum()) for it in earlier]
+        return logs.find_races(self._logs(), before, cluster._names_by_address(), cluster.nodes, barriers)
 
     def accesses(self, machine: str) -> MemoryTrace:
         """Return all reads and writes of a machine as a trace, with an access for every 8 bytes.

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from numbers import Real
 from typing import Any, NamedTuple
 
-from ... import units
+from ... import _core, units
 from ..._saved import savable
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
@@ -203,13 +202,10 @@ def misordered(commits: Mapping[str, Sequence[float]]) -> list[tuple[str, str]]:
     [('T1', 'T2')]
     """
     rows = _commits(commits)
-    by_end = sorted(range(len(rows)), key=lambda it: rows[it][2])
-    ends = [rows[it][2] for it in by_end]
-    highest = _Highest([rows[it][3] for it in by_end])
-    pairs = []
-    for later, (_, begin, _, stamp) in enumerate(rows):
-        pairs += [(by_end[at], later) for at in highest.at_least(stamp, before=bisect_left(ends, begin))]
-    return [(rows[a][0], rows[b][0]) for a, b in sorted(pairs)]
+    # Ranks keep the order of any real numbers exactly, also of fractions and of integers that a float would round.
+    ranks = {number: rank for rank, number in enumerate(sorted({it for row in rows for it in row[1:]}))}
+    pairs = _core.misordered_commits([(ranks[begin], ranks[end], ranks[stamp]) for _, begin, end, stamp in rows])
+    return [(rows[earlier][0], rows[later][0]) for earlier, later in pairs]
 
 
 def _commits(commits: Any) -> list[tuple[str, float, float, float]]:
@@ -227,30 +223,6 @@ def _commits(commits: Any) -> list[tuple[str, float, float, float]]:
         begin, end, stamp = given
         rows.append((name, begin, end, stamp))
     return rows
-
-
-class _Highest:
-    """Finds the large ones of many numbers: a tree, in which every node has the highest number below it."""
-
-    def __init__(self, numbers: Sequence[float]) -> None:
-        self.width = 1 << max(len(numbers) - 1, 0).bit_length()
-        lacking = self.width - len(numbers)
-        self.nodes = [float("-inf")] * self.width + [*numbers] + [float("-inf")] * lacking
-        for at in range(self.width - 1, 0, -1):
-            self.nodes[at] = max(self.nodes[2 * at], self.nodes[2 * at + 1])
-
-    def at_least(self, least: float, before: int) -> Iterator[int]:
-        """Where numbers are that are no less, among so many first ones."""
-        open_ = [(1, 0, self.width)]
-        while open_:
-            at, first, width = open_.pop()
-            if first >= before or self.nodes[at] < least:
-                continue
-            if width == 1:
-                yield first
-            else:
-                half = width // 2
-                open_ += [(2 * at, first, half), (2 * at + 1, first + half, half)]
 
 
 def _time(value: Any, parameter: str) -> int:

@@ -8,8 +8,8 @@ use distlab_check::consistency::history::number::digits;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyDict, PyFloat, PyInt, PyList, PyString};
 
-use super::{HistoryError, unreadable};
-use crate::value::value_of;
+use super::unreadable;
+use crate::value::{too_deep, value_of};
 
 /// Reads the events of a text: pairs of where one begins in it, and the event as a dictionary.
 pub(super) fn read(
@@ -44,8 +44,7 @@ fn refused(text: &Bound<'_, PyString>, fault: &Fault) -> PyErr {
 /// An object of JSON as the piece of EDN that says the same.
 fn what(object: &Bound<'_, PyAny>, at: usize, depth: usize) -> PyResult<What<'static>> {
     if depth > DEEPEST {
-        let allowed = format!("values nested at most {DEEPEST} levels deep");
-        return Err(HistoryError::new_err(("value", None::<()>, allowed)));
+        return Err(too_deep());
     }
     let inner = |it: &Bound<'_, PyAny>| Ok::<_, PyErr>(Form { at, what: what(it, at, depth + 1)? });
     Ok(if object.is_none() {

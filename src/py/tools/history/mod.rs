@@ -1,26 +1,27 @@
 //! Histories as Python sees them, and the judges' verdicts on them.
 mod build;
 mod check;
+mod edn;
 mod events;
 mod own;
 mod show;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use distlab_check::consistency::history::formats::jepsen::Reading;
 use distlab_check::consistency::history::formats::{self, Timed, Times};
 use distlab_check::consistency::history::{History, Kind};
 use distlab_check::consistency::judge::ladder;
-use distlab_check::consistency::{Budget, Model, siblings};
+use distlab_check::consistency::transactions::timestamps;
+use distlab_check::consistency::{Model, siblings};
 use distlab_py_convert::errors::class::HistoryError;
-use distlab_py_convert::patience::listening;
 use distlab_sim::Outcome;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
+use super::checkers::{interruptible, out_of_memory};
 use super::value::value_of;
 
 /// A history that is well formed, with its times.
@@ -172,12 +173,33 @@ impl PyHistory {
 
     /// Of a store that returns siblings: reads that miss writes which were answered before, each with those; by row.
     fn stale(&self, py: Python<'_>) -> PyResult<Vec<(u32, Vec<u32>)>> {
-        let core = self.core.clone();
-        let found = listening(py, |cancelled| {
-            let stop = || cancelled.load(Ordering::Relaxed);
-            siblings::stale(&core, &Budget { stop: &stop, ..Budget::default() })
-        })?;
+        let found = interruptible(py, |budget| siblings::stale(&self.core, budget))?;
         found.map(Option::unwrap_or_default).map_err(|error| check::refused(&error))
+    }
+
+    /// Returns the committed rows in the order of their timestamps, if that order proves serializability.
+    fn serial_order(&self, py: Python<'_>, stamps: Vec<Option<i64>>) -> PyResult<Option<Vec<usize>>> {
+        if stamps.len() != self.core.len() {
+            let allowed = format!("as many rows as process has: {}", self.core.len());
+            return Err(HistoryError::new_err(("stamp", stamps.len(), allowed)));
+        }
+        interruptible(py, |budget| timestamps::serial_order(&self.core, &stamps, budget))?
+            .map_err(|_| out_of_memory("the check of the timestamps"))
+    }
+
+    /// Returns the history as a Jepsen log; see `edn.rs`.
+    fn to_edn<'py>(
+        &self,
+        rows: &Bound<'py, PyAny>,
+        initial: &Bound<'py, PyAny>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        edn::log(self, rows, initial)
+    }
+
+    /// Returns a value in EDN.
+    #[staticmethod]
+    fn edn<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+        edn::value(value)
     }
 
     /// The names of the models that say something about it, and for every model the names of all it implies.

@@ -1,0 +1,120 @@
+//! Bindings of the checkers whose input is not a history: data races, stale chunks and misordered commits.
+use std::sync::atomic::Ordering;
+
+use distlab_check::consistency::Budget;
+use distlab_check::consistency::transactions::timestamps::{self, Commit};
+use distlab_check::races::{self, Access, Event, Log};
+use distlab_check::stale_chunks::{Check, File, Move, Read, Replacement, Run, Version};
+use distlab_py_convert::errors::class::{OutOfMemory, ParameterError};
+use distlab_py_convert::patience::listening;
+use numpy::PyReadonlyArray1;
+use pyo3::prelude::*;
+
+/// Adds the functions of this file to the native module.
+pub(crate) fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
+    m.add_function(wrap_pyfunction!(find_races, m)?)?;
+    m.add_function(wrap_pyfunction!(stale_chunk_reads, m)?)?;
+    m.add_function(wrap_pyfunction!(misordered_commits, m)?)
+}
+
+/// Runs a checker without the interpreter lock, with a default budget that Ctrl+C ends.
+pub(crate) fn interruptible<T: Send>(
+    py: Python<'_>,
+    check: impl FnOnce(&Budget<'_>) -> T + Send,
+) -> PyResult<T> {
+    listening(py, |cancelled| {
+        check(&Budget { stop: &|| cancelled.load(Ordering::Relaxed), ..Budget::default() })
+    })
+}
+
+/// Returns the error for a task that exceeded the budget of [`interruptible`], which limits only memory.
+pub(crate) fn out_of_memory(task: &str) -> PyErr {
+    OutOfMemory::new_err(format!(
+        "memory: {task} needs more than {} GiB",
+        Budget::default().memory_bytes >> 30
+    ))
+}
+
+/// The columns `at`, `size` and `kind` of the log of a machine, and its earlier epochs and barriers.
+type LogColumns<'py> =
+    (PyReadonlyArray1<'py, u64>, PyReadonlyArray1<'py, u32>, PyReadonlyArray1<'py, u32>, u32, u32);
+
+/// The index of a variable, and the index of each machine with the name of its access.
+type RaceRow = (usize, [(usize, &'static str); 2]);
+
+/// Returns the data races in the logs of machines.
+#[pyfunction]
+fn find_races(py: Python<'_>, logs: Vec<LogColumns<'_>>, variables: Vec<u64>) -> PyResult<Vec<RaceRow>> {
+    let logs = logs.iter().map(log).collect::<PyResult<Vec<_>>>()?;
+    let found =
+        interruptible(py, |budget| races::find(&logs, &variables, budget))?.map_err(|error| match error {
+            races::Error::Exhausted => out_of_memory("the race detector"),
+            _ => ParameterError::new_err(("logs", None::<()>, "", error.to_string())),
+        })?;
+    let named = |(machine, kind)| (machine, if kind == Access::Read { "read" } else { "write" });
+    Ok(found.into_iter().map(|race| (race.variable, race.accesses.map(named))).collect())
+}
+
+fn log((at, size, kind, earlier_epochs, earlier_barriers): &LogColumns<'_>) -> PyResult<Log> {
+    let (at, size, kind) = (at.as_slice()?, size.as_slice()?, kind.as_slice()?);
+    if at.len() != kind.len() || size.len() != kind.len() {
+        return Err(ParameterError::new_err((
+            "logs",
+            (at.len(), size.len(), kind.len()),
+            "equally long columns",
+        )));
+    }
+    let event = |row: usize| match kind[row] {
+        0 => Some(Event::Access { kind: Access::Read, address: at[row], bytes: size[row] }),
+        1 => Some(Event::Access { kind: Access::Write, address: at[row], bytes: size[row] }),
+        2 => Some(Event::Release),
+        3 => Some(Event::Acquire {
+            machine: at[row].try_into().unwrap_or(usize::MAX),
+            epoch: size[row].into(),
+        }),
+        4 => Some(Event::Arrive),
+        5 => Some(Event::Depart),
+        _ => None, // Events of the protocol itself neither access memory nor synchronize.
+    };
+    let events = (0..kind.len()).filter_map(event).collect();
+    Ok(Log { events, earlier_epochs: *earlier_epochs, earlier_barriers: *earlier_barriers })
+}
+
+/// The path, the time of the invocation, and the handle and version of each chunk.
+type ReadRow = (String, f64, Vec<(u64, u64)>);
+
+/// Returns the indices of the stale reads. `files` is called with a list of paths if their chunks are needed.
+#[pyfunction]
+fn stale_chunk_reads(
+    versions: Vec<(u64, u64, f64)>,
+    replacements: Vec<(u64, u64, f64)>,
+    moves: Vec<(String, Option<String>, f64)>,
+    reads: Vec<ReadRow>,
+    files: &Bound<'_, PyAny>,
+) -> PyResult<Vec<usize>> {
+    let py = files.py();
+    let replacement = |(copy, original, time)| Replacement { copy, original, time };
+    let run = Run {
+        versions: versions.into_iter().map(|(chunk, number, time)| Version { chunk, number, time }).collect(),
+        replacements: replacements.into_iter().map(replacement).collect(),
+        moves: moves.into_iter().map(|(path, to, completed)| Move { path, to, completed }).collect(),
+        reads: reads.into_iter().map(|(path, invoked, chunks)| Read { path, invoked, chunks }).collect(),
+    };
+    let exhausted = |_| out_of_memory("the search for stale reads");
+    let check = interruptible(py, |budget| Check::new(&run, budget))?.map_err(exhausted)?;
+    let paths = check.paths();
+    let files: Vec<(String, f64, Vec<u64>)> =
+        if paths.is_empty() { Vec::new() } else { files.call1((paths,))?.extract()? };
+    let files: Vec<_> =
+        files.into_iter().map(|(path, deleted, chunks)| File { path, deleted, chunks }).collect();
+    interruptible(py, |budget| check.finish(&files, budget))?.map_err(exhausted)
+}
+
+/// Returns the pairs of commits, each given as (begin, end, timestamp), that violate external consistency.
+#[pyfunction]
+fn misordered_commits(py: Python<'_>, commits: Vec<(i64, i64, i64)>) -> PyResult<Vec<(usize, usize)>> {
+    let commits: Vec<_> =
+        commits.into_iter().map(|(begin, end, timestamp)| Commit { begin, end, timestamp }).collect();
+    interruptible(py, |budget| timestamps::misordered(&commits, budget))?
+        .map_err(|_| out_of_memory("the list of misordered commits"))
+}
