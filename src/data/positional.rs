@@ -51,7 +51,7 @@ enum Type {
 
 #[derive(Debug)]
 enum Named {
-    Struct(&'static str, Content),
+    Struct(Content),
     Enum(Vec<(&'static str, Content)>),
 }
 
@@ -86,8 +86,8 @@ impl Types {
                 ("root", name) => types.roots.push((name, Parser(rest).ty())),
                 (_, "enum") => types.named.push(Named::Enum(vec![])),
                 _ => {
-                    let (name, content) = rest.split_once(' ').unwrap_or((rest, ""));
-                    types.named.push(Named::Struct(name, Parser(content).content()));
+                    let (_name, content) = rest.split_once(' ').unwrap_or((rest, ""));
+                    types.named.push(Named::Struct(Parser(content).content()));
                 }
             }
         }
@@ -306,7 +306,7 @@ impl Copy<'_> {
                 })
             }
             Type::Named(number) => match &types.named[*number] {
-                Named::Struct(name, content) => self.content(name, content),
+                Named::Struct(content) => self.content(content),
                 Named::Enum(variants) => {
                     let index = self.length()?;
                     let (name, content) = variants.get(index).ok_or_else(Error::damaged)?;
@@ -314,14 +314,14 @@ impl Copy<'_> {
                         return self.writer.bare_variant(name);
                     }
                     self.writer.variant(name)?;
-                    self.content(name, content)
+                    self.content(content)
                 }
             },
             _ => unreachable!("`value` has written all that is simple"),
         }
     }
 
-    fn content(&mut self, name: &'static str, content: &Content) -> Result<(), Error> {
+    fn content(&mut self, content: &Content) -> Result<(), Error> {
         match content {
             Content::Nothing => {
                 self.writer.null();
@@ -333,7 +333,7 @@ impl Copy<'_> {
                 items.iter().try_for_each(|item| self.value(item))
             }
             Content::Fields(names, types) => {
-                self.writer.fields(name, names)?;
+                self.writer.fields(names)?;
                 types.iter().try_for_each(|ty| self.value(ty))
             }
         }
@@ -356,7 +356,7 @@ mod tests {
             }
         }
         let contents = TYPES.named.iter().flat_map(|it| match it {
-            Named::Struct(_, content) => vec![content],
+            Named::Struct(content) => vec![content],
             Named::Enum(variants) => variants.iter().map(|it| &it.1).collect(),
         });
         for content in contents {

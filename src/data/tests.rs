@@ -81,6 +81,12 @@ proptest! {
     }
 
     #[test]
+    fn numbers_of_every_length_are_read_back(bits in any::<u128>()) {
+        let numbers: Vec<u128> = (0..128).flat_map(|shift| [bits >> shift, 1 << shift, (1 << shift) - 1]).collect();
+        prop_assert_eq!(read(&write(&numbers).unwrap()), Ok(numbers));
+    }
+
+    #[test]
     fn damaged_bytes_are_an_error_or_a_value(it in anything(), at in any::<prop::sample::Index>(), by in 1_u8..) {
         let mut bytes = write(&it).unwrap();
         let at = at.index(bytes.len());

@@ -283,11 +283,21 @@ impl<'a, 'n> Tokens<'a, 'n> {
     }
 }
 
-/// The lowest seven bits of `number` first.
-pub fn put_number(to: &mut Vec<u8>, mut number: u128) {
+/// Appends `number` as a varint: seven bits a byte, the lowest first.
+#[inline]
+pub fn put_number(to: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         to.push(number as u8 | 0x80);
         number >>= 7;
     }
     to.push(number as u8);
+}
+
+/// Appends a number of up to 128 bits, in the same form as [`put_number`].
+pub fn put_large_number(to: &mut Vec<u8>, mut number: u128) {
+    while number > u64::MAX.into() {
+        to.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    put_number(to, number as u64);
 }

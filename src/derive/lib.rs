@@ -1,4 +1,7 @@
-//! Derives serde's `Serialize` and `Deserialize` in little code. `distlab_data::derived` does the rest, and says why.
+//! Derives serde's `Serialize` and `Deserialize` in little code; `distlab_data::derived` does the rest.
+//!
+//! It is hand-written to save build time: the output of serde's own derive was more than half of the code that the compiler
+//! had to check in the protocols.
 mod attributes;
 mod read;
 mod write;

@@ -1,5 +1,5 @@
 //! The code that is derived to write a type.
-use proc_macro2::{Ident, Literal, TokenStream};
+use proc_macro2::{Ident, TokenStream};
 use quote::quote;
 use syn::{Data, DataEnum, DeriveInput, Error, Fields, Result};
 
@@ -44,7 +44,6 @@ fn body(input: &DeriveInput, said: &Attributes) -> Result<TokenStream> {
             &values,
         ),
         (Fields::Named(_), _) => {
-            let name = of_its_own(&name);
             in_turn(&quote!(serialize_struct(#name, #count)), &quote!(SerializeStruct), Some(&names), &values)
         }
     };
@@ -67,7 +66,6 @@ fn variants(of: &str, data: &DataEnum, said: &Attributes) -> Result<TokenStream>
                 in_turn(&begin, &quote!(SerializeTupleVariant), None, &values)
             }
             (Fields::Named(_), _) => {
-                let name = of_its_own(&name);
                 let begin = quote!(serialize_struct_variant(#of, #number, #name, #count));
                 in_turn(&begin, &quote!(SerializeStructVariant), Some(&names), &values)
             }
@@ -105,22 +103,17 @@ fn in_turn(
     names: Option<&[String]>,
     values: &[TokenStream],
 ) -> TokenStream {
-    let fixed = names.map(|_| quote!(__::#how::skip_field(&mut __open, __::FIXED)));
+    // The prefix is `distlab_data::derived::FIELD_LIST`. Names are quoted, so that different lists are different texts.
+    let field_list = names.map(|names| format!("distlab::Fields{names:?}"));
+    let announcement = field_list.map(|text| quote!(__::#how::skip_field(&mut __open, #text)));
     let each = values.iter().enumerate().map(|(number, value)| {
         let name = names.map(|it| &it[number]).map(|it| quote!(#it,));
         quote!(__::#how::serialize_field(&mut __open, #name #value))
     });
-    let steps = fixed.into_iter().chain(each);
+    let steps = announcement.into_iter().chain(each);
     quote! {
         let mut __open = match __to.#begin { __::Ok(it) => it, __::Err(it) => return __::Err(it) };
         #(if let __::Err(it) = #steps { return __::Err(it); })*
         __::#how::end(__open)
     }
-}
-
-/// A name at a place in memory that no other text has: a byte follows it that no text has, or the compiler might let equal
-/// text stand there, too.
-fn of_its_own(name: &str) -> TokenStream {
-    let (length, bytes) = (name.len() + 1, Literal::byte_string(&[name.as_bytes(), &[0xff]].concat()));
-    quote!({ static NAME: [u8; #length] = *#bytes; const { __::text(&NAME) } })
 }

@@ -102,7 +102,7 @@ impl<'de, A: Access<'de>, T: Deserialize<'de>> Place<'de, A> for Required<T> {
 
 impl<T> Required<T> {
     /// The value, when [`fill`] has gone well.
-    #[inline(always)]
+    #[inline]
     pub fn given(self) -> T {
         match self.0 {
             Some(value) => value,
@@ -144,7 +144,7 @@ impl<'de, A: MapAccess<'de>> Access<'de> for ByName<A> {
         }
         Ok(None)
     }
-    #[inline(always)]
+    #[inline]
     fn value<T: Deserialize<'de>>(&mut self, put: impl FnOnce(T)) -> Result<bool, A::Error> {
         match self.1.next_value_seed(PhantomData) {
             Ok(value) => put(value),
@@ -186,7 +186,7 @@ impl Visitor<'_> for Name {
     }
     fn visit_str<E: Error>(self, name: &str) -> Result<Option<usize>, E> {
         let Self(Fields { names, closed, .. }, expected) = self;
-        if names.names.get(expected).is_some_and(|it| std::ptr::eq(*it, name) || *it == name) {
+        if names.names.get(expected).is_some_and(|it| *it == name) {
             return Ok(Some(expected));
         }
         match names.find(name) {

@@ -2,8 +2,8 @@
 //!
 //! To read a type, serde's own macro spells out how names are matched, what is missing and what stands twice: for the thousand
 //! types here that was more than half of what the compiler had to check. This one derives a table of names and the few lines
-//! that build the value; the rest stands here, once. To write a type, it also says that its fields are [always the
-//! same](FIXED). The traits are serde's and so is the data, so types of either kind mix.
+//! that build the value; the rest stands here, once. To write a type, it also announces its
+//! [field list](FIELD_LIST). The traits are serde's and so is the data, so types of either kind mix.
 //!
 //! ```
 //! use distlab_data::{Deserialize, Serialize};
@@ -42,20 +42,11 @@ pub use serde::ser::{
     Serializer,
 };
 
-/// A struct that skips a field of this name, which other formats do not notice, promises two things: its name lies at a place in
-/// memory of its own, and it always has the same fields. So that place tells its shape.
-pub const FIXED: &str = "distlab::Fixed";
-
-/// The text of a name that has a place of its own, without the byte behind it.
+/// The prefix of a field list: a text that spells out all field names of a struct, such as `distlab::Fields["term", "log"]`.
 ///
-/// # Panics
-/// If it is no text; that is found when it is compiled.
-pub const fn text(name: &'static [u8]) -> &'static str {
-    match std::str::from_utf8(name.split_at(name.len() - 1).0) {
-        Ok(text) => text,
-        Err(_) => panic!("a name is text"),
-    }
-}
+/// A derived struct passes its field list to `skip_field` before its first field. Other formats ignore that; the
+/// [`Writer`](crate::Writer) looks up the struct's shape by this one text.
+pub const FIELD_LIST: &str = "distlab::Fields";
 
 /// The names of variants or of fields.
 #[derive(Debug)]
@@ -114,7 +105,7 @@ pub fn bare_variant<'de, D: Deserializer<'de>>(from: D, names: &'static Names) -
 ///
 /// # Errors
 /// Those of the value.
-#[inline(always)]
+#[inline]
 pub fn held<'de, T: Deserialize<'de>, A: VariantAccess<'de>>(from: A) -> Result<T, A::Error> {
     from.newtype_variant_seed(PhantomData)
 }

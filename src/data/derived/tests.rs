@@ -234,3 +234,58 @@ fn structs_of_one_name_keep_their_own_fields() {
     let expected = || (Read::Same(of('a', 1)), Read::Same(of('b', 2)), of('c', 3), of('d', 4));
     assert_eq!(crate::read(&crate::write(&[&all, &all]).unwrap()), Ok([expected(), expected()]));
 }
+
+/// A struct that is written like a derived one, with texts at addresses that the test chooses.
+struct Announced {
+    name: &'static str,
+    field_list: &'static str,
+    field: &'static str,
+}
+
+impl Serialize for Announced {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        use serde::ser::SerializeStruct;
+        let mut fields = serializer.serialize_struct(self.name, 1)?;
+        fields.skip_field(self.field_list)?;
+        fields.serialize_field(self.field, &1)?;
+        fields.end()
+    }
+}
+
+#[test]
+fn structs_whose_names_share_an_address_or_a_prefix_keep_their_own_fields() {
+    static NAME: &str = "Vote";
+    static FIELD: &str = "terms";
+    static LIST: &str = "distlab::Fields terms";
+    assert!(LIST.starts_with(super::FIELD_LIST));
+    let long = Announced { name: NAME, field_list: LIST, field: FIELD };
+    let short = Announced { name: NAME, field_list: &LIST[..LIST.len() - 1], field: &FIELD[..4] };
+    // Three times: a field list is first unknown, then in the map, then in its cache.
+    let saved = crate::write(&[[&long, &short]; 3]).unwrap();
+    let expected = ["terms", "term"].map(|field| BTreeMap::from([(field.to_owned(), 1_u8)]));
+    assert_eq!(crate::read(&saved), Ok([(); 3].map(|()| expected.clone())));
+}
+
+#[test]
+fn derived_field_lists_differ_where_the_names_do() {
+    #[derive(crate::Serialize)]
+    struct Two {
+        a: u8,
+        b: u8,
+    }
+    #[derive(crate::Serialize)]
+    struct One {
+        #[serde(rename = "a\", \"b")]
+        a: u8,
+    }
+    let saved = crate::write(&[&(Two { a: 1, b: 2 }, One { a: 3 }); 3]).unwrap();
+    let read: [(BTreeMap<String, u8>, BTreeMap<String, u8>); 3] = crate::read(&saved).unwrap();
+    assert!(read.iter().all(|(two, one)| two.keys().eq(["a", "b"]) && one.keys().eq(["a\", \"b"])));
+}
+
+#[test]
+fn derived_structs_announce_their_field_lists() {
+    let mut writer = crate::Writer::default();
+    ours::Settings::default().serialize(&mut writer).unwrap();
+    assert!(format!("{writer:?}").contains(super::FIELD_LIST));
+}

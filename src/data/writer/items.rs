@@ -116,7 +116,7 @@ impl<'p> Writer<'p> {
     #[cold]
     fn mend(&mut self, start: usize, length: usize) {
         let mut right = Vec::new();
-        put_number(&mut right, length as u128);
+        put_number(&mut right, length as u64);
         let wrong = self.body[start + 1..].iter().take_while(|byte| **byte >= 0x80).count() + 1;
         self.body.splice(start + 1..start + 1 + wrong, right);
     }
@@ -127,11 +127,11 @@ macro_rules! items {
         $(impl ser::$trait for Items<'_, '_> {
             type Ok = ();
             type Error = Error;
-            #[inline(always)]
+            #[inline]
             fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
                 if !self.is_counted || self.writer.wants_item() { self.writer.value(value) } else { Ok(()) }
             }
-            #[inline(always)]
+            #[inline]
             fn end(self) -> Result<(), Error> {
                 if self.is_counted { self.writer.end_items(); }
                 Ok(())

@@ -1,7 +1,6 @@
 //! Writing values down, with their names.
 //!
 //! What is generic here is compiled for each type there is, so it is short.
-mod body;
 mod fields;
 mod items;
 
@@ -9,16 +8,15 @@ use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 use serde::ser::{Serialize, Serializer};
 
-use self::body::Body;
-use self::fields::{Fields, Watched};
+use self::fields::Fields;
 use self::items::{Items, List};
 use super::Error;
-use super::names::{Key, Used};
+use super::names::Used;
 use super::parts::{Parts, WHOLE};
 use super::shared;
 use super::token::{
     ABSENT, AGAIN, BARE_VARIANT, BYTES, FALSE, FLOAT, LIST, MAP, MARK, NEGATIVE, NEXT, NULL, NUMBER, SHAPE,
-    SHARED, SOME, TEXT, TRUE, TUPLE, Tokens, VARIANT, put_number,
+    SHARED, SOME, TEXT, TRUE, TUPLE, Tokens, VARIANT, put_large_number, put_number,
 };
 
 /// A body in the making.
@@ -27,7 +25,7 @@ use super::token::{
 #[derive(Debug)]
 pub struct Writer<'p> {
     names: Used,
-    body: Body,
+    body: Vec<u8>,
     /// What is wanted of the value that comes next.
     parts: &'p Parts,
     /// Types whose values are marked; None: the body is for a file.
@@ -39,25 +37,22 @@ pub struct Writer<'p> {
     last_shared: usize,
     /// The lists, tuples and maps that the next value lies in and whose items are counted, from the outside in.
     lists: Vec<List<'p>>,
-    /// Likewise the structs that are watched.
-    watched: Vec<Watched<'p>>,
-    /// The fields that these have had so far.
-    seen: Vec<&'static str>,
+    /// The names of the fields so far of the open structs that have no shape yet, from the outside in.
+    field_names: Vec<&'static str>,
 }
 
 impl Default for Writer<'_> {
     fn default() -> Self {
         Self {
             names: Used::default(),
-            body: Body::default(),
+            body: Vec::new(),
             parts: &WHOLE,
             marks: None,
             for_people: false,
             shared: IndexSet::default(),
             last_shared: 0,
             lists: Vec::new(),
-            watched: Vec::new(),
-            seen: Vec::new(),
+            field_names: Vec::new(),
         }
     }
 }
@@ -66,7 +61,7 @@ impl Default for Writer<'_> {
 #[derive(Debug, Default)]
 pub struct Desk {
     names: Used,
-    body: Body,
+    body: Vec<u8>,
 }
 
 impl Desk {
@@ -113,26 +108,22 @@ impl Desk {
 }
 
 impl<'p> Writer<'p> {
-    /// The names, and then the body.
+    /// Returns the names followed by the body.
     pub fn finish(mut self) -> Vec<u8> {
-        let mut names = Vec::with_capacity(4096);
+        let mut names = Vec::new();
         self.names.write(&mut names);
-        // Moved within its room, which is faster than into new.
-        let length = self.body.len();
-        self.body.extend_from_slice(&names);
-        self.body.copy_within(..length, names.len());
-        self.body[..names.len()].copy_from_slice(&names);
-        std::mem::take(&mut self.body)
+        self.body.splice(..0, names);
+        self.body
     }
 
     /// Nothing.
     pub fn null(&mut self) {
-        self.body.put([NULL]);
+        self.body.push(NULL);
     }
 
     /// A truth value.
     pub fn truth(&mut self, it: bool) {
-        self.body.put([if it { TRUE } else { FALSE }]);
+        self.body.push(if it { TRUE } else { FALSE });
     }
 
     /// A whole number from 0 on.
@@ -141,28 +132,28 @@ impl<'p> Writer<'p> {
             Ok(it) => self.small(it),
             Err(_) => {
                 self.body.push(NUMBER);
-                put_number(&mut self.body, it);
+                put_large_number(&mut self.body, it);
             }
         }
     }
 
     #[inline(never)]
     fn small(&mut self, it: u64) {
-        if it < 0x80 { self.body.put([it as u8]) } else { self.body.put_after(NUMBER, it) }
+        if it < 0x80 { self.body.push(it as u8) } else { self.put_after(NUMBER, it) }
     }
 
     /// A whole number.
     pub fn signed(&mut self, it: i128) {
         if it < 0 {
             self.body.push(NEGATIVE);
-            put_number(&mut self.body, !it as u128);
+            put_large_number(&mut self.body, !it as u128);
         } else {
             self.whole(it as u128);
         }
     }
 
     fn small_signed(&mut self, it: i64) {
-        if it < 0 { self.body.put_after(NEGATIVE, !it as u64) } else { self.small(it as u64) }
+        if it < 0 { self.put_after(NEGATIVE, !it as u64) } else { self.small(it as u64) }
     }
 
     /// A number.
@@ -222,9 +213,8 @@ impl<'p> Writer<'p> {
     ///
     /// # Errors
     /// If there are too many names.
-    #[inline(never)]
     pub fn bare_variant(&mut self, name: &'static str) -> Result<(), Error> {
-        if self.put_recent_name(BARE_VARIANT, name) { Ok(()) } else { self.put_name(BARE_VARIANT, name) }
+        self.put_name(BARE_VARIANT, name)
     }
 
     /// A variant; what it holds follows.
@@ -237,29 +227,29 @@ impl<'p> Writer<'p> {
 
     #[inline(never)]
     fn put_name(&mut self, first: u8, name: &'static str) -> Result<(), Error> {
-        self.names.name(name).map(|number| self.body.put(numbered(first, number)))
+        self.names.name(name).map(|number| self.body.extend_from_slice(&numbered(first, number)))
     }
 
-    /// As [`put_name`](Self::put_name), where that takes no call; whether it is done.
-    #[inline(always)]
-    fn put_recent_name(&mut self, first: u8, name: &'static str) -> bool {
-        let number = self.names.recent_name(name).filter(|_| self.body.has_room());
-        number.map(|number| self.body.put(numbered(first, number))).is_some()
-    }
-
-    /// A struct of this name with these fields, whose values follow.
+    /// A struct with these fields, whose values follow.
     ///
     /// # Errors
     /// If there are too many kinds of structs.
-    pub fn fields(&mut self, name: &'static str, fields: &[&'static str]) -> Result<(), Error> {
-        let shape = self.names.shape(Key::new(name, fields.len()), fields, None)?;
-        self.body.put(numbered(SHAPE, shape));
+    pub fn fields(&mut self, fields: &[&'static str]) -> Result<(), Error> {
+        let shape = self.names.shape(fields)?;
+        self.body.extend_from_slice(&numbered(SHAPE, shape));
         Ok(())
     }
 
     #[inline]
     fn begin(&mut self, token: u8, length: usize) {
-        self.body.put_after(token, length as u64);
+        self.put_after(token, length as u64);
+    }
+
+    /// Writes a token and the number that belongs to it.
+    #[inline(never)]
+    fn put_after(&mut self, token: u8, number: u64) {
+        self.body.push(token);
+        put_number(&mut self.body, number);
     }
 
     /// Whether anything is wanted of what a field or a variant holds, when `parts` are of what it is in. If not, that stands in
@@ -280,26 +270,10 @@ impl<'p> Writer<'p> {
         Ok(self.parts.is_whole() || self.enter(self.parts, name))
     }
 
-    /// A variant of a type that is not marked, all of which is wanted, as nearly always; whether it is such a one, and done.
+    /// Begins a variant of the enum `of` that holds one value. Returns `true` if that value is wanted.
     #[inline(never)]
-    fn plain_variant(&mut self, name: &'static str) -> bool {
-        self.marks.is_none() && self.parts.is_whole() && self.put_recent_name(VARIANT, name)
-    }
-
-    /// Any other variant of a type of this name, and what it holds.
-    #[inline(never)]
-    fn any_variant<T: Serialize + ?Sized>(
-        &mut self,
-        of: &str,
-        name: &'static str,
-        held: &T,
-    ) -> Result<(), Error> {
-        let outer = self.parts;
-        if self.mark(of) || self.enter_variant(name)? {
-            self.value(held)?;
-            self.parts = outer;
-        }
-        Ok(())
+    fn enter_newtype_variant(&mut self, of: &str, name: &'static str) -> Result<bool, Error> {
+        Ok(self.marks.is_some() && self.mark(of) || self.enter_variant(name)?)
     }
 
     /// Apart, so that the code that writes a type stands once.
@@ -316,21 +290,18 @@ impl<'p> Writer<'p> {
             return self.look_up_shared(place);
         }
         self.last_shared += 1;
-        self.body.put([NEXT]);
+        self.body.push(NEXT);
         false
     }
 
     #[inline(never)]
     fn look_up_shared(&mut self, place: usize) -> bool {
-        if self.shared.len() == self.shared.capacity() {
-            self.shared.reserve((7 * self.shared.len()).clamp(16, 1 << 16)); // each step hashes all again
-        }
         let (number, new) = self.shared.insert_full(place);
         self.last_shared = number;
         if new {
-            self.body.put([SHARED]);
+            self.body.push(SHARED);
         } else {
-            self.body.put_after(AGAIN, number as u64);
+            self.put_after(AGAIN, number as u64);
         }
         new
     }
@@ -347,7 +318,7 @@ impl<'p> Writer<'p> {
 }
 
 /// The token of a shape or of a variant.
-#[inline(always)]
+#[inline]
 fn numbered(first: u8, number: u16) -> [u8; 2] {
     (u16::from(first) << 8 | number).to_be_bytes()
 }
@@ -427,7 +398,7 @@ impl<'a, 'p> Serializer for &'a mut Writer<'p> {
         }
         value.serialize(self)
     }
-    #[inline(always)]
+    #[inline(never)]
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
         name: &'static str,
@@ -435,7 +406,12 @@ impl<'a, 'p> Serializer for &'a mut Writer<'p> {
         variant: &'static str,
         value: &T,
     ) -> Result<(), Error> {
-        if self.plain_variant(variant) { self.value(value) } else { self.any_variant(name, variant, value) }
+        let outer = self.parts;
+        if self.enter_newtype_variant(name, variant)? {
+            self.value(value)?;
+            self.parts = outer;
+        }
+        Ok(())
     }
     fn serialize_seq(self, length: Option<usize>) -> Result<Items<'a, 'p>, Error> {
         self.items(LIST, length)
@@ -453,9 +429,6 @@ impl<'a, 'p> Serializer for &'a mut Writer<'p> {
         variant: &'static str,
         length: usize,
     ) -> Result<Items<'a, 'p>, Error> {
-        if self.plain_variant(variant) {
-            return self.items(TUPLE, Some(length));
-        }
         let outer = self.parts;
         if self.enter_variant(variant)? {
             self.begin_counted(TUPLE, Some(length), outer)?;
@@ -467,18 +440,18 @@ impl<'a, 'p> Serializer for &'a mut Writer<'p> {
     fn serialize_map(self, length: Option<usize>) -> Result<Items<'a, 'p>, Error> {
         self.items(MAP, length)
     }
-    #[inline(always)]
-    fn serialize_struct(self, name: &'static str, count: usize) -> Result<Fields<'a, 'p>, Error> {
-        Ok(self.structure(name, count))
+    #[inline]
+    fn serialize_struct(self, _: &'static str, _: usize) -> Result<Fields<'a, 'p>, Error> {
+        Ok(self.begin_struct())
     }
-    #[inline(always)]
+    #[inline]
     fn serialize_struct_variant(
         self,
         _: &'static str,
         _: u32,
         variant: &'static str,
-        count: usize,
+        _: usize,
     ) -> Result<Fields<'a, 'p>, Error> {
-        self.struct_variant(variant, count)
+        self.begin_struct_variant(variant)
     }
 }
