@@ -183,6 +183,62 @@ mod tests {
     }
 
     #[test]
+    fn numbers_are_integers_where_they_fit_and_otherwise_the_nearest_float() {
+        let float = |it| Json::Float(Real::new(it).unwrap());
+        for (text, value) in [
+            ("9223372036854775807", Json::Int(i64::MAX)),
+            ("-9223372036854775808", Json::Int(i64::MIN)),
+            ("-0", Json::Int(0)),
+            ("9223372036854775808", float(2_f64.powi(63))),
+            ("-9223372036854775809", float(-(2_f64.powi(63)))),
+            ("100000000000000000000000", float(1e23)),
+            ("2.0", float(2.0)),
+            ("2.2250738585072011e-308", float(f64::from_bits((1 << 52) - 1))),
+        ] {
+            assert_eq!(Json::from_text(text.as_bytes()), Ok(value), "{text}");
+        }
+    }
+
+    #[test]
+    fn objects_keep_order_and_duplicates_and_the_rest_of_a_text_stays() {
+        let mut text = &br#" {"b":1,"a":2,"b":3} ,7"#[..];
+        let object = Json::from([("b", 1.into()), ("a", 2.into()), ("b", 3.into())]);
+        assert_eq!((Json::read_text(&mut text), text), (Ok(object), &b" ,7"[..]));
+    }
+
+    #[test]
+    fn values_nest_up_to_the_limit() {
+        let nested = |depth| Json::from_text(("[".repeat(depth) + &"]".repeat(depth)).as_bytes());
+        assert!(nested(DEEPEST as usize).is_ok());
+        assert_eq!(nested(DEEPEST as usize + 1).unwrap_err().expected, "values nested less deeply");
+    }
+
+    #[test]
+    fn errors_say_what_was_expected_and_where() {
+        let cases: [(&[u8], usize, &str); 16] = [
+            (b"", 0, "a value"),
+            (b"[1,\n?]", 4, "a value"),
+            (b"1 2", 1, "nothing more"),
+            (b"[1 2]", 3, "',' or ']'"),
+            (b"[1", 2, "',' or ']'"),
+            (b"[1,]", 3, "an item after ','"),
+            (br#"{"a":1 "b"}"#, 7, "',' or '}'"),
+            (br#"{"a""#, 4, "the rest of an object"),
+            (br#"{"a" 1}"#, 5, "':'"),
+            (b"{1:2}", 1, "a name in quotes"),
+            (br#""a"#, 2, "the end of a text"),
+            (br#""\q""#, 2, "an escape that there is"),
+            (br#""\ud800""#, 7, "a character"),
+            (b"\"\xff\"", 1, "UTF-8"),
+            (b"01", 1, "a number without leading zeros or missing digits"),
+            (b"1e999", 4, "a number of 64 bits"),
+        ];
+        for (text, at, expected) in cases {
+            assert_eq!(Json::from_text(text), Err(Damaged { at, expected }), "{}", text.escape_ascii());
+        }
+    }
+
+    #[test]
     fn what_is_no_json_is_refused() {
         let deep = "[".repeat(200);
         for text in

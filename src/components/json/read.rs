@@ -1,6 +1,10 @@
-//! JSON out of text.
+//! Parses JSON text with `serde_json`.
+//!
+//! Objects keep their order and their duplicate keys. An integer beyond `i64` becomes the nearest float, and a negative zero
+//! becomes the integer 0: it is written as `-0`.
 use std::fmt;
-use std::sync::Arc;
+
+use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::{DEEPEST, Json, Real};
 
@@ -39,222 +43,103 @@ impl Json {
     /// # Errors
     /// [`Damaged`]; its place counts from where the value begins.
     pub fn read_text(text: &mut &[u8]) -> Result<Self, Damaged> {
-        let mut reader = Reader { text, at: 0, depth: 0 };
-        let value = reader.value()?;
-        *text = &text[reader.at..];
+        let mut parser = serde_json::Deserializer::from_slice(text);
+        let value =
+            Nested { levels: DEEPEST }.deserialize(&mut parser).map_err(|it| Damaged::of(&it, text))?;
+        *text = &text[parser.into_iter::<IgnoredAny>().byte_offset()..];
         Ok(value)
     }
 }
 
-/// Goes through a text.
-struct Reader<'a> {
-    text: &'a [u8],
-    at: usize,
-    depth: u32,
+const TOO_DEEP: &str = "values nested less deeply";
+
+/// A part of a message of `serde_json`, which does not expose its error codes, and the input that was expected instead.
+const EXPECTED: [(&str, &str); 14] = [
+    (TOO_DEEP, TOO_DEEP),
+    ("`,` or `]`", "',' or ']'"),
+    ("parsing a list", "',' or ']'"),
+    ("`,` or `}`", "',' or '}'"),
+    ("parsing an object", "the rest of an object"),
+    ("`:`", "':'"),
+    ("key must be", "a name in quotes"),
+    ("trailing comma", "an item after ','"),
+    ("parsing a string", "the end of a text"),
+    ("invalid escape", "an escape that there is"),
+    ("hex escape", "a character"),
+    ("unicode", "UTF-8"),
+    ("invalid number", "a number without leading zeros or missing digits"),
+    ("out of range", "a number of 64 bits"),
+];
+
+impl Damaged {
+    fn of(error: &serde_json::Error, text: &[u8]) -> Self {
+        let message = error.to_string();
+        let expected = EXPECTED.iter().find(|it| message.contains(it.0)).map_or("a value", |it| it.1);
+        // Lines and columns count from 1.
+        let lines = text.split_inclusive(|it| *it == b'\n').take(error.line().saturating_sub(1));
+        let end = lines.map(<[u8]>::len).sum::<usize>() + error.column();
+        Self { at: if error.is_eof() { text.len() } else { end.saturating_sub(1) }, expected }
+    }
 }
 
-impl<'a> Reader<'a> {
-    fn expected(&self, expected: &'static str) -> Damaged {
-        Damaged { at: self.at, expected }
-    }
+/// Builds a value in which lists and objects are nested at most `levels` deep.
+#[derive(Clone, Copy)]
+struct Nested {
+    levels: u32,
+}
 
-    /// The next byte that is no space.
-    fn peek(&mut self) -> Option<u8> {
-        while let Some(byte) = self.text.get(self.at) {
-            if !matches!(byte, b' ' | b'\t' | b'\n' | b'\r') {
-                return Some(*byte);
-            }
-            self.at += 1;
-        }
-        None
+impl Nested {
+    fn inner<E: Error>(self) -> Result<Self, E> {
+        self.levels.checked_sub(1).map(|levels| Self { levels }).ok_or_else(|| E::custom(TOO_DEEP))
     }
+}
 
-    fn take(&mut self, byte: u8, expected: &'static str) -> Result<(), Damaged> {
-        if self.peek() != Some(byte) {
-            return Err(self.expected(expected));
-        }
-        self.at += 1;
-        Ok(())
+impl<'de> DeserializeSeed<'de> for Nested {
+    type Value = Json;
+    fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<Json, D::Error> {
+        parser.deserialize_any(self)
     }
+}
 
-    fn value(&mut self) -> Result<Json, Damaged> {
-        match self.peek() {
-            Some(b'{') => self.deeper(Self::map),
-            Some(b'[') => self.deeper(Self::list),
-            Some(b'"') => self.string().map(Json::Text),
-            Some(b'-' | b'0'..=b'9') => self.number(),
-            _ => {
-                let words = [("null", Json::Null), ("true", true.into()), ("false", false.into())];
-                let rest = &self.text[self.at..];
-                let found = words.into_iter().find(|(word, _)| rest.starts_with(word.as_bytes()));
-                let (word, value) = found.ok_or_else(|| self.expected("a value"))?;
-                self.at += word.len();
-                Ok(value)
-            }
-        }
+impl<'de> Visitor<'de> for Nested {
+    type Value = Json;
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a value")
     }
-
-    fn deeper(&mut self, read: impl FnOnce(&mut Self) -> Result<Json, Damaged>) -> Result<Json, Damaged> {
-        if self.depth == DEEPEST {
-            return Err(self.expected("values nested less deeply"));
-        }
-        self.depth += 1;
-        self.at += 1;
-        let value = read(self)?;
-        self.depth -= 1;
-        Ok(value)
+    fn visit_unit<E: Error>(self) -> Result<Json, E> {
+        Ok(Json::Null)
     }
-
-    fn list(&mut self) -> Result<Json, Damaged> {
-        let mut items = Vec::new();
-        if self.peek() == Some(b']') {
-            self.at += 1;
-            return Ok(Json::List(items.into()));
-        }
-        loop {
-            items.push(self.value()?);
-            if self.peek() == Some(b']') {
-                self.at += 1;
-                return Ok(Json::List(items.into()));
-            }
-            self.take(b',', "',' or ']'")?;
-        }
+    fn visit_bool<E: Error>(self, it: bool) -> Result<Json, E> {
+        Ok(Json::Bool(it))
     }
-
-    fn map(&mut self) -> Result<Json, Damaged> {
-        let mut entries = Vec::new();
-        if self.peek() == Some(b'}') {
-            self.at += 1;
-            return Ok(Json::Map(entries.into()));
-        }
-        loop {
-            if self.peek() != Some(b'"') {
-                return Err(self.expected("a name in quotes"));
-            }
-            let name = self.string()?;
-            self.take(b':', "':'")?;
-            entries.push((name, self.value()?));
-            if self.peek() == Some(b'}') {
-                self.at += 1;
-                return Ok(Json::Map(entries.into()));
-            }
-            self.take(b',', "',' or '}'")?;
-        }
+    fn visit_i64<E: Error>(self, it: i64) -> Result<Json, E> {
+        Ok(Json::Int(it))
     }
-
-    /// A whole number of few digits, as most are.
-    fn small(&mut self) -> Option<Json> {
-        let rest = &self.text[self.at..];
-        let sign = usize::from(rest[0] == b'-');
-        let count = rest[sign..].iter().take_while(|it| it.is_ascii_digit()).count();
-        let (digits, end) = (&rest[sign..sign + count], rest.get(sign + count));
-        let leading = count > 1 && digits[0] == b'0';
-        if !(1..=18).contains(&count) || leading || matches!(end, Some(b'.' | b'e' | b'E')) {
-            return None;
-        }
-        self.at += sign + count;
-        let size = digits.iter().fold(0, |sum, it| 10 * sum + i64::from(it - b'0'));
-        Some(Json::Int(if sign > 0 { -size } else { size }))
+    fn visit_u64<E: Error>(self, it: u64) -> Result<Json, E> {
+        i64::try_from(it).map(Json::Int).or_else(|_| self.visit_f64(it as f64))
     }
-
-    fn number(&mut self) -> Result<Json, Damaged> {
-        if let Some(small) = self.small() {
-            return Ok(small);
+    fn visit_f64<E: Error>(self, it: f64) -> Result<Json, E> {
+        if it == 0.0 && it.is_sign_negative() {
+            return Ok(Json::Int(0));
         }
-        let start = self.at;
-        let digits = |it: &mut Self| {
-            let from = it.at;
-            while it.text.get(it.at).is_some_and(u8::is_ascii_digit) {
-                it.at += 1;
-            }
-            if it.at > from { Ok(it.at - from) } else { Err(it.expected("a digit")) }
-        };
-        self.at += usize::from(self.text[self.at] == b'-');
-        let leading = self.text.get(self.at) == Some(&b'0');
-        if digits(self)? > 1 && leading {
-            return Err(Damaged { at: start, expected: "a number without leading zeros" });
-        }
-        let mut whole = true;
-        if self.text.get(self.at) == Some(&b'.') {
-            (whole, self.at) = (false, self.at + 1);
-            digits(self)?;
-        }
-        if matches!(self.text.get(self.at), Some(b'e' | b'E')) {
-            (whole, self.at) = (false, self.at + 1);
-            self.at += usize::from(matches!(self.text.get(self.at), Some(b'+' | b'-')));
-            digits(self)?;
-        }
-        let text = std::str::from_utf8(&self.text[start..self.at]).unwrap_or_default();
-        let int = if whole { text.parse().ok().map(Json::Int) } else { None };
-        let float = || text.parse().ok().and_then(Real::new).map(Json::Float);
-        int.or_else(float).ok_or(Damaged { at: start, expected: "a number of 64 bits" })
+        Real::new(it).map(Json::Float).ok_or_else(|| E::custom("number out of range"))
     }
-
-    fn string(&mut self) -> Result<Arc<str>, Damaged> {
-        self.at += 1;
-        let start = self.at;
-        let plain = |byte: &u8| !matches!(byte, b'"' | b'\\' | ..32);
-        while self.text.get(self.at).is_some_and(plain) {
-            self.at += 1;
-        }
-        let checked = |it: &Self, bytes: &'a [u8]| {
-            let at = |error: std::str::Utf8Error| it.at + error.valid_up_to() - bytes.len();
-            std::str::from_utf8(bytes).map_err(|error| Damaged { at: at(error), expected: "UTF-8" })
-        };
-        let first = checked(self, &self.text[start..self.at])?;
-        if self.text.get(self.at) == Some(&b'"') {
-            self.at += 1;
-            return Ok(first.into());
-        }
-        let mut text = first.to_owned();
-        loop {
-            match self.text.get(self.at) {
-                Some(b'"') => {
-                    self.at += 1;
-                    return Ok(text.into());
-                }
-                Some(b'\\') => text.push(self.escape()?),
-                Some(32..) => {
-                    let from = self.at;
-                    while self.text.get(self.at).is_some_and(plain) {
-                        self.at += 1;
-                    }
-                    text.push_str(checked(self, &self.text[from..self.at])?);
-                }
-                _ => return Err(self.expected("the end of a text")),
-            }
-        }
+    fn visit_str<E: Error>(self, it: &str) -> Result<Json, E> {
+        Ok(it.into())
     }
-
-    fn escape(&mut self) -> Result<char, Damaged> {
-        self.at += 2;
-        Ok(match self.text.get(self.at - 1) {
-            Some(b'n') => '\n',
-            Some(b't') => '\t',
-            Some(b'r') => '\r',
-            Some(b'b') => '\u{8}',
-            Some(b'f') => '\u{c}',
-            Some(&it @ (b'"' | b'\\' | b'/')) => char::from(it),
-            Some(b'u') => {
-                let unit = self.hex()?;
-                let low = (0xD800..0xDC00).contains(&unit) && self.text[self.at..].starts_with(b"\\u");
-                let mut code = unit;
-                if low {
-                    self.at += 2;
-                    let low = self.hex()?.checked_sub(0xDC00).filter(|it| *it < 0x400);
-                    code = low.map_or(unit, |low| 0x1_0000 + ((unit - 0xD800) << 10) + low);
-                }
-                char::from_u32(code).ok_or_else(|| self.expected("a character"))?
-            }
-            _ => return Err(self.expected("an escape that there is")),
-        })
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Json, A::Error> {
+        let (inner, mut items) = (self.inner()?, Vec::new());
+        while let Some(item) = list.next_element_seed(inner)? {
+            items.push(item);
+        }
+        Ok(Json::List(items.into()))
     }
-
-    fn hex(&mut self) -> Result<u32, Damaged> {
-        let digits = self.text.get(self.at..self.at + 4).and_then(|it| std::str::from_utf8(it).ok());
-        let unit = digits.filter(|it| it.bytes().all(|it| it.is_ascii_hexdigit()));
-        let unit = unit.and_then(|it| u32::from_str_radix(it, 16).ok());
-        self.at += 4;
-        unit.ok_or_else(|| Damaged { at: self.at - 4, expected: "four hexadecimal digits" })
+    fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Json, A::Error> {
+        let (inner, mut entries) = (self.inner()?, Vec::new());
+        // The parser refuses keys that are not strings.
+        while let Some((Json::Text(name), value)) = object.next_entry_seed(inner, inner)? {
+            entries.push((name, value));
+        }
+        Ok(Json::Map(entries.into()))
     }
 }
