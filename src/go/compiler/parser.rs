@@ -1,4 +1,6 @@
 //! From tokens to a tree: declarations, types and statements. Expressions stand in `expressions.rs`.
+//!
+//! The parser is hand-written to save a heavy dependency, such as tree-sitter with its C runtime and generated Go grammar.
 use std::sync::Arc;
 
 use super::problem::{Sense, wrong};

@@ -1,5 +1,7 @@
 //! Reading EDN, the data notation of Clojure, as `clojure.edn` does.
 //!
+//! The parser is hand-written to save a dependency, with big integers and decimals, for the few kinds of values in a history.
+//!
 //! Source: <https://github.com/edn-format/edn>, and `EdnReader.java` of Clojure 1.12 for what it leaves open. Tags are
 //! read past (`#jepsen.independent.Tuple [k v]` is `[k v]`), as are metadata and what `#_` discards. Histories know
 //! whole numbers of 64 bits, text and lists; so other atoms are text: characters as themselves, symbols by their name,
