@@ -3,7 +3,6 @@
 //! They send no messages and set no timers, so they can be used and tested without a simulator.
 pub mod answered;
 pub mod arrivals;
-pub mod ascending;
 pub mod clocks;
 pub mod commitment;
 pub mod configuration;
@@ -20,3 +19,8 @@ pub mod store;
 pub mod text;
 pub mod versions;
 pub mod volumes;
+
+/// The former name of a sorted map whose keys mostly arrive in ascending order.
+pub mod ascending {
+    pub use distlab_sim::SortedMap as Ascending;
+}

@@ -15,12 +15,12 @@ mod json;
 mod label;
 pub mod lie;
 mod links;
+mod marks;
 mod metrics;
 mod nemesis;
 mod network;
 mod node;
 mod operation;
-mod pairs;
 mod passing;
 mod protocol;
 mod queue;
@@ -59,7 +59,7 @@ pub use protocol::{
     OpId, Order, Part, Protocol, Reading, Span, Status, Step, StepKind, Storage, Time, View, Whole, Work,
 };
 pub use rng::{Probability, Purpose, Rng};
-pub use sorted::{SortedMap, SortedSet};
+pub use sorted::{SharedMap, SortedMap, SortedSet};
 pub use trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
 pub use trials::{Plan, Trial, cancellable_trials, trials};
 pub use value::Value;

@@ -3,10 +3,12 @@
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
 
 use super::fault::Weather;
+use super::marks::Marks;
 use super::network::Network;
-use super::pairs::{Marks, Pairs};
 use super::passing::{Passing, takes};
 use super::protocol::{NodeId, Time};
 use super::rng::{Probability, Purpose, Rng};
@@ -65,8 +67,8 @@ impl Front {
 pub(super) struct Links {
     pub(super) network: Network,
     seed: u64,
-    /// Those that have drawn or kept something.
-    used: Pairs<Link>,
+    /// The links that have carried a message, by sender and receiver. Nothing may depend on the order of iteration.
+    used: HashMap<(NodeId, NodeId), Link, FxBuildHasher>,
     cut: Marks,
     fronts: Vec<Front>,
     /// When the backbone has passed on all it was given.
@@ -106,8 +108,9 @@ struct OldLink {
 impl From<Links> for Saved {
     fn from(links: Links) -> Self {
         let Links { network, seed, used, cut, fronts, backbone_until, told } = links;
-        let (used, rows) = (used.into_sorted(), Vec::new());
-        Self { network, seed, used, cut, fronts, backbone_until, told, rows }
+        let mut used: Vec<_> = used.into_iter().map(|((from, to), link)| (from, to, link)).collect();
+        used.sort_unstable_by_key(|(from, to, _)| (*from, *to));
+        Self { network, seed, used, cut, fronts, backbone_until, told, rows: Vec::new() }
     }
 }
 
@@ -116,14 +119,14 @@ impl From<Saved> for Links {
         let Saved { network, seed, used, cut, fronts, backbone_until, told, rows } = saved;
         let mut links = Self { cut, fronts, backbone_until, told, ..Self::new(network, seed) };
         for (from, to, link) in used {
-            links.used.get_or_insert(from, to, || link);
+            links.used.entry((from, to)).or_insert(link);
         }
         for (from, row) in (0..).map(NodeId).zip(rows) {
             for (to, OldLink { rng, blocked, free_at, last_arrival }) in (0..).map(NodeId).zip(row) {
                 links.cut.set(from, to, blocked);
                 let link = Link { rng, free_at, last_arrival };
                 if link != Link::new(seed, from, to) {
-                    links.used.get_or_insert(from, to, || link);
+                    links.used.entry((from, to)).or_insert(link);
                 }
             }
         }
@@ -183,7 +186,9 @@ impl Links {
     /// Every link draws from a new stream from now on.
     pub(super) fn reseed(&mut self, seed: u64) {
         self.seed = seed;
-        self.used.each_mut(|from, to, link| link.rng = Link::new(seed, from, to).rng);
+        for (&(from, to), link) in &mut self.used {
+            link.rng = Link::new(seed, from, to).rng;
+        }
     }
 
     /// A message of `size` bytes leaves its node.
@@ -201,7 +206,7 @@ impl Links {
         if let (Some(latency), true, None) = (network.always_takes(), fronts.is_empty(), told) {
             return Fate::Arrives(left.later(latency).later(extra));
         }
-        let link = used.get_or_insert(from, to, || Link::new(*seed, from, to));
+        let link = used.entry((from, to)).or_insert_with(|| Link::new(*seed, from, to));
         let rng = &mut link.rng;
         let mut twice = false;
         if told == Some(Foretold::Lost) || told.is_none() && rng.happens(network.loss) {
@@ -452,7 +457,7 @@ mod tests {
         let fresh = Saved::from(self::links(Network::default()));
         let mut read = Links::from(Saved { rows, ..fresh });
         assert_eq!(read.cuts(), [(B, B)]);
-        assert_eq!(read.used.clone().into_sorted(), [(B, A, drawn)]);
+        assert_eq!(Saved::from(read.clone()).used, [(B, A, drawn)]);
         assert!(matches!(read.send(Passing::at(0), B, B, 0), Fate::Cut));
     }
 

@@ -2,34 +2,34 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Value, own};
+use distlab_sim::sorted::Position;
+use distlab_sim::{SortedMap, Value, own};
 
-use super::table::Table;
+use super::key::{Key, Wanted};
 use super::{Answer, Op, Refusal};
 
 /// Keys and values, in the order of the keys. Copies share everything until one of them writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Kv(triomphe::Arc<Table>);
+pub struct Kv(triomphe::Arc<SortedMap<Key, Value>>);
 
 impl Kv {
-    /// What `key` holds; null if nothing.
+    /// Returns the value of `key`; null if it has none.
     pub fn get(&self, key: &str) -> Value {
-        self.0.get(key).cloned().unwrap_or_default()
+        self.position(key).map(|at| self.0.value_at(at).clone()).unwrap_or_default()
     }
 
-    /// Makes `key` hold `value`; returns what it held.
+    fn position(&self, key: &str) -> Option<Position> {
+        let wanted = Wanted::new(key);
+        self.0.position_by(|it| wanted.compare(it))
+    }
+
+    /// Sets the value of `key`, and returns the previous one. Null removes the key.
     fn set(&mut self, key: &Arc<str>, value: Value) -> Value {
-        let table = own(&mut self.0);
-        let held = if value == Value::Null { table.remove(key) } else { table.insert(key, value) };
-        held.unwrap_or_default()
-    }
-
-    /// As [`set`](Self::set), for who does not ask what it held.
-    pub(super) fn put(&mut self, key: &Arc<str>, value: &Value) {
-        let table = own(&mut self.0);
-        match value {
-            Value::Null => drop(table.remove(key)),
-            _ => drop(table.insert(key, value.clone())),
+        let (position, map) = (self.position(key), own(&mut self.0));
+        match (position, value) {
+            (_, Value::Null) => map.remove(&Key::from(key.clone())).unwrap_or_default(),
+            (Some(at), value) => std::mem::replace(map.value_at_mut(at), value),
+            (None, value) => map.insert(key.clone().into(), value).unwrap_or_default(),
         }
     }
 
@@ -37,7 +37,7 @@ impl Kv {
     pub fn apply(&mut self, op: &Op) -> Answer {
         match op {
             Op::Put { key, value } => {
-                self.put(key, value);
+                self.set(key, value.clone());
                 Answer::Done
             }
             Op::Delete { key } => {
@@ -69,8 +69,8 @@ impl Kv {
         match op {
             Op::Get { key } => Answer::Value(self.get(key)),
             Op::Scan { key, count } => {
-                let pairs = self.0.starting_at(key).take(*count as usize);
-                Answer::Pairs(pairs.map(|(key, value)| (key.clone(), value.clone())).collect())
+                let pairs = self.0.range(Key::from(key.clone())..).take(*count as usize);
+                Answer::Pairs(pairs.map(|(key, value)| (key.text.clone(), value.clone())).collect())
             }
             _ => Answer::Refused(Refusal::Unsupported),
         }
@@ -90,7 +90,30 @@ fn append(held: Value, more: &Value) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(50))]
+
+        #[test]
+        fn holds_what_a_plain_map_would(steps in prop::collection::vec((0u8..4, 0i64..200), 0..2_000)) {
+            let (mut kv, mut plain) = (Kv::default(), BTreeMap::new());
+            for (value, (step, key)) in (0..).map(Value::Int).zip(steps) {
+                let key: Arc<str> = format!("{}{key}", if key % 2 == 0 { "k" } else { "a longer key " }).into();
+                let (found, expected) = match step {
+                    0 => (kv.set(&key, Value::Null), plain.remove(&key)),
+                    1 => (kv.get(&key), plain.get(&key).cloned()),
+                    _ => (kv.set(&key, value.clone()), plain.insert(key, value)),
+                };
+                prop_assert_eq!(found, expected.unwrap_or_default());
+            }
+            prop_assert!(kv.0.iter().map(|(key, value)| (&key.text, value)).eq(&plain));
+        }
+    }
 
     fn key() -> Arc<str> {
         "k".into()

@@ -19,7 +19,6 @@ mod list;
 mod lock;
 mod op;
 mod queue;
-mod table;
 pub mod tablet;
 
 use std::sync::Arc;
@@ -120,12 +119,8 @@ machines! {
 }
 
 impl Machine {
-    /// As [`apply`](Self::apply), with the answer in the place of an earlier one. After a write that mostly stays as it is.
-    #[inline(always)]
+    /// Applies `op` like [`apply`](Self::apply), and stores the result in `answer`.
     pub fn apply_into(&mut self, op: &Op, answer: &mut Answer) {
-        if let (Self::Kv(kv), Op::Put { key, value }, Answer::Done) = (&mut *self, op, &*answer) {
-            return kv.put(key, value);
-        }
         *answer = self.apply(op);
     }
 }

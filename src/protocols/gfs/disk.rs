@@ -3,12 +3,14 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Chunked, NodeId, SortedMap, Storage};
+use distlab_sim::{Chunked, NodeId, SharedMap, SortedMap, Storage};
 
 use super::message::Whole;
 use super::names::{Handle, Names, Record};
-use super::shelf::Shelf;
 use crate::raft;
+
+/// The replicas of a chunkserver, by chunk handle.
+pub type Shelf = SharedMap<Handle, Replica>;
 
 /// A node's disk: of a master the log, of a server the replicas.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -44,11 +44,10 @@ mod invariants;
 mod master;
 mod message;
 mod server;
-mod shelf;
 
 pub use client::{Client, Landed};
 pub use config::{Ack, Config, LogKind, Mutant, Push};
-pub use disk::{Disk, Journal, Mark, Marks, Replica, Write};
+pub use disk::{Disk, Journal, Mark, Marks, Replica, Shelf, Write};
 use distlab_components::store::files as names;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role};
@@ -57,7 +56,6 @@ pub use master::{Lease, Master};
 pub use message::*;
 pub use names::{Change, File, Handle, Known, Name, Names, Reason, Record, Trashed, Verb};
 pub use server::{Lead, Role, Server};
-pub use shelf::Shelf;
 
 /// What a message weighs beside its data, in bytes.
 const HEADER: u64 = 64;

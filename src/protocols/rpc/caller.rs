@@ -10,7 +10,6 @@
 //! Servers whose methods ask other services are such askers, too.
 use std::sync::Arc;
 
-use distlab_components::ascending::Ascending;
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, SortedMap, Span, Time};
@@ -28,7 +27,7 @@ pub struct Caller {
     /// The number of the next call.
     pub next: u64,
     /// Calls that are not over, by the number that they had first.
-    pub open: Ascending<u64, Open>,
+    pub open: SortedMap<u64, Open>,
     /// The latest known life of each server, where that is not the first.
     lives: SortedMap<NodeId, u32>,
     /// What has been taken out of the budget.
@@ -153,7 +152,7 @@ impl Open {
 impl Caller {
     /// All calls below this one are over.
     fn below(&self) -> u64 {
-        self.open.first().map_or(self.next, |(first, _)| *first)
+        self.open.first_key_value().map_or(self.next, |(first, _)| *first)
     }
 
     pub(super) fn life_of(&self, server: NodeId) -> u32 {

@@ -90,6 +90,11 @@ impl<K, V> SortedMap<K, V> {
     pub fn first_key_value(&self) -> Option<(&K, &V)> {
         self.iter().next()
     }
+    /// Another name for [`first_key_value`](Self::first_key_value).
+    #[doc(hidden)]
+    pub fn first(&self) -> Option<(&K, &V)> {
+        self.first_key_value()
+    }
     /// The entry with the greatest key.
     pub fn last_key_value(&self) -> Option<(&K, &V)> {
         self.iter().next_back()

@@ -1,9 +1,10 @@
-//! Maps and sets in the order of their keys, for the state of nodes: sorted lists, cut into runs when they grow long.
+//! Sorted maps and sets for the state of nodes: sorted vectors, split into runs when they grow long.
 //!
-//! They compare, hash, print and are saved as [`BTreeMap`](std::collections::BTreeMap) and
-//! [`BTreeSet`](std::collections::BTreeSet) do, and offer their usual methods, so either may stand in a protocol. The protocols
-//! here have hundreds of kinds of entries, and a map is compiled anew for each: this one into a fraction of the code. Most of
-//! them have a handful of entries, which are copied and hashed in one sweep.
+//! They are hand-written to save build time: a map is compiled anew for each of some two hundred entry types, and
+//! [`BTreeMap`](std::collections::BTreeMap) made up nearly a fifth of the native code.
+//!
+//! They compare, hash, print and are saved like `BTreeMap` and `BTreeSet`, and offer their usual methods, so a protocol may use
+//! either. Cloning a [`SortedMap`] copies its entries; clones of a [`SharedMap`] share them.
 //!
 //! ```
 //! use distlab_sim::SortedMap;
@@ -18,6 +19,7 @@ mod iter;
 mod map;
 mod runs;
 mod set;
+mod shared;
 #[cfg(test)]
 mod tests;
 
@@ -25,3 +27,4 @@ pub use entry::Entry;
 pub use iter::{IntoIter, Iter, IterMut, Keys};
 pub use map::{Hint, Position, SortedMap};
 pub use set::SortedSet;
+pub use shared::SharedMap;

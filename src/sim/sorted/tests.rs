@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use super::runs::Runs;
-use super::{SortedMap, SortedSet};
+use super::{SharedMap, SortedMap, SortedSet};
 use crate::{Fingerprint, Purpose, Rng};
 
 /// So large that runs are as short as they get.
@@ -139,4 +139,42 @@ fn runs_are_as_many_as_the_entries_need() {
     assert_eq!(map, kept);
     assert!(map.0.runs().len().max(kept.0.runs().len()) <= 8);
     assert_eq!(size_of::<SortedMap<u64, u64>>(), size_of::<BTreeMap<u64, u64>>());
+}
+
+#[test]
+fn a_shared_map_behaves_like_a_btree_map_and_its_clones_do_not_change() {
+    for seed in 0..40 {
+        let mut rng = Rng::stream(seed, Purpose::Node, 0, 0);
+        let mut plain: BTreeMap<u64, u64> = (0..rng.below(600)).map(|it| (2 * it, it)).collect();
+        let mut ours = SharedMap::of_sorted(plain.clone());
+        for inserts in [90, 0, 50] {
+            let before = (ours.clone(), plain.clone());
+            let (start, is_ascending) = (rng.below(900), seed % 2 == 0);
+            for step in 0..500 {
+                let key = if is_ascending { start + step } else { rng.below(1200) };
+                match rng.below(100) < inserts {
+                    true => assert_eq!(ours.insert(key, step), plain.insert(key, step), "seed {seed}"),
+                    false => assert_eq!(ours.remove(&key), plain.remove(&key), "seed {seed}"),
+                }
+                let key = rng.below(1200);
+                assert_eq!((ours.len(), ours.get(&key)), (plain.len(), plain.get(&key)), "seed {seed}");
+            }
+            assert!(ours.iter().eq(&plain) && before.0.iter().eq(&before.1), "seed {seed}");
+            for key in (0..1500).step_by(128) {
+                assert!(
+                    ours.iter_after(key).eq(plain.range(key + 1..).chain(plain.range(..=key))),
+                    "seed {seed}"
+                );
+            }
+            assert_eq!((ours.cmp(&before.0), ours == before.0), (plain.cmp(&before.1), plain == before.1));
+        }
+        assert_eq!(
+            (format!("{ours:?}"), Fingerprint::of(&ours)),
+            (format!("{plain:?}"), Fingerprint::of(&plain))
+        );
+        let saved = distlab_data::write(&plain).unwrap();
+        assert_eq!(distlab_data::write(&ours).unwrap(), saved);
+        assert_eq!(postcard::to_stdvec(&ours).unwrap(), postcard::to_stdvec(&plain).unwrap());
+        assert_eq!(distlab_data::read(&saved), Ok(ours));
+    }
 }
