@@ -1,4 +1,7 @@
 //! How a goroutine goes on: the loop over its instructions, and what happens when one fails.
+//!
+//! `own` and `with_memory` are always inlined into the loop over instructions. Otherwise `dl.Goroutines` executes 8 % more
+//! instructions for channel operations, and 50 % more for arithmetic.
 use std::sync::Arc;
 
 use distlab_sim::Time;
@@ -230,7 +233,7 @@ impl Machine {
     }
 
     /// The loop over instructions. Here is what a goroutine does by itself; the rest stands in `operate.rs`.
-    #[inline(always)]
+    #[inline]
     fn straight_on<const STEPWISE: bool>(
         &mut self,
         mut here: Here,
@@ -292,7 +295,7 @@ impl Machine {
     }
 
     /// What needs nobody else. False: it is something else.
-    #[inline(always)]
+    #[inline]
     pub(super) fn simple(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done<bool> {
         if own(here.program, regs, instr) { Ok(true) } else { self.with_memory(here, regs, instr) }
     }
@@ -423,7 +426,7 @@ fn own(program: &Program, regs: &mut Registers, instr: Instr) -> bool {
 }
 
 /// What becomes of two words; none if there is no result.
-#[inline(always)]
+#[inline]
 fn binary(op: Binary, a: Word, b: Word) -> Option<Word> {
     let float = |it: Word| f64::from_bits(it as u64);
     let bits = |it: f64| it.to_bits() as Word;
@@ -466,7 +469,7 @@ fn binary(op: Binary, a: Word, b: Word) -> Option<Word> {
     })
 }
 
-#[inline(always)]
+#[inline]
 fn unary(op: Unary, it: Word) -> Word {
     match op {
         Unary::Not => (it == 0).into(),

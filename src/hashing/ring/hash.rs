@@ -103,7 +103,7 @@ pub trait Function {
     /// Left-aligned in 128 bits.
     fn wide(bytes: &[u8]) -> u128;
     /// Of an integer: of its eight bytes, little-endian.
-    #[inline(always)]
+    #[inline]
     fn narrow_int(int: u64) -> u64 {
         Self::narrow(&int.to_le_bytes())
     }
@@ -125,21 +125,17 @@ pub struct Identity;
 pub struct Of<D>(std::marker::PhantomData<D>);
 
 impl Function for Xxh3 {
-    #[inline(always)]
+    #[inline]
     fn narrow(bytes: &[u8]) -> u64 {
         xxh3_64(bytes)
     }
     fn wide(bytes: &[u8]) -> u128 {
         xxh3_128(bytes)
     }
-    #[inline(always)]
-    fn narrow_int(int: u64) -> u64 {
-        xxh3_of_8(int)
-    }
 }
 
 impl Function for Xxh64 {
-    #[inline(always)]
+    #[inline]
     fn narrow(bytes: &[u8]) -> u64 {
         xxh64(bytes, 0)
     }
@@ -198,18 +194,9 @@ fn first_16(digest: &[u8]) -> u128 {
     digest.iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))
 }
 
-/// XXH3 of the eight bytes of an integer, without the detour through memory and lengths (its bytes 8 to 24 of
-/// the default secret, and the mix for inputs of 4 to 8 bytes).
-#[inline(always)]
+/// Returns the XXH3 hash of the eight little-endian bytes of an integer.
 pub fn xxh3_of_8(int: u64) -> u64 {
-    const FLIP: u64 = 0x1cad_21f7_2c81_017c ^ 0xdb97_9083_e96d_d4de;
-    const PRIME: u64 = 0x9fb2_1c65_1e98_df25;
-    let mut hash = int.rotate_left(32) ^ FLIP;
-    hash ^= hash.rotate_left(49) ^ hash.rotate_left(24);
-    hash = hash.wrapping_mul(PRIME);
-    hash ^= (hash >> 35).wrapping_add(8);
-    hash = hash.wrapping_mul(PRIME);
-    hash ^ hash >> 28
+    Xxh3::narrow_int(int)
 }
 
 /// What a place on a ring is counted in: 64 bits, or 128 for wider rings.
@@ -237,15 +224,15 @@ pub trait Word: Copy + Ord + Send + Sync + fmt::Debug + 'static {
 impl Word for u64 {
     const BITS: u32 = 64;
     const MAX: Self = Self::MAX;
-    #[inline(always)]
+    #[inline]
     fn hash<F: Function>(bytes: &[u8]) -> Self {
         F::narrow(bytes)
     }
-    #[inline(always)]
+    #[inline]
     fn hash_int<F: Function>(int: u64) -> Self {
         F::narrow_int(int)
     }
-    #[inline(always)]
+    #[inline]
     fn top(self, shift: u32) -> usize {
         (self >> shift) as usize
     }
@@ -266,15 +253,15 @@ impl Word for u64 {
 impl Word for u128 {
     const BITS: u32 = 128;
     const MAX: Self = Self::MAX;
-    #[inline(always)]
+    #[inline]
     fn hash<F: Function>(bytes: &[u8]) -> Self {
         F::wide(bytes)
     }
-    #[inline(always)]
+    #[inline]
     fn hash_int<F: Function>(int: u64) -> Self {
         F::wide(&int.to_le_bytes())
     }
-    #[inline(always)]
+    #[inline]
     fn top(self, shift: u32) -> usize {
         ((self >> 64) as u64 >> shift) as usize
     }

@@ -482,7 +482,7 @@ fn sorted<W: Word>(settings: &Settings, ranks: &[u32], tokens: &[Vec<u128>]) -> 
 }
 
 /// Hashes keys in blocks and says for each hash what it finds.
-#[inline(always)]
+#[inline]
 fn find<W: Word, T>(
     hashing: &Hashing,
     keys: &Keys<'_>,

@@ -199,7 +199,7 @@ fn digits(key: Key<'_>) -> String {
 }
 
 /// What is in a field, without the zeros that fill it up.
-#[inline(always)]
+#[inline]
 fn filled(field: &[u8]) -> &[u8] {
     let mut length = field.len();
     while length > 0 && field[length - 1] == 0 {

@@ -23,7 +23,7 @@ pub struct Jump {
 }
 
 /// The bucket of a key among `buckets`, bit for bit as the paper's C++ has it.
-#[inline(always)]
+#[inline]
 pub fn jump(mut key: u64, buckets: u32) -> u32 {
     let (mut bucket, mut next) = (0i64, 0i64);
     while next < i64::from(buckets) {

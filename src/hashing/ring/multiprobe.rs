@@ -33,7 +33,7 @@ impl MultiProbe {
         Ok(())
     }
 
-    #[inline(always)]
+    #[inline]
     fn closest(&self, hash: u64) -> u32 {
         let (mut best, mut winner) = (u64::MAX, 0);
         let mut probe = hash;

@@ -93,7 +93,7 @@ pub fn unweighted(servers: &Servers, allowed: &'static str) -> Result<(), Invali
 }
 
 /// Assigns keys by their 64-bit hashes.
-#[inline(always)]
+#[inline]
 pub fn by_hash(
     hash: Hash,
     keys: &Keys<'_>,
@@ -116,7 +116,7 @@ pub fn by_hash(
 }
 
 /// The finalizer of SplitMix64: a bijection that spreads every bit over all.
-#[inline(always)]
+#[inline]
 pub const fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);

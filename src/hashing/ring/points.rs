@@ -60,7 +60,7 @@ impl<W: Word> Points<W> {
     }
 
     /// The virtual node that a hash belongs to; the number of all where it is the first, once round.
-    #[inline(always)]
+    #[inline]
     pub fn slot(&self, hash: W) -> usize {
         let mut i = self.first[hash.top(self.shift)] as usize;
         // Most often no step or one; the first without a branch, since nobody can predict it.
@@ -72,7 +72,7 @@ impl<W: Word> Points<W> {
     }
 
     /// The server that a hash belongs to.
-    #[inline(always)]
+    #[inline]
     pub fn owner_of(&self, hash: W) -> u32 {
         self.owners[self.slot(hash)]
     }
@@ -95,7 +95,7 @@ impl<W: Word> Points<W> {
 
 impl Points<u64> {
     /// How far it is from a hash to the next virtual node, and whose that is.
-    #[inline(always)]
+    #[inline]
     pub fn ahead(&self, hash: u64) -> (u64, u32) {
         let slot = self.slot(hash);
         let last = if slot == self.len() { self.lasts[0] } else { self.lasts[slot] };

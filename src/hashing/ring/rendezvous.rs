@@ -35,7 +35,7 @@ impl Rendezvous {
     }
 
     /// Who draws the highest number; of equal ones, who comes first.
-    #[inline(always)]
+    #[inline]
     fn highest(&self, hash: u64) -> u32 {
         let (mut best, mut winner) = (0, 0);
         for (server, seed) in self.seeds.iter().enumerate() {

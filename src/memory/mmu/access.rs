@@ -178,7 +178,7 @@ struct At {
 
 impl Machine {
     /// Carries out an access. The machine is as it should be also after an error.
-    #[inline(always)]
+    #[inline]
     pub(super) fn access<W: Watch>(
         &mut self,
         request: Request,
@@ -199,7 +199,7 @@ impl Machine {
         }
     }
 
-    #[inline(always)]
+    #[inline]
     fn count(&mut self, kind: Kind) {
         self.counters.accesses += 1;
         self.counters.writes += u64::from(kind == Kind::Write);
@@ -207,7 +207,7 @@ impl Machine {
     }
 
     /// What the first TLB knows; `own` is the entry of the address space itself.
-    #[inline(always)]
+    #[inline]
     fn look_into_first<W: Watch>(
         &mut self,
         own: Option<Leaf>,
@@ -231,7 +231,7 @@ impl Machine {
     }
 
     /// The first TLB does not know the page: what the second one knows goes into the first.
-    #[inline(always)]
+    #[inline]
     fn missed<W: Watch>(
         &mut self,
         own: Option<Leaf>,
@@ -259,7 +259,7 @@ impl Machine {
     }
 
     /// A TLB knows the page.
-    #[inline(always)]
+    #[inline]
     fn found<W: Watch>(
         &mut self,
         leaf: Leaf,
@@ -290,7 +290,7 @@ impl Machine {
     }
 
     /// A page that a TLB knew is used.
-    #[inline(always)]
+    #[inline]
     fn use_page(&mut self, request: Request, leaf: Leaf, entry: Entry) {
         if leaf.level as usize == self.last {
             self.frames.touch(entry.page, entry.target);
@@ -370,7 +370,7 @@ impl Machine {
     }
 
     /// Notes the use in the entry, and the entry in the TLBs.
-    #[inline(always)]
+    #[inline]
     fn finish(&mut self, request: Request, place: Place, done: &mut Done) {
         let entry = self.tables.at(place);
         entry.flags |= flag::ACCESSED;
@@ -423,14 +423,6 @@ impl Machine {
                 }
             }
         }
-        if let (Some(leaf), true) = (own, !W::ON && self.nested.is_none()) {
-            // Nobody looks on, and all that a walk would read is known.
-            *references = leaf.level + 1 - at.level as u32;
-            if self.walk_cache.is_some() {
-                self.remember_way(leaf, at.level, page);
-            }
-            return Ok((leaf.place, leaf.level as usize));
-        }
         loop {
             let index = self.tables.index(at.level, page);
             *references += 1 + self.host_reads(at, index, watch);
@@ -454,17 +446,6 @@ impl Machine {
                 cache.fill(&mut self.tables, at.level, page, place);
             }
             at = At { level: at.level + 1, table: self.tables.get(place).target };
-        }
-    }
-
-    /// The walk cache takes down the entries from `level` on that led to a leaf.
-    #[inline]
-    fn remember_way(&mut self, leaf: Leaf, level: usize, page: u64) {
-        let Some(cache) = &mut self.walk_cache else { return };
-        let mut place = leaf.place;
-        for above in (level..leaf.level as usize).rev() {
-            place = self.tables.parent(self.tables.table_of(place));
-            cache.fill(&mut self.tables, above, page, place);
         }
     }
 
@@ -587,7 +568,7 @@ impl Machine {
     }
 
     /// `victim` leaves its frame to `id`.
-    #[inline(always)]
+    #[inline]
     pub(super) fn evict<W: Watch>(
         &mut self,
         id: PageId,
@@ -637,7 +618,7 @@ impl Machine {
     }
 
     /// An entry stands for a page that is in no frame any more.
-    #[inline(always)]
+    #[inline]
     fn lose(&mut self, place: Place, slot: u32) {
         let entry = self.tables.at(place);
         entry.target = slot;

@@ -93,7 +93,7 @@ impl Frames {
     }
 
     /// A page in a frame is used.
-    #[inline(always)]
+    #[inline]
     pub fn touch(&mut self, page: PageId, frame: u32) {
         match &mut self.policy {
             Some(Keeper::Lru(lru)) => lru.touch(frame),
@@ -103,7 +103,7 @@ impl Frames {
     }
 
     /// A page in a frame was written to for the first time since it came, by the access that used it last.
-    #[inline(always)]
+    #[inline]
     pub fn write(&mut self, page: PageId) {
         if let (true, Some(Keeper::Other(policy))) = (self.asks_for_writes, &mut self.policy) {
             write_otherwise(policy, page);
@@ -111,7 +111,7 @@ impl Frames {
     }
 
     /// Which page may have to leave when so many others have left, if that is easily said.
-    #[inline(always)]
+    #[inline]
     pub fn leaving(&self, after: usize) -> Option<PageId> {
         match &self.policy {
             Some(Keeper::Lru(lru)) => lru.leaving(after),
@@ -120,7 +120,7 @@ impl Frames {
     }
 
     /// Room for a small page, which has none yet, and which the policy counts as used.
-    #[inline(always)]
+    #[inline]
     pub fn room(&mut self, page: PageId) -> Room {
         match &mut self.policy {
             Some(Keeper::Lru(lru)) if lru.full() => return Room::Of(lru.replace(page)),

@@ -238,7 +238,7 @@ pub(super) struct Prices {
 
 impl Prices {
     /// What an access took.
-    #[inline(always)]
+    #[inline]
     pub fn of(&self, done: &Done) -> f64 {
         let part = |counts: bool, ns: f64| if counts { ns } else { 0.0 };
         part(done.denial != Some(Denial::NonCanonical), self.tlb)
@@ -251,7 +251,7 @@ impl Prices {
     }
 
     /// As [`of`](Self::of), for an access that was not refused.
-    #[inline(always)]
+    #[inline]
     pub fn common(&self, outcome: Outcome, references: u32, device_ns: f64) -> f64 {
         let second = outcome != Outcome::TlbHit;
         let walked = outcome > Outcome::SecondTlbHit;

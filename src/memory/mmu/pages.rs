@@ -86,7 +86,7 @@ impl Pages {
     }
 
     /// A page will be needed soon.
-    #[inline(always)]
+    #[inline]
     pub fn prefetch(&self, id: PageId) {
         prefetch_index(&self.pages, id as usize);
     }

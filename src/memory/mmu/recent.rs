@@ -61,13 +61,13 @@ impl Recent {
         }
     }
 
-    #[inline(always)]
+    #[inline]
     fn slot(page: u64, code: usize) -> usize {
         (page as usize & (MOST - 1)) + (code >> 1) * MOST
     }
 
     /// Notes an access, if that is all there is to do.
-    #[inline(always)]
+    #[inline]
     pub fn note(&mut self, page: u64, code: usize, at: usize) -> bool {
         let slot = Self::slot(page, code);
         if self.slots[slot].tags[code & 1] != page {
@@ -81,7 +81,7 @@ impl Recent {
     }
 
     /// Another access like this one would change nothing (`read`), nor would one that writes (`write`).
-    #[inline(always)]
+    #[inline]
     pub fn remember(&mut self, page: u64, code: usize, place: Place, [read, write]: [bool; 2]) {
         let slot = Self::slot(page, code);
         self.newest = slot;
@@ -98,7 +98,7 @@ impl Recent {
     }
 
     /// Whether it pays to remember.
-    #[inline(always)]
+    #[inline]
     pub fn pays(&self) -> bool {
         self.passing == 0
     }
@@ -115,7 +115,7 @@ impl Recent {
 
     /// Forgets a page that the first TLB for data (0) or for instructions (1) holds no more; if these are not `apart`,
     /// it may have been used as either. The lowest bits of a place are those of its page.
-    #[inline(always)]
+    #[inline]
     pub fn forget(&mut self, place: Place, class: usize, apart: bool) {
         let mut forget = |class: usize| {
             let slot = &mut self.slots[(place as usize & (MOST - 1)) + class * MOST];
@@ -130,7 +130,7 @@ impl Recent {
     }
 
     /// Forgets all pages. What was only noted must be made up for.
-    #[inline(always)]
+    #[inline]
     pub fn forget_all(&mut self) {
         if self.passing == 0 {
             self.slots = [FORGOTTEN; 2 * MOST];
@@ -138,7 +138,7 @@ impl Recent {
     }
 
     /// Whether anything must be made up for before an access at `at`.
-    #[inline(always)]
+    #[inline]
     pub fn settle(&mut self, at: usize) -> bool {
         let pending = std::mem::take(&mut self.pending);
         self.settled = if pending { self.settled } else { at };

@@ -63,7 +63,7 @@ pub(super) struct Shown<'a> {
 }
 
 impl<'a> Shown<'a> {
-    #[inline(always)]
+    #[inline]
     pub fn put(&mut self, at: usize, outcome: Outcome, latency_ns: f64) {
         if let Some(it) = self.latencies.get_mut(at) {
             *it = latency_ns;
@@ -212,7 +212,7 @@ impl Machine {
     }
 
     /// An access by address.
-    #[inline(always)]
+    #[inline]
     pub(super) fn access_address(
         &mut self,
         (space, address): (SpaceId, u64),

@@ -88,7 +88,7 @@ impl Array {
     }
 
     /// The entry of `number`, which is held in `way`, is used.
-    #[inline(always)]
+    #[inline]
     pub(super) fn used(&mut self, number: u64, way: u16) {
         let (set, _) = self.ways.set(number);
         self.ways.used(set, usize::from(way) - 1);
@@ -142,7 +142,7 @@ impl<'a> Held<'a> {
     }
 
     /// Whether an entry is held; if so it is used.
-    #[inline(always)]
+    #[inline]
     pub fn hit(&mut self, entry: &Entry, number: u64) -> bool {
         let way = entry.ways[self.slot];
         if way == 0 {
@@ -199,7 +199,7 @@ impl Tlb {
     }
 
     /// Whether any entry is held that other address spaces may find, too.
-    #[inline(always)]
+    #[inline]
     pub fn holds_globals(&self) -> bool {
         !self.globals.is_empty()
     }
@@ -210,7 +210,7 @@ impl Tlb {
     }
 
     /// The entry that is known for a page; `own` is that of the address space.
-    #[inline(always)]
+    #[inline]
     pub fn get(&mut self, tables: &Tables, own: Option<Leaf>, page: u64) -> Option<Leaf> {
         if let Some(leaf) = own {
             let way = tables.get(leaf.place).ways[self.slot];

@@ -64,7 +64,7 @@ impl WalkCache {
     }
 
     /// How many of the entries above one of the last table a walk reads, all of which there are; takes them down.
-    #[inline(always)]
+    #[inline]
     pub fn climb(&mut self, near: &mut Near<'_>, leaf: Place, page: u64) -> u32 {
         let mut place = leaf;
         for (read, level) in (0..self.levels.len()).rev().enumerate() {

@@ -103,7 +103,7 @@ impl Ways {
     }
 
     /// The set that a number belongs to, and the place of its first way among those of all sets.
-    #[inline(always)]
+    #[inline]
     pub fn set(&self, number: u64) -> (usize, usize) {
         let set = (number & self.mask) as usize;
         (set, set * self.ways)
@@ -115,7 +115,7 @@ impl Ways {
     }
 
     /// A way was found.
-    #[inline(always)]
+    #[inline]
     pub fn used(&mut self, set: usize, way: usize) {
         if self.renewed {
             let state = &mut self.states[set];
@@ -147,7 +147,7 @@ impl Ways {
 
     /// The way where there is room, or room is made, which is filled now; a vacant one, which `vacant` finds among so
     /// many, comes first.
-    #[inline(always)]
+    #[inline]
     pub fn fill(&mut self, set: usize, vacant: impl FnOnce(usize) -> Option<usize>) -> usize {
         if self.ordered {
             // Vacant ways are the first to go.

@@ -39,7 +39,7 @@ impl<const WORDS: usize> Parts<WORDS> {
     const PER_WORD: usize = PARTS / WORDS;
     const BITS: usize = 64 / Self::PER_WORD;
 
-    #[inline(always)]
+    #[inline]
     fn get(&self, part: usize) -> u32 {
         let word = self.0[part / Self::PER_WORD] >> (part % Self::PER_WORD * Self::BITS);
         (word & ((1 << Self::BITS) - 1)) as u32

@@ -25,7 +25,7 @@ pub trait Places: Clone {
     fn step(&self, page: Self::Page, place: u32) -> u32;
 
     /// Where the searches for pages may go on, for all together: their ways to memory overlap.
-    #[inline(always)]
+    #[inline]
     fn starts(&self, pages: impl Iterator<Item = Self::Page> + Clone, starts: &mut [u32]) {
         for (start, page) in starts.iter_mut().zip(pages.clone()) {
             *start = self.start(page);

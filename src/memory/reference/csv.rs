@@ -111,7 +111,7 @@ impl Fields {
     }
 
     /// A field of the row that was split last.
-    #[inline(always)]
+    #[inline]
     pub fn get<'a>(&'a self, row: &'a [u8], number: usize) -> Option<&'a [u8]> {
         let (start, end) = *self.ends.get(number)?;
         let text = if start < row.len() || end <= row.len() {

@@ -6,7 +6,7 @@ const fn all(byte: u8) -> u64 {
 }
 
 /// At which byte of `word` the first `byte` stands, from the lowest on; 8: nowhere.
-#[inline(always)]
+#[inline]
 pub fn find(word: u64, byte: u8) -> u32 {
     let zeros = word ^ all(byte);
     // Borrows only reach bytes above the first zero, so the lowest mark is always right.
@@ -16,7 +16,7 @@ pub fn find(word: u64, byte: u8) -> u32 {
 
 /// The value of the first `count` characters (1 to 8) of `word`, whose first is in the lowest byte; None if one
 /// of them is no digit.
-#[inline(always)]
+#[inline]
 pub fn value(word: u64, count: u32) -> Option<u64> {
     let missing = 64 - 8 * count;
     // What is not wanted is shifted out; zeros come before.

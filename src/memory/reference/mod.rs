@@ -53,7 +53,7 @@ impl References {
     }
 
     /// One more.
-    #[inline(always)]
+    #[inline]
     pub fn push(&mut self, address: u64, kind: u8, size: u32) {
         self.addresses.push(address);
         self.kinds.push(kind);

@@ -24,13 +24,13 @@ impl Pieces {
     }
 
     /// Whether all of `size` bytes from `address` on lie on one page. Size 0 touches the page of its address.
-    #[inline(always)]
+    #[inline]
     fn fits(self, address: u64, size: u32) -> bool {
         (address & self.mask).saturating_add(u64::from(size)) <= self.mask.saturating_add(1)
     }
 
     /// Appends a reference, cut; false if it runs past the last address.
-    #[inline(always)]
+    #[inline]
     pub fn push(self, out: &mut References, address: u64, kind: u8, size: u32) -> bool {
         if self.fits(address, size) && address.checked_add(u64::from(size)).is_some() {
             out.push(address, kind, size);
@@ -59,7 +59,7 @@ impl Pieces {
     }
 
     /// How many pieces a reference has, without cutting it.
-    #[inline(always)]
+    #[inline]
     pub fn count(self, address: u64, size: u32) -> u64 {
         if self.fits(address, size) {
             return 1;
