@@ -131,9 +131,8 @@ impl<A: Clone + Default> Answered<A> {
         Once::Answer(served.answer.clone())
     }
 
-    /// Where [everything](Memory::All) is remembered: takes a command for the last one of its lane, and returns where its answer
-    /// belongs. `None`, and nothing has changed: it is no new command of a known lane, which is a case for [`once`](Self::once).
-    #[inline]
+    /// Records a new command of a known lane under [`Memory::All`], and returns the slot for its answer. Returns `None` and
+    /// changes nothing for any other command. [`once`](Self::once) handles all cases.
     pub fn next(&mut self, session: &Session) -> Option<&mut A> {
         let at = self.find(session).ok()?;
         let served = self.sessions.get_mut(at).filter(|it| it.seq < session.seq)?;
@@ -182,17 +181,7 @@ impl<A> Answered<A> {
         self.sessions.clear();
     }
 
-    #[inline]
     fn find(&self, session: &Session) -> Result<usize, usize> {
-        // Mostly there are clients one after the other with one lane each, or one client with many.
-        let first = self.sessions.first().map_or(0, |it| it.client.0);
-        let guess = session.client.0.wrapping_sub(first).wrapping_add(session.lane) as usize;
-        let is_it = |it: &Served<A>| (it.client, it.lane) == (session.client, session.lane);
-        if self.sessions.get(guess).is_some_and(is_it) { Ok(guess) } else { self.search(session) }
-    }
-
-    #[inline(never)]
-    fn search(&self, session: &Session) -> Result<usize, usize> {
         let rank = |client: NodeId, lane: u32| u64::from(client.0) << 32 | u64::from(lane);
         self.sessions.binary_search_by_key(&rank(session.client, session.lane), |it| rank(it.client, it.lane))
     }

@@ -8,7 +8,7 @@ use distlab_sim::NodeId;
 /// Who gives names to writes: a node, as long as it remembers which it has given. After that it goes on as another.
 ///
 /// Clients come first in every order: of them there are few where a version's own line goes on, and those are looked for.
-#[derive(Clone, Copy, Debug, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Actor {
     /// Which node.
     pub node: NodeId,
@@ -30,7 +30,7 @@ impl Actor {
     }
 
     /// Node and disk as one word.
-    #[inline(always)]
+    #[inline]
     fn life(self) -> u64 {
         u64::from(self.node.0) | u64::from(self.disk) << 32
     }
@@ -42,13 +42,6 @@ impl Actor {
     }
 }
 
-/// At one stroke, as dots are: both are compared all the time.
-impl PartialEq for Actor {
-    #[inline(always)]
-    fn eq(&self, other: &Self) -> bool {
-        (self.life() == other.life()) & (self.turn == other.turn)
-    }
-}
 impl Hash for Actor {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.life(), self.turn).hash(state);
@@ -67,7 +60,7 @@ impl PartialOrd for Actor {
 }
 
 /// The name of a write to a key.
-#[derive(Clone, Copy, Debug, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Dot {
     /// Who took it.
     pub actor: Actor,
@@ -77,15 +70,9 @@ pub struct Dot {
 
 impl Dot {
     /// Whether the same actor has given it later than another one.
-    #[inline(always)]
+    #[inline]
     pub(super) fn is_after(self, other: Self) -> bool {
         self.actor == other.actor && self.count > other.count
-    }
-
-    /// All of it in two words.
-    #[inline(always)]
-    fn words(self) -> [u64; 2] {
-        [self.actor.life(), u64::from(self.actor.turn) | u64::from(self.count) << 32]
     }
 
     /// One number that orders dots as they are ordered.
@@ -101,16 +88,11 @@ impl Dot {
     }
 }
 
-impl PartialEq for Dot {
-    #[inline(always)]
-    fn eq(&self, other: &Self) -> bool {
-        let ([a, b], [c, d]) = (self.words(), other.words());
-        (a ^ c) | (b ^ d) == 0
-    }
-}
+/// Hashes two words rather than four. Fingerprints depend on this layout.
 impl Hash for Dot {
-    #[inline(always)]
+    #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.words().into_iter().for_each(|it| state.write_u64(it));
+        state.write_u64(self.actor.life());
+        state.write_u64(u64::from(self.actor.turn) | u64::from(self.count) << 32);
     }
 }

@@ -43,7 +43,6 @@ pub use clock::{Clock, Entry};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, Value};
 pub use dots::{Actor, Dot};
-use prefetch_index::prefetch_index;
 pub use seen::{Run, Seen};
 pub use siblings::{Change, Siblings, distinct};
 use smallvec::SmallVec;
@@ -92,16 +91,6 @@ impl Version {
         self.dot != other.dot && !self.is_again(other) && self.replaces(other) && self.may_drop(other)
     }
 
-    /// Whether it is the next write of a client that is [alone](Self::alone), taken by the same actor: then it
-    /// [succeeds](Self::succeeds) the other one.
-    #[inline(always)]
-    fn follows(&self, other: &Self) -> bool {
-        let (Stamp::Seen, Some(request), Some(before)) = (&self.stamp, self.request, other.request) else {
-            return false;
-        };
-        self.seen.ends_with(before, other.dot) && request.is_after(before) && self.dot.is_after(other.dot)
-    }
-
     /// Whether its writer had seen another version, under whatever name.
     #[inline]
     pub fn has_seen(&self, other: &Self) -> bool {
@@ -127,15 +116,9 @@ impl Version {
         !matches!(self.stamp, Stamp::Seen) || self.seen.has(other.dot)
     }
 
-    /// Has the processor fetch it: a client's last version of one of many keys has left the cache.
-    #[inline]
-    pub fn prefetch(self: &Arc<Self>) {
-        prefetch_index(std::slice::from_ref(&self.value), 0);
-        prefetch_index(std::slice::from_ref(&self.seen), 0);
-        prefetch_index(std::slice::from_ref(&self.request), 0);
-        prefetch_index(std::slice::from_ref(&self.dot), 0);
-        self.seen.prefetch();
-    }
+    /// Does nothing. Kept so that existing callers compile.
+    #[doc(hidden)]
+    pub fn prefetch(self: &Arc<Self>) {}
 
     /// The name by which all know it, whoever has taken it: its request, if it has one.
     pub fn name(&self) -> Dot {
@@ -159,7 +142,7 @@ impl Version {
     }
 
     /// What one has seen who has read this version alone.
-    #[inline(always)]
+    #[inline]
     pub fn seen_with_it(&self) -> Seen {
         self.seen.with(self.request, self.dot)
     }

@@ -1,4 +1,7 @@
-//! Sets of dots.
+//! Sets of dots, stored as sorted runs.
+//!
+//! Fast path: a [`Line`] buffers the latest writes of a client, so that the runs are not copied for each write. Without it, the
+//! default workload of `dl.Dynamo()` executes 7 % more instructions, and 16 clients that only write 14 % more.
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
@@ -6,7 +9,6 @@ use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Fingerprint, Invalid, NodeId};
-use prefetch_index::prefetch_index;
 use serde::Serializer;
 use triomphe::Arc;
 
@@ -191,11 +193,9 @@ impl Seen {
         self.older.as_deref().unwrap_or_default()
     }
 
-    /// Has the processor fetch what a copy is counted in.
-    #[inline]
-    pub fn prefetch(&self) {
-        prefetch_index(self.older(), 0);
-    }
+    /// Does nothing. Kept so that existing callers compile.
+    #[doc(hidden)]
+    pub fn prefetch(&self) {}
 
     /// The runs, by actor and count.
     pub fn runs(&self) -> Cow<'_, [Run]> {
@@ -222,12 +222,6 @@ impl Seen {
             Some(line) if line.dot == dot => true,
             _ => self.search(dot),
         }
-    }
-
-    /// Whether a write is known to be the last one that was added.
-    #[inline(always)]
-    pub(super) fn ends_with(&self, request: Dot, dot: Dot) -> bool {
-        matches!(&self.line, Some(line) if line.request == request && line.dot == dot)
     }
 
     fn search(&self, dot: Dot) -> bool {
@@ -270,7 +264,7 @@ impl Seen {
     }
 
     /// These and one more write, by both its names.
-    #[inline(always)]
+    #[inline]
     pub fn with(&self, request: Option<Dot>, dot: Dot) -> Self {
         match self.line.as_ref().zip(request).and_then(|(line, request)| line.with(request, dot)) {
             Some(line) => self.going_on(self.older.clone(), line),
@@ -279,13 +273,13 @@ impl Seen {
     }
 
     /// With the last write of a line, which is new, and other runs for what is not in that line.
-    #[inline(always)]
+    #[inline]
     fn going_on(&self, older: Option<Arc<[Run]>>, line: Line) -> Self {
         Self { older, line: Some(line), trie: None, hash: self.hash_with(line.request, line.dot) }
     }
 
     /// The hash of these and one more write, which is new by both its names.
-    #[inline(always)]
+    #[inline]
     fn hash_with(&self, request: Dot, dot: Dot) -> u64 {
         self.hash.wrapping_add(Run::of(request).weight()).wrapping_add(Run::of(dot).weight())
     }
@@ -296,7 +290,6 @@ impl Seen {
         self.hash == others.hash_with(request, dot)
     }
 
-    #[inline(never)]
     fn copy_with(&self, request: Option<Dot>, dot: Dot) -> Self {
         if self.trie.is_some() {
             return self.trie_union(&Self::of_dots(request.into_iter().chain([dot])));

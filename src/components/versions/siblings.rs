@@ -209,7 +209,7 @@ impl Siblings {
     #[inline]
     pub fn add(&mut self, version: Arc<Version>) {
         if let Held::One(own) = &mut self.0
-            && (version.follows(own) || version.replaces(own))
+            && version.replaces(own)
         {
             *own = version;
         } else if let Some(mut change) = self.change(&version).filter(|_| self.versions().len() > 1) {
@@ -221,13 +221,11 @@ impl Siblings {
 
     /// Puts a new version in the place of another one, if that is all that changes: which is most of what happens to siblings.
     /// Returns that one.
-    #[inline(always)]
+    #[inline]
     pub fn succeed(&mut self, new: &Arc<Version>) -> Option<Arc<Version>> {
         match &mut self.0 {
             Held::None => None,
-            Held::One(old) => {
-                (new.follows(old) || new.succeeds(old)).then(|| std::mem::replace(old, new.clone()))
-            }
+            Held::One(old) => new.succeeds(old).then(|| std::mem::replace(old, new.clone())),
             Held::Any(list) => own(list).succeed(new),
         }
     }

@@ -87,7 +87,6 @@ type Put = (Option<Value>, Option<Arc<Context>>);
 
 impl Known {
     /// The next write of the key.
-    #[inline(always)]
     fn write(&mut self, (value, given): Put) -> What {
         self.asked += 1;
         let number = self.asked;
@@ -102,7 +101,6 @@ impl Known {
 }
 
 /// Looks at what is known of a key, or changes that.
-#[inline(always)]
 fn about<T>(all: &mut Shelves<Known>, place: &Place, look: impl FnOnce(&mut Known) -> T) -> T {
     let known = match all.get_mut(place) {
         Some(known) => known,
@@ -176,7 +174,6 @@ impl Client {
     }
 
     /// Asks for the next thing on a lane: to write a key, or else to read it.
-    #[inline(always)]
     fn start(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -192,19 +189,8 @@ impl Client {
         let (quorum, made) = (manner.quorum.unwrap_or(self.config.quorum), self.wake().made);
         // There always is somebody.
         let Some(node) = self.whom(cx, &place, &[], manner.node) else { return };
-        let patience = self.patience();
-        let what = match put {
-            None => {
-                cx.arm(Timer::Retry(lane), patience);
-                What::Get
-            }
-            Some(put) => about(&mut self.known, &place, |known| {
-                // The timer is set while that comes from memory.
-                known.siblings.versions().first().inspect(|it| it.prefetch());
-                cx.arm(Timer::Retry(lane), patience);
-                known.write(put)
-            }),
-        };
+        cx.arm(Timer::Retry(lane), self.patience());
+        let what = put.map_or(What::Get, |put| about(&mut self.known, &place, |known| known.write(put)));
         let ask = Arc::new(Ask { session, place, what, quorum, skip: Vec::new(), made });
         cx.send(node, Msg::Ask(ask.clone()));
         self.lanes[lane as usize].asking = Some(Asking { op, ask, manner, node, then });
@@ -214,8 +200,7 @@ impl Client {
         Span::exactly(self.config.timeout.saturating_mul(PATIENCE))
     }
 
-    /// Whom to ask: nobody twice, and those who cannot be reached last.
-    #[inline(always)]
+    /// Chooses the node to ask: `wanted` if given, none in `skip`, and unreachable nodes last.
     fn whom(
         &self,
         cx: &mut Cx<'_, Node>,
@@ -224,20 +209,9 @@ impl Client {
         wanted: Option<NodeId>,
     ) -> Option<NodeId> {
         let view = self.view.as_ref()?;
-        let is_calm = skip.is_empty() && self.down.0.is_empty() && view.lost.is_empty();
-        match wanted {
-            Some(wanted) if !skip.contains(&wanted) => Some(wanted),
-            _ if is_calm && self.config.coordinator == Coordinator::First => {
-                let ring = view.reads();
-                ring.owners(ring.part(place.hash)).first().copied()
-            }
-            _ => self.choose(cx, view, place, skip),
+        if wanted.is_some_and(|it| !skip.contains(&it)) {
+            return wanted;
         }
-    }
-
-    /// Whom to ask where that is not simply the first owner.
-    #[inline(never)]
-    fn choose(&self, cx: &mut Cx<'_, Node>, view: &View, place: &Place, skip: &[NodeId]) -> Option<NodeId> {
         let new = |node: &NodeId| !skip.contains(node);
         let up = |node: &NodeId| new(node) && !self.down.has(*node) && !view.lost.contains(node);
         let ring = view.reads();
@@ -319,7 +293,6 @@ impl Client {
     }
 
     /// It has read a key: that is the answer, or what it was to write with.
-    #[inline(never)]
     fn on_got(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -347,7 +320,6 @@ impl Client {
         self.finish(cx, lane, op, Reply::Got { values, context, node: from });
     }
 
-    #[inline(always)]
     fn finish(&mut self, cx: &mut Cx<'_, Node>, lane: u32, op: OpId, reply: Reply) {
         cx.disarm(Timer::Retry(lane));
         cx.reply(op, reply);
@@ -356,7 +328,6 @@ impl Client {
 }
 
 /// What one writes with who has read versions: where there is nothing, nothing is replaced, and that is known.
-#[inline(never)]
 fn context(siblings: &Siblings) -> Context {
     if siblings.is_empty() {
         return Context { values: smallvec![Value::Null], ..Context::default() };

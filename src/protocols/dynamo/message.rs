@@ -135,7 +135,7 @@ impl What {
     }
 
     /// The writes in that context.
-    #[inline(always)]
+    #[inline]
     pub fn seen(&self) -> Seen {
         match self {
             Self::Get => Seen::default(),
@@ -157,7 +157,7 @@ impl What {
     }
 
     /// The values in that context.
-    #[inline(always)]
+    #[inline]
     pub fn replaced(&self) -> SmallVec<[Value; 1]> {
         match self {
             Self::Get => SmallVec::new(),

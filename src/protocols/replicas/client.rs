@@ -105,7 +105,6 @@ impl Client {
         }
     }
 
-    #[inline(never)]
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
             Msg::Answer { lane, epoch, seq, answer } => self.on_answer(cx, from, lane, epoch, seq, answer),
@@ -200,7 +199,6 @@ impl Client {
     }
 
     /// Others serve now, or join.
-    #[cold]
     fn on_config(&mut self, cx: &mut Cx<'_, Node>, told: &Told) {
         if told.config.epoch <= self.epoch {
             return;

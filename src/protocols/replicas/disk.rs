@@ -172,9 +172,10 @@ impl Log {
     }
 }
 
-impl Disk {
-    #[inline(never)]
-    fn apply_any(&mut self, write: Write) -> Write {
+impl Storage for Disk {
+    type Write = Write;
+
+    fn apply(&mut self, write: Write) -> Write {
         if let Write::Service(write) = write {
             return Write::Service(self.service().apply(write));
         }
@@ -199,18 +200,6 @@ impl Disk {
             }
             Write::Log(new) => Write::Log(std::mem::replace(log, new)),
             Write::Service(write) => Write::Service(write), // seen to above
-        }
-    }
-}
-
-impl Storage for Disk {
-    type Write = Write;
-
-    #[inline(always)]
-    fn apply(&mut self, write: Write) -> Write {
-        match (self, write) {
-            (Self::Own(kept), Write::Append(entry)) => kept.log.append(entry), // the way of a request
-            (disk, write) => disk.apply_any(write),
         }
     }
 

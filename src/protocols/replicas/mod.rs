@@ -81,7 +81,6 @@ const DETECTOR: Part<Node, detector::Node> = Part {
     write: |()| Write::Extend(Vec::new()),
 };
 
-#[cold]
 fn tell_service(service: &mut Service, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
     match msg {
         Msg::Service(msg) => cx.lift(&SERVICE, |cx| service.on_message(cx, from, msg)),
@@ -110,7 +109,6 @@ impl Protocol for Node {
             Self::Service(service) => cx.lift(&SERVICE, |cx| service.on_start(cx)),
         }
     }
-    #[inline(always)]
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match self {
             Self::Server(server) => server.on_message(cx, from, msg),

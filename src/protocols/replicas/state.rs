@@ -50,22 +50,8 @@ impl Replica {
         Self { machine: Machine::new(kind), answered: Answered::default(), count: 0 }
     }
 
-    /// Carries out a request, or remembers that it was carried out already; returns what `read` makes of the answer.
-    #[inline]
+    /// Executes a request unless it is a duplicate, and returns the result of `read` on its answer.
     pub fn apply<R>(&mut self, command: &Command, memory: Memory, read: impl FnOnce(&Answer) -> R) -> R {
-        // Nearly all are the next operation of a known client.
-        if let (Effect::Op(op), Memory::All) = (&command.effect, memory)
-            && let Some(answer) = self.answered.next(&command.session)
-        {
-            self.count += 1;
-            self.machine.apply_into(op, answer);
-            return read(answer);
-        }
-        read(&self.apply_any(command, memory))
-    }
-
-    #[inline(never)]
-    fn apply_any(&mut self, command: &Command, memory: Memory) -> Answer {
         let Self { machine, answered, count } = self;
         let once = answered.once(0, &command.session, memory, || {
             *count += 1;
@@ -77,7 +63,7 @@ impl Replica {
                 }
             }
         });
-        told(once)
+        read(&told(once))
     }
 
     /// The answer to a request that was carried out already.

@@ -1,5 +1,8 @@
-//! A write while all is well: there is one ring, and all owners can be reached. Whoever is not waited for has it, so there is
-//! little to keep in mind. As soon as an owner is silent, or has no room, it goes on as any other [write](super::writes).
+//! The fast path for writes, taken while there is one ring and all owners are reachable.
+//!
+//! Every owner that is no longer awaited has the write, so little state is needed. If an owner times out or has no room, the
+//! request continues as a general [write](super::writes). Without this path, the default workload of `dl.Dynamo()` executes
+//! 7 % more instructions, and 16 clients that only write 15 % more.
 use distlab_sim::Hashed;
 
 use super::writes::{Homes, Writing};
@@ -24,7 +27,6 @@ fn needed(ask: &Ask) -> usize {
 
 impl Request {
     /// Makes a write that was [`Copying`] one of which all is noted.
-    #[cold]
     pub(super) fn note_all(&mut self) {
         let Work::Copy(Copying { packet, home, answer }) = &mut self.work else { return };
         let copies = Nodes::from_slice(home.owners());
@@ -78,7 +80,7 @@ impl Server {
             request.note_all();
             return self.count_in(cx, from, number, took);
         };
-        remove(waits, from);
+        waits.retain(|it| *it != from);
         let is_enough = waits.len() + needed(ask) <= copying.home.n as usize;
         if let Some(answer) = copying.answer.take_if(|_| is_enough) {
             self.told = told(ask, &copying.packet);
@@ -89,17 +91,6 @@ impl Server {
             self.one_less(cx);
         }
     }
-}
-
-/// Takes a node out, and asks nothing on the way: who answers first cannot be foreseen.
-#[inline]
-fn remove(nodes: &mut Nodes, node: NodeId) {
-    let (all, mut kept) = (&mut nodes[..], 0);
-    for at in 0..all.len() {
-        all[kept] = all[at];
-        kept += usize::from(all[at] != node);
-    }
-    nodes.truncate(kept);
 }
 
 /// What the invariants are told of a write that is answered.

@@ -135,22 +135,13 @@ impl Server {
             && (late.is_empty() || self.keep_hint_within(cx, packet, &late, usize::MAX))
     }
 
-    /// Takes a copy of its own; of what others own, one for them. Whether there is room.
-    #[inline]
+    /// Stores a copy if this node owns the key, and otherwise a hint for the owners. Returns `false` if there is no room.
     pub(super) fn take_copy(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
-        if self.view().ring.is_owner(cx.id, &packet.place) {
-            self.store(cx, packet);
-            return true;
-        }
-        self.take_foreign(cx, packet)
-    }
-
-    #[inline(never)]
-    fn take_foreign(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
         let (own, view) = (cx.id, self.view());
-        let will_own = view.next.as_ref().is_some_and(|it| it.ring.is_owner(own, &packet.place));
-        // Who has not heard yet that it is to be a member owns what others say.
-        if will_own || !view.ring.has(own) && !self.has_left(own) {
+        let owns = |ring: &Ring| ring.is_owner(own, &packet.place);
+        let will_own = view.next.as_ref().is_some_and(|it| owns(&it.ring));
+        // A node that has not yet learned of its own membership trusts the sender.
+        if owns(&view.ring) || will_own || !view.ring.has(own) && !self.has_left(own) {
             self.store(cx, packet);
             return true;
         }

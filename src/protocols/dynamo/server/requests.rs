@@ -172,10 +172,8 @@ impl Server {
     /// Takes a request, but no write twice.
     fn take(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
         if ask.what.writes() {
-            let mut is_new = self.taken.next(&ask.session).is_some();
-            if !is_new {
-                self.taken.once(0, &ask.session, Memory::All, || is_new = true);
-            }
+            let mut is_new = false;
+            self.taken.once(0, &ask.session, Memory::All, || is_new = true);
             if !is_new {
                 return;
             }
@@ -187,7 +185,6 @@ impl Server {
     }
 
     /// Coordinates a request, or hands it on to one who should.
-    #[inline(never)]
     fn dispatch(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
         let own = cx.id;
         let n = ask.quorum.n;
@@ -274,7 +271,6 @@ impl Server {
     // -- waiting ----------------------------------------------------------------------------------------
 
     /// Keeps a request until everybody has answered, or has not for too long.
-    #[inline(always)]
     pub(super) fn keep(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Request) {
         self.requests.add(number, request);
         if self.waits.is_none() {

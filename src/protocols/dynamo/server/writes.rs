@@ -90,7 +90,6 @@ impl Server {
     }
 
     /// What is to be stored of a write, and what its client is told then.
-    #[inline(always)]
     pub(super) fn name(&self, cx: &Cx<'_, Node>, ask: &Ask) -> (Arc<Hashed<Packet>>, Answer) {
         let disk = cx.disk();
         let held = [disk.record(&ask.place), disk.hints.get(&ask.place).map(|it| &it.record)];
@@ -112,7 +111,6 @@ impl Server {
 
     /// What there is already of a write that comes again, or late, with its name. It must not get another name here: of one
     /// node's writes an earlier one has never seen a later one.
-    #[cold]
     fn known(&self, held: [Option<&Record>; 2], request: Dot, ask: &Ask) -> (Dot, Stamp, Siblings) {
         let held = together(held);
         if let Some(it) = held.versions().iter().find(|it| it.request == Some(request)) {
@@ -127,7 +125,6 @@ impl Server {
     }
 
     /// Names a write, and says what it replaces.
-    #[inline(always)]
     fn version(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask) -> Arc<Version> {
         let (disk, [copy, hint], seen) = (cx.disk(), held, ask.what.seen());
         let actor = disk.actor(cx.id, copy.or(hint).map_or(disk.turn, |it| it.turn));
@@ -136,17 +133,11 @@ impl Server {
         if self.config.versions != Rule::Dotted || self.breaks(Mutant::OneClock) {
             return Arc::new(self.stamped(cx, held, ask, dot));
         }
-        Arc::new(Version {
-            dot,
-            value: ask.what.value().cloned(),
-            seen,
-            stamp: Stamp::Seen,
-            request: ask.request(),
-        })
+        let value = ask.what.value().cloned();
+        Arc::new(Version { dot, value, seen, stamp: Stamp::Seen, request: ask.request() })
     }
 
     /// A write of which more is said than what its writer had seen.
-    #[inline(never)]
     fn stamped(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask, dot: Dot) -> Version {
         let rule = self.config.versions;
         let now = if rule == Rule::Timestamp { cx.now() } else { 0 };
@@ -256,7 +247,6 @@ impl Server {
     }
 
     /// Counts a node that has a write, or had no room for it.
-    #[inline(never)]
     pub(super) fn count_in(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, took: bool) {
         let request = self.requests.get_mut(&number);
         let Some(Request { work: Work::Write(writing), waits, .. }) = request else { return };

@@ -118,30 +118,16 @@ impl Server {
         self.applied = kept.log.last();
     }
 
-    #[inline(never)]
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
-        // The way of a write, apart from all else.
-        match msg {
-            Msg::Forward { epoch, index, command } if self.heeds(cx, epoch) => {
-                self.on_forward(cx, from, index, Entry(command))
-            }
-            Msg::Ack { epoch, length, settled } if self.heeds(cx, epoch) => {
-                self.on_ack(cx, from, length, settled)
-            }
-            Msg::Request { command, retry } => self.on_request(cx, command, retry),
-            msg => self.on_other(cx, from, msg),
-        }
-    }
-
-    #[inline(never)]
-    fn on_other(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         if let Some(epoch) = msg.epoch()
             && !self.heeds(cx, epoch)
         {
             return self.put_off(cx, from, epoch, msg);
         }
         match msg {
-            Msg::Forward { .. } | Msg::Ack { .. } | Msg::Request { .. } => {} // seen to, or put off
+            Msg::Request { command, retry } => self.on_request(cx, command, retry),
+            Msg::Forward { index, command, .. } => self.on_forward(cx, from, index, Entry(command)),
+            Msg::Ack { length, settled, .. } => self.on_ack(cx, from, length, settled),
             Msg::Query { command } => self.on_query(cx, command),
             Msg::Blank { .. } => self.on_blank(cx, from),
             Msg::State { snapshot, .. } => self.on_state(cx, snapshot),

@@ -242,7 +242,6 @@ impl Server {
     }
 
     /// Keeps what is said in an epoch of which it does not know yet who belongs to it; earlier ones are over.
-    #[cold]
     pub(super) fn put_off(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32, msg: Msg) {
         let is_to_come = self.office.as_ref().is_some_and(|it| epoch > it.epoch());
         if !is_to_come || epoch < cx.disk().own().promise {
@@ -259,27 +258,17 @@ impl Server {
         if self.config.replicate == Replicate::State { WINDOW_OF_STATES } else { WINDOW }
     }
 
-    /// Sends everybody below what they were not sent yet.
-    #[inline(always)]
+    /// Sends each downstream server the entries that it has not been sent yet.
     pub(super) fn hand_on(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(office) = self.office.as_ref().filter(|it| !it.below.is_empty()) else { return };
         let last = cx.disk().own().log.last();
-        match &office.below[..] {
-            [next] if next.sent < last => self.hand_on_to(cx, 0),
-            [_] if self.config.scheme != Scheme::Active => {}
-            _ => self.hand_on_to_all(cx, last),
-        }
-        self.mind_others(cx);
-    }
-
-    #[inline(never)]
-    fn hand_on_to_all(&mut self, cx: &mut Cx<'_, Node>, last: u64) {
-        for at in 0..self.office.as_ref().map_or(0, |it| it.below.len()) {
+        for at in 0..office.below.len() {
             let lacks = |office: &Office| office.below[at].sent < last;
             if self.config.scheme == Scheme::Active || self.office.as_ref().is_some_and(lacks) {
                 self.hand_on_to(cx, at);
             }
         }
+        self.mind_others(cx);
     }
 
     fn hand_on_to(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
@@ -316,7 +305,6 @@ impl Server {
     }
 
     /// Sends its copy of the state to one who joins, or has fallen so far behind that the log does not help.
-    #[cold]
     pub(super) fn hand_over_state(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
         if !self.is_levelled() {
             return; // it will be asked again
@@ -346,7 +334,6 @@ impl Server {
         }
     }
 
-    #[cold]
     fn begin_to_mind(&mut self, cx: &mut Cx<'_, Node>) {
         if self.lacks_something() {
             self.resends = true;

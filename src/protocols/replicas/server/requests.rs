@@ -44,7 +44,6 @@ impl Server {
     }
 
     /// Whether a request is in the log and not carried out.
-    #[cold]
     fn is_under_way(&self, own: &Kept, session: &Session) -> bool {
         own.log.after_number(self.applied).any(|it| it.0.session == *session)
     }
@@ -58,7 +57,6 @@ impl Server {
         }
     }
 
-    #[inline(never)]
     fn state_after(&mut self, cx: &Cx<'_, Node>, command: &Command) -> Option<Arc<Command>> {
         let (memory, own) = (self.memory(), cx.disk().own());
         let ahead = self.ahead.get_or_insert_with(|| {
@@ -108,7 +106,6 @@ impl Server {
     }
 
     /// What came early may follow now.
-    #[inline(never)]
     pub(super) fn take_early(&mut self, cx: &mut Cx<'_, Node>) {
         let mut next = cx.disk().own().log.last() + 1;
         while let Some((index, entry)) = self.early.pop_first_if(|it| *it <= next) {
@@ -128,7 +125,6 @@ impl Server {
 
     /// A client lacks its answer, so perhaps it has missed something. It says so once in a while only: whenever it does, it is
     /// sent all that it lacks, and if it is slow, that is more and more.
-    #[cold]
     fn ask_for_the_rest(&mut self, cx: &mut Cx<'_, Node>) {
         if !std::mem::replace(&mut self.resends, true) {
             self.acknowledge(cx);
@@ -170,7 +166,6 @@ impl Server {
     }
 
     /// Sees how much is settled by now, and carries that out. Whether it was more than before.
-    #[inline(always)]
     pub(super) fn advance(&mut self, cx: &mut Cx<'_, Node>) -> bool {
         let last = cx.disk().own().log.last();
         let (scheme, early) = (self.config.scheme, self.is_early());
@@ -208,7 +203,6 @@ impl Server {
     }
 
     /// A request that was carried out comes again. Its answer is certain only if nobody can take over who has not seen it.
-    #[cold]
     fn answer_again(&mut self, cx: &mut Cx<'_, Node>, session: Session, answer: Answer) {
         let Some(office) = &self.office else { return };
         let epoch = office.epoch();
@@ -221,7 +215,6 @@ impl Server {
     }
 
     /// A long log becomes a state, but for its end: whoever is below may lack that much.
-    #[cold]
     fn compact(&self, cx: &mut Cx<'_, Node>) {
         let (window, log) = (self.window(), &cx.disk().own().log);
         let snapshot = Snapshot { index: self.applied, replica: self.replica.clone() };
