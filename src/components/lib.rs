@@ -7,6 +7,7 @@ pub mod clocks;
 pub mod commitment;
 pub mod configuration;
 pub mod content;
+pub mod foreign;
 pub mod graph;
 pub mod json;
 pub mod locks;

@@ -274,8 +274,9 @@ const fn same(one: &str, other: &str) -> bool {
 
 const _: () = assert!(size_of::<AnyMsg>() <= 64, "messages are moved by value: share the rare large body");
 
+pub use distlab_components::foreign;
+
 pub mod detector;
-pub mod foreign;
 pub mod gossip;
 pub mod replicas;
 pub mod snapshot;

@@ -19,10 +19,11 @@ const LAYERS: [&[&str]; 9] = [
     &["union-tests"],
 ];
 
-const RULES: [Rule; 8] = [
+const RULES: [Rule; 9] = [
     floors,
     python_only_in_py,
     ordered_collections,
+    no_globals_in_protocols,
     long_functions,
     long_files,
     says_what_it_is_for,
@@ -103,6 +104,24 @@ fn ordered_collections(file: &File) -> Vec<String> {
     } else {
         forbid_words(file, &code(&file.text), &words, "is not deterministic")
     }
+}
+
+/// A protocol keeps all its state in its nodes. It may have constant statics, but none that is mutable or set lazily.
+fn no_globals_in_protocols(file: &File) -> Vec<String> {
+    if !file.path.starts_with("src/protocols/") || !file.is_rust() {
+        return vec![];
+    }
+    let code = code(&file.text);
+    let mut complaints = forbid_words(file, &code, &["thread_local", "lazy_static"], "declares a global");
+    let is_item = |at: usize| is_word(&code, at, "static") && !code[..at].ends_with('\'');
+    for (at, _) in code.match_indices("static").filter(|(at, _)| is_item(*at)) {
+        let declaration = code[at..].split('=').next().unwrap_or_default();
+        let signs = ["static mut ", "Atomic", "Cell", "Lazy", "Lock", "Mutex", "Once"];
+        if signs.iter().any(|it| declaration.contains(it)) {
+            complaints.push(file.complaint(line_of(&code, at), "a static that is mutable or set lazily"));
+        }
+    }
+    complaints
 }
 
 fn long_functions(file: &File) -> Vec<String> {
@@ -481,6 +500,22 @@ fn bans_bite() {
         concat!("url = 'https://py", "pi.org/simple'"),
         "pip install distlab",
     );
+}
+
+#[test]
+fn globals_in_protocols_are_rejected() {
+    let good =
+        "static EMPTY: [u8; 0] = [];\nstruct A { name: &'static str, cache: OnceLock<u8> } // static mut A";
+    for bad in [
+        "thread_local! { static A: u8 = 0 }",
+        "static mut A: u8 = 0;",
+        "pub static A: OnceLock<u8> = OnceLock::new();",
+        "fn f() {\n    static A:\n        [AtomicU8; 2] = zeros();\n}",
+        "static A: Mutex<u8> = Mutex::new(0);",
+    ] {
+        check(no_globals_in_protocols, "src/protocols/echo/mod.rs", bad, good);
+        assert!(no_globals_in_protocols(&File::new("src/py/cluster/lib.rs", bad)).is_empty());
+    }
 }
 
 #[test]

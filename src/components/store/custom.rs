@@ -1,4 +1,7 @@
-//! State machines that somebody outside of the crate has written.
+//! State machines that are defined outside of this crate, for example in Python.
+//!
+//! A saved machine is its kind and its state, and `Deserialize` takes no context. The constructor is therefore a process-wide
+//! [`Origin`], which the bindings set once at import. It holds no state of any run.
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -37,7 +40,7 @@ pub struct Origin {
 
 static ORIGIN: OnceLock<Origin> = OnceLock::new();
 
-/// Says where such machines come from, once for the process. Whether nobody had said so before.
+/// Registers the constructor of machines for this process. Returns `false`, and changes nothing, if one is registered.
 pub fn come_from(origin: Origin) -> bool {
     ORIGIN.set(origin).is_ok()
 }

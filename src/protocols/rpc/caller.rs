@@ -327,7 +327,7 @@ impl Node {
             let (number, life, to) = (open.number, open.life, open.to);
             let kind = Kind::Cancel;
             let head = Head { kind, number, below, first, chain: 0, session, life, left: None };
-            let body = codec::request(self.config.codec, number, &"rpc.Cancel".into(), &Arc::default());
+            let body = codec::request(self.config.codec, number, "rpc.Cancel", &[]);
             self.post(cx, to, head.over(body), first);
         }
         self.end(cx, first, Answer::Unknown(why.into()));

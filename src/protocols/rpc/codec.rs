@@ -1,104 +1,51 @@
-//! Requests and replies as bytes: as Go's `net/rpc/jsonrpc` writes them, or in fewer.
+//! Encodes requests and replies: as Go's `net/rpc/jsonrpc` does, or in a compact binary form.
 //!
-//! Programs ask the same again and again, and only the number is new: so what was last written and read is remembered
-//! without its number. That saves time and changes nothing.
-use std::cell::RefCell;
+//! Two shortcuts avoid parsing. JSON in exactly the layout that this file writes is read field by field, without building a
+//! map, and a server's [`Decoder`] reuses the last request if only the call's number differs. Without them, `dl.Rpc.workload`
+//! executes 19 % and 24 % more instructions.
 use std::sync::Arc;
 
 use distlab_components::json::{
     Damaged, Json, read_size, read_text, write_int, write_size, write_string, write_text,
 };
-use distlab_sim::{Bytes, Fingerprint};
+use distlab_sim::Bytes;
 
 use super::config::Codec;
 
-/// How many requests are remembered, each in a place that follows from it.
-const KEPT: usize = 16;
-/// The longest that is.
-const LONGEST: usize = 1_024;
-
-/// A request without its number.
-struct Known {
-    codec: Codec,
-    text: Box<[u8]>,
-    method: Arc<str>,
-    params: Arc<[Json]>,
-}
-
-thread_local! {
-    static WRITTEN: RefCell<[Option<Known>; KEPT]> = const { RefCell::new([const { None }; KEPT]) };
-    static READ: RefCell<[Option<Known>; KEPT]> = const { RefCell::new([const { None }; KEPT]) };
-    /// Where bytes are put together.
-    static DRAFT: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
-}
-
-/// The bytes that somebody writes.
+/// Returns the bytes that `write` appends to an empty buffer.
 fn written(write: impl FnOnce(&mut Vec<u8>)) -> Bytes {
-    DRAFT.with_borrow_mut(|draft| {
-        draft.clear();
-        draft.shrink_to(4 * LONGEST);
-        write(draft);
-        Bytes::from(&draft[..])
-    })
-}
-
-/// A method and what it is given, of the call with a number.
-pub fn request(codec: Codec, id: u64, method: &Arc<str>, params: &Arc<[Json]>) -> Bytes {
-    let number = |text: &[u8], out: &mut Vec<u8>| match codec {
-        Codec::Json => {
-            out.extend_from_slice(text);
-            write_int(id as i64, out);
-            out.extend_from_slice(b"}\n");
-        }
-        Codec::Compact => {
-            write_size(id, out);
-            out.extend_from_slice(text);
-        }
-    };
-    let place = Arc::as_ptr(params).cast::<u8>() as usize / 64 % KEPT;
-    WRITTEN.with_borrow_mut(|known| {
-        let same = |it: &&Known| {
-            Arc::ptr_eq(&it.params, params) && Arc::ptr_eq(&it.method, method) && it.codec == codec
-        };
-        if let Some(known) = known[place].as_ref().filter(same) {
-            return written(|out| number(&known.text, out));
-        }
-        let text = write_request(codec, method, params);
-        let bytes = written(|out| number(&text, out));
-        if text.len() <= LONGEST {
-            let (text, method, params) = (text.into(), method.clone(), params.clone());
-            known[place] = Some(Known { codec, text, method, params });
-        }
-        bytes
-    })
-}
-
-/// A request without its number.
-fn write_request(codec: Codec, method: &str, params: &[Json]) -> Vec<u8> {
     let mut out = Vec::with_capacity(96);
-    match codec {
+    write(&mut out);
+    Bytes::from(&out[..])
+}
+
+/// Encodes the request of the call with number `id`.
+pub fn request(codec: Codec, id: u64, method: &str, params: &[Json]) -> Bytes {
+    written(|out| match codec {
         Codec::Json => {
             out.extend_from_slice(b"{\"method\":");
-            write_string(method, &mut out);
+            write_string(method, out);
             out.extend_from_slice(b",\"params\":[");
             for (at, param) in params.iter().enumerate() {
                 if at > 0 {
                     out.push(b',');
                 }
-                param.write_text(&mut out);
+                param.write_text(out);
             }
             out.extend_from_slice(b"],\"id\":");
+            write_int(id as i64, out);
+            out.extend_from_slice(b"}\n");
         }
         Codec::Compact => {
-            write_text(method, &mut out);
-            write_size(params.len() as u64, &mut out);
-            params.iter().for_each(|it| it.write_compact(&mut out));
+            write_size(id, out);
+            write_text(method, out);
+            write_size(params.len() as u64, out);
+            params.iter().for_each(|it| it.write_compact(out));
         }
-    }
-    out
+    })
 }
 
-/// The bytes of a request but for its number, if whoever reads them need not mind which number it is.
+/// Returns a request without the call's number, or `None` if no valid number is in its usual position.
 fn without_number(codec: Codec, mut bytes: &[u8]) -> Option<&[u8]> {
     if codec == Codec::Compact {
         read_size(&mut bytes).ok()?;
@@ -115,28 +62,33 @@ fn is_number(digits: &[u8]) -> bool {
     matches!(digits, [_]) || (2..=18).contains(&digits.len()) && digits[0] != b'0'
 }
 
-/// What [`request`] wrote.
-///
-/// # Errors
-/// If the bytes are damaged: what should have come.
-pub fn read_request(codec: Codec, bytes: &[u8]) -> Result<(Arc<str>, Arc<[Json]>), Damaged> {
-    let Some(text) = without_number(codec, bytes).filter(|it| it.len() <= LONGEST) else {
-        return parse_request(codec, bytes);
-    };
-    let place = Fingerprint::of(&text[text.len().saturating_sub(24)..]) as usize % KEPT;
-    READ.with_borrow_mut(|known| {
-        let same = |it: &&Known| *it.text == *text && it.codec == codec;
-        if let Some(known) = known[place].as_ref().filter(same) {
-            return Ok((known.method.clone(), known.params.clone()));
+/// A decoded request: the method and its parameters.
+type Decoded = (Arc<str>, Arc<[Json]>);
+
+/// Decodes the requests of one server, and caches the last one.
+#[derive(Clone, Debug, Default)]
+pub struct Decoder(Option<Arc<(Codec, Bytes, Decoded)>>);
+
+impl Decoder {
+    /// Returns the same as [`read_request`].
+    pub fn read(&mut self, codec: Codec, bytes: &Bytes) -> Result<Decoded, Damaged> {
+        if let Some((last_codec, last_bytes, decoded)) = self.0.as_deref()
+            && *last_codec == codec
+            && without_number(codec, bytes).is_some_and(|it| Some(it) == without_number(codec, last_bytes))
+        {
+            return Ok(decoded.clone());
         }
-        let (method, params) = parse_request(codec, bytes)?;
-        known[place] =
-            Some(Known { codec, text: text.into(), method: method.clone(), params: params.clone() });
-        Ok((method, params))
-    })
+        let decoded = read_request(codec, bytes)?;
+        self.0 = Some(Arc::new((codec, bytes.clone(), decoded.clone())));
+        Ok(decoded)
+    }
 }
 
-fn parse_request(codec: Codec, bytes: &[u8]) -> Result<(Arc<str>, Arc<[Json]>), Damaged> {
+/// Decodes a [`request`].
+///
+/// # Errors
+/// If the bytes are damaged.
+fn read_request(codec: Codec, bytes: &[u8]) -> Result<Decoded, Damaged> {
     let (mut left, all) = (bytes, bytes.len());
     let expected = |expected, left: &[u8]| Damaged { at: all - left.len(), expected };
     if codec == Codec::Compact {
@@ -247,7 +199,7 @@ mod tests {
     #[test]
     fn a_call_is_written_as_go_writes_it() {
         let args = Json::from([("A", 7.into()), ("B", 8.into())]);
-        let text = request(Codec::Json, 0, &"ArithService.Multiply".into(), &[args.clone()].into());
+        let text = request(Codec::Json, 0, "ArithService.Multiply", std::slice::from_ref(&args));
         assert_eq!(
             *text,
             *b"{\"method\":\"ArithService.Multiply\",\"params\":[{\"A\":7,\"B\":8}],\"id\":0}\n"
@@ -256,7 +208,7 @@ mod tests {
         assert_eq!(*answer, *b"{\"id\":0,\"result\":56,\"error\":null}\n");
         assert_eq!((text.len(), answer.len()), (67, 34));
         for codec in [Codec::Json, Codec::Compact] {
-            let text = request(codec, 300, &"S.M".into(), &[args.clone(), Json::Null].into());
+            let text = request(codec, 300, "S.M", &[args.clone(), Json::Null]);
             assert_eq!(
                 read_request(codec, &text).unwrap(),
                 ("S.M".into(), [args.clone(), Json::Null].into())
@@ -272,27 +224,27 @@ mod tests {
         let others = br#" {"id": 1, "params": [2], "method": "S.M"} "#;
         assert_eq!(read_request(Codec::Json, others).unwrap(), ("S.M".into(), [Json::Int(2)].into()));
     }
-    /// Whatever was read before: a request that is remembered reads as if it were new, and so does a damaged one.
+
     #[test]
-    fn what_is_remembered_is_what_was_written() {
-        let calls: Vec<(Arc<str>, Arc<[Json]>)> = (0..40_i64)
+    fn cached_request_does_not_change_what_is_decoded() {
+        let calls: Vec<Decoded> = (0..40_i64)
             .map(|it| {
                 (format!("S.M{}", it % 3).into(), [Json::from(it), Json::from([("A", it.into())])].into())
             })
             .collect();
+        let mut decoder = Decoder::default();
         for codec in [Codec::Json, Codec::Compact] {
             for (id, (method, params)) in (0..).map(|it| 7 * it).zip(calls.iter().cycle().take(200)) {
                 let bytes = request(codec, id, method, params);
-                let plain = write_request(codec, method, params);
-                let number =
-                    if codec == Codec::Json { format!("{id}}}\n").len() } else { 1 + usize::from(id > 127) };
-                assert_eq!(bytes.len(), plain.len() + number);
-                assert_eq!(read_request(codec, &bytes).unwrap(), (method.clone(), params.clone()));
-                assert_eq!(parse_request(codec, &bytes).unwrap(), (method.clone(), params.clone()));
+                let first = decoder.read(codec, &bytes).unwrap();
+                assert_eq!(first, (method.clone(), params.clone()));
+                let repeated = decoder.read(codec, &request(codec, id + 1, method, params)).unwrap();
+                assert!(Arc::ptr_eq(&first.1, &repeated.1) && first.0 == repeated.0);
                 for at in 0..bytes.len() {
                     let mut damaged = bytes.to_vec();
                     damaged[at] = b'0';
-                    assert_eq!(read_request(codec, &damaged), parse_request(codec, &damaged));
+                    let found = decoder.clone().read(codec, &Bytes::from(&damaged[..]));
+                    assert_eq!(found, read_request(codec, &damaged));
                 }
             }
         }

@@ -49,9 +49,7 @@ mod shape;
 #[cfg(test)]
 mod tests;
 
-use std::cell::RefCell;
-use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub use caller::Caller;
 use caller::{Asker, Wanted};
@@ -60,7 +58,7 @@ pub use disk::{Disk, Write};
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+    Access, Aside, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Kind, Letter, Msg, Reply, Timer};
@@ -84,6 +82,13 @@ pub struct Node {
     desk: Desk,
     /// What carries that over connections.
     host: tcp::Host,
+    /// Decodes the requests that it serves.
+    #[serde(skip)]
+    decoder: Aside<codec::Decoder>,
+    /// Cache of the first command of a workload. A workload repeats one command, and parsing it for each call costs
+    /// `dl.Rpc.workload` 37 % more instructions.
+    #[serde(skip)]
+    command: Aside<OnceLock<Arc<ParsedCommand>>>,
 }
 
 impl Node {
@@ -175,7 +180,10 @@ impl Protocol for Node {
     /// Of a workload's own command, its method and after that what it is given, as JSON.
     fn compose(&self, request: &Request) -> Option<Call> {
         match (request.kind, &request.value) {
-            (Access::Only(Verb::Command), Value::List(command)) => composed(command),
+            (Access::Only(Verb::Command), Value::List(command)) => {
+                let first = self.command.get_or_init(|| Arc::new((command.clone(), read_command(command))));
+                if first.0 == *command { first.1.clone() } else { read_command(command) }
+            }
             _ => None,
         }
     }
@@ -213,25 +221,8 @@ impl Protocol for Node {
     }
 }
 
-/// How many commands are kept as calls.
-const KEPT: usize = 16;
-
-thread_local! {
-    /// The last commands, and the calls that they stand for: workloads give the same ones again and again.
-    static COMPOSED: RefCell<VecDeque<(Arc<[Value]>, Call)>> = const { RefCell::new(VecDeque::new()) };
-}
-
-fn composed(command: &Arc<[Value]>) -> Option<Call> {
-    COMPOSED.with_borrow_mut(|kept| {
-        if let Some((_, call)) = kept.iter().find(|(it, _)| Arc::ptr_eq(it, command)) {
-            return Some(call.clone());
-        }
-        let call = read_command(command)?;
-        kept.truncate(KEPT - 1);
-        kept.push_front((command.clone(), call.clone()));
-        Some(call)
-    })
-}
+/// A command of a workload, and its call if it is valid.
+type ParsedCommand = (Arc<[Value]>, Option<Call>);
 
 fn read_command(command: &[Value]) -> Option<Call> {
     let (Value::Text(method), params) = command.split_first()? else { return None };

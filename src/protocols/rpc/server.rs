@@ -144,7 +144,7 @@ impl Node {
         } else if let Some(Reply(reply)) = cx.disk().failed.get(&key) {
             return self.send_back(cx, from, via, reply.clone());
         }
-        let (method, params) = match codec::read_request(self.config.codec, &letter.bytes) {
+        let (method, params) = match self.decoder.read(self.config.codec, &letter.bytes) {
             Ok(read) => read,
             Err(damaged) => {
                 let error = format!("rpc: server cannot decode request: {damaged}");

@@ -1,7 +1,7 @@
 //! Programs written in Python that share a memory: generators that yield what they need, and are sent it.
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use distlab_protocols::foreign::{Behavior, Here, Next, Origin, Shared};
+use distlab_components::foreign::{Behavior, Here, Next, Origin, Shared};
 use distlab_py_convert::errors::class::{ParameterError, ProgramError};
 use distlab_py_convert::fault;
 use distlab_sim::{NodeId, Time, Value};
@@ -276,5 +276,5 @@ fn refuse(kind: &str, limit: u64) {
     fault::keep(None, ParameterError::new_err(("replay_limit", limit, allowed)));
 }
 
-/// Where programs of Python come from, for [`come_from`](distlab_protocols::foreign::come_from).
+/// Where programs of Python come from, for [`come_from`](distlab_components::foreign::come_from).
 pub const ORIGIN: Origin = Origin { make, refuse };

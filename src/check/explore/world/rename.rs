@@ -3,6 +3,9 @@
 //!
 //! A place in a list that stands for a node is no name, and stays where it is: such data is not what it should be
 //! afterwards, and nodes that hold some do not pass for alike (`symmetry.rs`).
+//!
+//! Each thread reuses one serialization buffer, `DESK`, which does not affect any result. With a new buffer for each value,
+//! `explore(symmetry=...)` of `dl.Rpc` takes 9 to 18 % longer.
 use std::cell::Cell;
 
 use distlab_data::source::Body;

@@ -6,12 +6,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use distlab_components::content::Content;
+use distlab_components::foreign::{Behavior, Shared, origin};
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 use serde::ser::Error as _;
 
 use super::{Here, Next};
-use crate::foreign::{Behavior, Shared, origin};
 use crate::shared_memory::diff::Diff;
 use crate::shared_memory::memory::{Frame, Memory};
 

@@ -10,6 +10,7 @@ mod quicksort;
 mod sum;
 mod tsp;
 
+pub use distlab_components::foreign::{Here, Next};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 pub use foreign::{Change as ToldChange, Foreign};
@@ -20,7 +21,6 @@ pub use sum::Sum;
 pub use tsp::Tsp;
 
 use super::memory::Memory;
-pub use crate::foreign::{Here, Next};
 
 /// A program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

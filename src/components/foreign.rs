@@ -1,7 +1,8 @@
-//! Programs that somebody outside of the crate has written, and that share a memory with others.
+//! The interface of shared-memory programs that are defined outside of this crate, for example in Python.
 //!
-//! Such a program may be nothing that can be copied or compared. What it does hangs only on what it has been told, so whoever
-//! runs it writes that down, and tells it again to a new one.
+//! A running program cannot be copied or compared. It is deterministic, so its machine records its inputs and replays them to a
+//! new instance. A fork or a loaded world holds only the program's name, and `Clone` and `Deserialize` take no context. The
+//! constructor is therefore a process-wide [`Origin`], which the bindings set once at import. It holds no state of any run.
 use std::sync::{Arc, OnceLock};
 
 use distlab_data::{Deserialize, Serialize};
@@ -81,12 +82,12 @@ pub struct Origin {
 
 static ORIGIN: OnceLock<Origin> = OnceLock::new();
 
-/// Says where such programs come from, once for the process. Whether nobody had said so before.
+/// Registers the constructor of programs for this process. Returns `false`, and changes nothing, if one is registered.
 pub fn come_from(origin: Origin) -> bool {
     ORIGIN.set(origin).is_ok()
 }
 
-/// Where they come from, if somebody has said so.
+/// Returns the registered constructor.
 pub fn origin() -> Option<&'static Origin> {
     ORIGIN.get()
 }
