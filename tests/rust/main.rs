@@ -10,6 +10,7 @@ mod map_reduce;
 mod mutual_exclusion;
 mod pbft;
 mod raft;
+mod released;
 mod replication;
 mod shared;
 mod shared_memory;
