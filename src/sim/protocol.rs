@@ -336,7 +336,7 @@ pub enum Effect<P: Protocol> {
 impl<Q: Protocol> Effect<Q> {
     /// What the effect of a part is for the protocol around it: its messages, timers, replies and writes wrapped, all else
     /// as it is.
-    #[inline(always)]
+    #[inline]
     pub fn map<P: Protocol>(
         self,
         msg: impl FnOnce(Q::Msg) -> P::Msg,
@@ -507,21 +507,21 @@ impl<'a, P: Protocol> Cx<'a, P> {
         self.disk
     }
     /// Changes what survives a crash. Readable at once, durable when the disk has synced.
-    #[inline(always)]
+    #[inline]
     pub fn write(&mut self, write: <P::Disk as Storage>::Write) {
         let inverse = self.disk.apply(write);
         self.wrote(|| inverse);
     }
     /// A [write](Self::write) that is found out and made in one look at the disk. `change` says how to make the write that takes
     /// it back, which is mostly not needed; or it leaves the disk as it is, and returns `None`. Whether something was written.
-    #[inline(always)]
+    #[inline]
     pub fn write_in_place<I: FnOnce() -> <P::Disk as Storage>::Write>(
         &mut self,
         change: impl FnOnce(&mut P::Disk) -> Option<I>,
     ) -> bool {
         change(self.disk).map(|inverse| self.wrote(inverse)).is_some()
     }
-    #[inline(always)]
+    #[inline]
     fn wrote(&mut self, inverse: impl FnOnce() -> <P::Disk as Storage>::Write) {
         match self.writes {
             Some(count) => count.set(count.get() + 1),

@@ -48,7 +48,7 @@ either! { /** A disk. */ #[derive(Default)] Disk { /** Not formatted. */ #[defau
 either! { /** A write to a disk. */ Write {} AnyWrite, Plain }
 
 /// What one of ours does as what an actor does. No `Part`, as in the union of ours.
-#[inline(always)]
+#[inline]
 fn ours(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
     Some(effect.map(Msg::Ours, Timer::Ours, Reply::Ours, Write::Ours))
 }

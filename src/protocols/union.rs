@@ -1,0 +1,311 @@
+//! Macros that build the union of all protocols from the registry in `lib.rs`.
+
+/// Calls the generic hash function `$hash`, with the caller's hasher (`any_hasher`) or through `dyn Hasher`
+/// (`dyn_hasher`). The first is faster and is used for inputs, which every event hashes. The second is compiled once,
+/// in this crate, and is used for node state, which has far more code.
+macro_rules! hash_with {
+    (any_hasher, $Name:ident, $hash:ident, $value:expr, $state:expr) => {
+        $hash($value, $state)
+    };
+    (dyn_hasher, $Name:ident, $hash:ident, $value:expr, $state:expr) => {{
+        #[inline(never)]
+        fn once(value: &$Name, mut state: &mut dyn Hasher) {
+            $hash(value, &mut state);
+        }
+        once($value, $state)
+    }};
+}
+
+/// Declares one of the union's enums: its own unit variants first, then a variant for each protocol.
+///
+/// `Clone`, `PartialEq` and `Hash` do what the derived versions do, but are never inlined. Each contains the code
+/// of all protocols, and a derived version would be compiled again in every codegen unit that uses it.
+macro_rules! union {
+    (
+        $(#[$meta:meta])* $Name:ident, $hasher:ident, { $($(#[$own:meta])* $Own:ident,)* }
+        $($Variant:ident($inner:ty)),*
+    ) => {
+        $(#[$meta])*
+        #[derive(Debug, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename_all = "snake_case")]
+        #[allow(missing_docs, clippy::large_enum_variant)] // each variant is documented and sized by its protocol
+        pub enum $Name { $($(#[$own])* $Own,)* $($Variant($inner)),* }
+
+        impl Clone for $Name {
+            #[inline(never)]
+            fn clone(&self) -> Self {
+                match self { $(Self::$Own => Self::$Own,)* $(Self::$Variant(it) => Self::$Variant(it.clone()),)* }
+            }
+        }
+
+        impl PartialEq for $Name {
+            #[inline(never)]
+            fn eq(&self, other: &Self) -> bool {
+                match (self, other) {
+                    $((Self::$Own, Self::$Own) => true,)*
+                    $((Self::$Variant(it), Self::$Variant(other)) => it == other,)*
+                    _ => false,
+                }
+            }
+        }
+
+        impl Hash for $Name {
+            fn hash<H: Hasher>(&self, state: &mut H) {
+                #[inline(never)]
+                fn variant<H: Hasher>(value: &$Name, state: &mut H) {
+                    match value { $($Name::$Own => {})* $($Name::$Variant(it) => it.hash(state),)* }
+                }
+                std::mem::discriminant(self).hash(state);
+                hash_with!($hasher, $Name, variant, self, state);
+            }
+        }
+    };
+}
+
+/// Declares the protocol modules and their union. The union is itself a protocol whose handlers dispatch on the
+/// variant, so a mixed world runs on the same engine with one more `match`.
+macro_rules! protocols {
+    ($($(#[doc = $doc:literal])* $module:ident => $Variant:ident),* $(,)?) => {
+        $($(#[doc = $doc])* pub mod $module;)*
+
+        union! { /** A node of any protocol. */ AnyNode, dyn_hasher, {} $($Variant($module::Node)),* }
+        union! { /** A message of any protocol. */ AnyMsg, any_hasher, {} $($Variant(<$module::Node as Protocol>::Msg)),* }
+        union! { /** A timer of any protocol. */ AnyTimer, any_hasher, {} $($Variant(<$module::Node as Protocol>::Timer)),* }
+        union! { /** A request to a node of any protocol. */ AnyCall, any_hasher, {}
+            $($Variant(<$module::Node as Protocol>::Call)),* }
+        union! { /** A response from a node of any protocol. */ AnyReply, dyn_hasher, {
+            /** The request belongs to another protocol than the node. */ Foreign,
+        } $($Variant(<$module::Node as Protocol>::Reply)),* }
+        union! { /** A disk of any protocol. */ #[derive(Default)] AnyDisk, dyn_hasher, {
+            /** Not formatted. */ #[default] Blank,
+        } $($Variant(<$module::Node as Protocol>::Disk)),* }
+        union! { /** A write to a disk of any protocol. */ AnyWrite, dyn_hasher, {}
+            $($Variant(<<$module::Node as Protocol>::Disk as Storage>::Write)),* }
+
+        impl Storage for AnyDisk {
+            type Write = AnyWrite;
+            fn apply(&mut self, write: AnyWrite) -> AnyWrite {
+                match write { $(AnyWrite::$Variant(write) => AnyWrite::$Variant(disk::$module(self).apply(write)),)* }
+            }
+            fn corrupt(&mut self) -> Vec<AnyWrite> {
+                match self {
+                    Self::Blank => Vec::new(),
+                    $(Self::$Variant(disk) => disk.corrupt().into_iter().map(AnyWrite::$Variant).collect(),)*
+                }
+            }
+            fn torn(write: &AnyWrite, below: &mut dyn FnMut(u32) -> u32) -> Option<AnyWrite> {
+                match write { $(AnyWrite::$Variant(write) =>
+                    <$module::Node as Protocol>::Disk::torn(write, below).map(AnyWrite::$Variant),)* }
+            }
+        }
+
+        mod disk {
+            use super::*;
+            $(pub(super) fn $module(disk: &mut AnyDisk) -> &mut <$module::Node as Protocol>::Disk {
+                if matches!(disk, AnyDisk::Blank) {
+                    *disk = AnyDisk::$Variant(Default::default());
+                }
+                match disk {
+                    AnyDisk::$Variant(disk) => disk,
+                    _ => unreachable!("a node's disk is its own"),
+                }
+            })*
+        }
+
+        /// Converts a protocol's effects into those of `AnyNode`. Unlike the pointers of a `Part`, these functions can
+        /// be inlined.
+        mod wrap {
+            use super::*;
+            $(#[inline] pub(super) fn $module(effect: Effect<$module::Node>) -> Option<Effect<AnyNode>> {
+                let write = AnyWrite::$Variant;
+                Some(effect.map(AnyMsg::$Variant, AnyTimer::$Variant, AnyReply::$Variant, write))
+            })*
+        }
+
+        impl Protocol for AnyNode {
+            type Msg = AnyMsg;
+            type Timer = AnyTimer;
+            type Call = AnyCall;
+            type Reply = AnyReply;
+            type Disk = AnyDisk;
+            type Monitor = AnyMonitor;
+
+            fn format(&self) -> AnyDisk {
+                match self { $(Self::$Variant(node) => AnyDisk::$Variant(node.format()),)* }
+            }
+            fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
+                match self { $(Self::$Variant(node) => cx.lift_through(disk::$module, wrap::$module, |cx| node.on_start(cx)),)* }
+            }
+            fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: AnyMsg) {
+                match (self, msg) {
+                    $((Self::$Variant(node), AnyMsg::$Variant(msg)) =>
+                        cx.lift_through(disk::$module, wrap::$module, |cx| node.on_message(cx, from, msg)),)*
+                    _ => cx.note("foreign message", 0),
+                }
+            }
+            fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: AnyTimer) {
+                match (self, timer) {
+                    $((Self::$Variant(node), AnyTimer::$Variant(timer)) =>
+                        cx.lift_through(disk::$module, wrap::$module, |cx| node.on_timer(cx, timer)),)*
+                    _ => cx.note("foreign timer", 0),
+                }
+            }
+            fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: AnyCall) {
+                match (self, call) {
+                    $((Self::$Variant(node), AnyCall::$Variant(call)) =>
+                        cx.lift_through(disk::$module, wrap::$module, |cx| node.on_call(cx, op, call)),)*
+                    _ => cx.reply(op, AnyReply::Foreign),
+                }
+            }
+            fn on_down(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, incarnation: u32) {
+                match self { $(Self::$Variant(it) =>
+                    cx.lift_through(disk::$module, wrap::$module, |cx| it.on_down(cx, node, incarnation)),)* }
+            }
+            fn edited(&mut self, disk: &AnyDisk) {
+                match (self, disk) {
+                    $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.edited(disk),)*
+                    _ => {}
+                }
+            }
+            fn status(&self, disk: &AnyDisk) -> Status {
+                match (self, disk) {
+                    $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.status(disk),)*
+                    _ => Status::new(),
+                }
+            }
+            fn calls_out(&self) -> bool {
+                match self { $(Self::$Variant(node) => node.calls_out(),)* }
+            }
+            fn says(&self, msg: &AnyMsg) -> bool {
+                match (self, msg) {
+                    $((Self::$Variant(node), AnyMsg::$Variant(msg)) => node.says(msg),)*
+                    _ => false,
+                }
+            }
+            fn is_asked(&self, call: &AnyCall) -> bool {
+                match (self, call) {
+                    $((Self::$Variant(node), AnyCall::$Variant(call)) => node.is_asked(call),)*
+                    _ => false,
+                }
+            }
+            fn watches(&self) -> bool {
+                match self { $(Self::$Variant(node) => node.watches(),)* }
+            }
+            fn time(&self, reading: Reading) -> Believed {
+                match self { $(Self::$Variant(node) => node.time(reading),)* }
+            }
+            fn compose(&self, request: &Request) -> Option<AnyCall> {
+                match self { $(Self::$Variant(node) => node.compose(request).map(AnyCall::$Variant),)* }
+            }
+            fn describe(call: &AnyCall, reply: Option<&AnyReply>) -> Operation {
+                match call { $(AnyCall::$Variant(call) => {
+                    let reply = reply.and_then(|reply| match reply {
+                        AnyReply::$Variant(reply) => Some(reply),
+                        _ => None,
+                    });
+                    $module::Node::describe(call, reply)
+                })* }
+            }
+            fn weight(msg: &AnyMsg) -> Option<u64> {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::weight(msg),)* }
+            }
+            fn outcome(reply: &AnyReply) -> Outcome {
+                match reply {
+                    AnyReply::Foreign => Outcome::Fail,
+                    $(AnyReply::$Variant(reply) => $module::Node::outcome(reply),)*
+                }
+            }
+        }
+
+        /// The invariants of all protocols, each looking at its own nodes.
+        #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(default)] // one saved before there was a protocol has nothing to say of it
+        #[allow(missing_docs)] // a field is what its protocol says it is
+        pub struct AnyMonitor { $(pub $module: <$module::Node as Protocol>::Monitor),* }
+
+        const INVARIANTS: &[&[&str]] =
+            &[$(<<$module::Node as Protocol>::Monitor as Monitor<$module::Node>>::INVARIANTS),*];
+
+        const DISTINCT: ([&str; union::total(INVARIANTS)], usize) = union::distinct(INVARIANTS);
+
+        /// The names of a protocol's invariants, by the name of its module; without such a protocol, those of all.
+        pub fn invariants_of(protocol: &str) -> &'static [&'static str] {
+            match protocol {
+                $(stringify!($module) => <<$module::Node as Protocol>::Monitor as Monitor<$module::Node>>::INVARIANTS,)*
+                _ => AnyMonitor::INVARIANTS,
+            }
+        }
+
+        impl Monitor<AnyNode> for AnyMonitor {
+            const INVARIANTS: &'static [&'static str] = DISTINCT.0.split_at(DISTINCT.1).0;
+
+            fn check(&mut self, view: &View<'_, AnyNode>, step: &Step<'_, AnyNode>, report: &mut Vec<Broken>) {
+                // Only the node of the step has changed, so only its protocol has anything to check.
+                match (view.get)(step.node).map(|node| node.disk) {
+                    None | Some(AnyDisk::Blank) => {}
+                    $(Some(AnyDisk::$Variant(_)) => {
+                        let get = |id| {
+                            let NodeView { state, disk, incarnation, reading } = (view.get)(id)?;
+                            let AnyDisk::$Variant(disk) = disk else { return None };
+                            let state = state.and_then(|node| match node {
+                                AnyNode::$Variant(node) => Some(node),
+                                _ => None,
+                            });
+                            Some(NodeView { state, disk, incarnation, reading })
+                        };
+                        let writes = |visit: &mut dyn FnMut(&_)| {
+                            (step.writes)(&mut |write| {
+                                if let AnyWrite::$Variant(write) = write { visit(write) }
+                            });
+                        };
+                        let step = Step { node: step.node, kind: step.kind, writes: &writes };
+                        let view = View { len: view.len, now: view.now, get: &get };
+                        self.$module.check(&view, &step, report);
+                    })*
+                }
+            }
+        }
+    };
+}
+
+/// Returns the number of names in all lists.
+pub(crate) const fn total(lists: &[&[&str]]) -> usize {
+    let (mut sum, mut i) = (0, 0);
+    while i < lists.len() {
+        sum += lists[i].len();
+        i += 1;
+    }
+    sum
+}
+
+/// Returns the distinct names of all lists, and their number. Protocols with the same invariant share its name.
+pub(crate) const fn distinct<const N: usize>(lists: &[&[&'static str]]) -> ([&'static str; N], usize) {
+    let mut all = [""; N];
+    let (mut filled, mut list) = (0, 0);
+    while list < lists.len() {
+        let mut i = 0;
+        while i < lists[list].len() {
+            let mut at = 0;
+            while at < filled && !same(all[at], lists[list][i]) {
+                at += 1;
+            }
+            all[at] = lists[list][i];
+            if at == filled {
+                filled += 1;
+            }
+            i += 1;
+        }
+        list += 1;
+    }
+    (all, filled)
+}
+
+/// Compares two strings; `==` is not available in constant functions.
+const fn same(one: &str, other: &str) -> bool {
+    let (one, other) = (one.as_bytes(), other.as_bytes());
+    let mut at = 0;
+    while at < one.len() && at < other.len() && one[at] == other[at] {
+        at += 1;
+    }
+    at == one.len() && at == other.len()
+}
