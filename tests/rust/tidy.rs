@@ -404,7 +404,7 @@ fn written(name: &str, text: String) -> String {
 /// What tools make (its contents are theirs), and data that came from elsewhere.
 fn is_generated(name: &str) -> bool {
     let last = name.rsplit('/').next().unwrap_or(name);
-    let hidden = last.starts_with('.') && last != ".ci";
+    let hidden = last.starts_with('.') && ![".ci", ".github"].contains(&last);
     hidden
         || [
             "target",
