@@ -1,4 +1,4 @@
-//! Long work off the interpreter lock, while this thread listens for Ctrl-C.
+//! Runs long work without the interpreter lock, while the calling thread watches for Ctrl-C.
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
@@ -6,38 +6,37 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-/// How often to listen.
-const PATIENCE: Duration = Duration::from_millis(20);
+/// The interval between checks for Ctrl-C.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Works in a thread of its own. When Ctrl-C comes, `work` is told by its argument and waited for, and what it found by
-/// then is dropped.
+/// Runs `work` in a new thread and returns its result.
+///
+/// Ctrl-C sets the flag that `work` is given. This function then waits for `work` to return, drops its result and
+/// returns the `KeyboardInterrupt`.
 pub fn listening<T: Send>(py: Python<'_>, work: impl FnOnce(&AtomicBool) -> T + Send) -> PyResult<T> {
-    let cancelled = AtomicBool::new(false);
+    let (mut work, mut result) = (Some(work), None);
+    run_in_thread(py, &mut |cancelled| result = work.take().map(|work| work(cancelled)))?;
+    Ok(result.expect("the work was run"))
+}
+
+/// The non-generic part of [`listening`], so that threads and channels are compiled once.
+fn run_in_thread(py: Python<'_>, work: &mut (dyn FnMut(&AtomicBool) + Send)) -> PyResult<()> {
+    let cancelled = &AtomicBool::new(false);
     std::thread::scope(|scope| {
-        let (sender, receiver) = channel();
-        // A thread that lets the lock go may share nothing that only one thread can use.
-        let receiver = Mutex::new(receiver);
-        let cancelled = &cancelled;
+        let (running, finished) = channel::<()>();
+        let finished = Mutex::new(finished); // `detach` requires `Sync`
         let worker = scope.spawn(move || {
-            // Nobody listens any more only after a panic on the other side.
-            let _ = sender.send(work(cancelled));
+            let _running = running; // dropped when the work returns or panics
+            work(cancelled);
         });
-        loop {
-            match py.detach(|| receiver.lock().recv_timeout(PATIENCE)) {
-                Ok(found) => return Ok(found),
-                Err(RecvTimeoutError::Timeout) => {
-                    if let Err(interrupt) = py.check_signals() {
-                        cancelled.store(true, Ordering::Relaxed);
-                        return py
-                            .detach(|| worker.join())
-                            .map_or_else(|it| std::panic::resume_unwind(it), |()| Err(interrupt));
-                    }
-                }
-                Err(RecvTimeoutError::Disconnected) => {
-                    let panic = py.detach(|| worker.join()).expect_err("it went away without an answer");
-                    std::panic::resume_unwind(panic);
-                }
-            }
+        let mut outcome = Ok(());
+        while outcome.is_ok()
+            && py.detach(|| finished.lock().recv_timeout(POLL_INTERVAL)) == Err(RecvTimeoutError::Timeout)
+        {
+            outcome = py.check_signals();
         }
+        cancelled.store(outcome.is_err(), Ordering::Relaxed);
+        py.detach(|| worker.join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        outcome
     })
 }

@@ -102,18 +102,32 @@ impl Engine {
         }
     }
 
-    /// Does something short to the world.
+    /// Applies a short operation to the world, and returns its result.
     pub fn enter<R>(
         &self,
         py: Python<'_>,
         body: impl FnOnce(&mut World<Actor>) -> Result<R, Error>,
     ) -> PyResult<R> {
+        let (mut body, mut result) = (Some(body), None);
+        self.enter_dyn(py, &mut |world| {
+            result = body.take().map(|body| body(world)).transpose()?;
+            Ok(())
+        })?;
+        Ok(result.expect("the operation was run"))
+    }
+
+    /// The non-generic part of [`enter`](Self::enter), which is compiled once for all its callers.
+    fn enter_dyn(
+        &self,
+        py: Python<'_>,
+        body: &mut dyn FnMut(&mut World<Actor>) -> Result<(), Error>,
+    ) -> PyResult<()> {
         let mut inner = self.open()?;
         let result = inner.enter(py, body);
         self.gauge.show(&inner.world);
         drop(inner);
-        let result = result?;
-        self.notify(py).map(|()| result)
+        result?;
+        self.notify(py)
     }
 
     /// Runs the world in slices of as many events as take about ten milliseconds, until a slice is the last.
@@ -121,8 +135,8 @@ impl Engine {
     pub fn run(
         &self,
         py: Python<'_>,
-        slice: impl FnMut(&mut World<Actor>, u64) -> Slice + Send,
-        between: impl FnMut() -> PyResult<()>,
+        slice: &mut (dyn FnMut(&mut World<Actor>, u64) -> Slice + Send),
+        between: &mut dyn FnMut() -> PyResult<()>,
     ) -> PyResult<()> {
         self.gauge.cancelled.store(false, Ordering::Relaxed);
         let mut inner = self.open()?;

@@ -290,14 +290,12 @@ impl PyWorld {
         progress: Option<&Object<'_>>,
     ) -> PyResult<u64> {
         let before = self.0.events();
-        self.0.run(
-            py,
-            |world, most| engine::some(world, time_ns, most, |_| true),
-            || match progress {
+        self.0.run(py, &mut |world, most| engine::some(world, time_ns, most, |_| true), &mut || {
+            match progress {
                 Some(progress) => progress.call1((self.0.now(), self.0.events())).map(drop),
                 None => Ok(()),
-            },
-        )?;
+            }
+        })?;
         Ok(self.0.events() - before)
     }
 
@@ -316,8 +314,8 @@ impl PyWorld {
         let open = |world: &World<Actor>| answered(world) == Some(false);
         self.0.run(
             py,
-            |world, most| Ok(engine::some(world, deadline_ns, most, open)? && open(world)),
-            || Ok(()),
+            &mut |world, most| Ok(engine::some(world, deadline_ns, most, open)? && open(world)),
+            &mut || Ok(()),
         )?;
         Ok(answered(&self.0.open()?.world) == Some(true))
     }
@@ -358,10 +356,10 @@ impl PyWorld {
     #[pyo3(signature = (ordeal, until_ns = None))]
     fn endure(&self, ordeal: &Bound<'_, PyOrdeal>, until_ns: Option<Time>) -> PyResult<()> {
         let (py, ordeal, until) = (ordeal.py(), &ordeal.get().0, until_ns.unwrap_or(Time::MAX));
-        let slice = |world: &mut World<Actor>, most: u64| {
+        let mut slice = |world: &mut World<Actor>, most: u64| {
             ordeal.lock().go_on(world, until, most, |_| !fault::waits())
         };
-        self.0.run(py, slice, || Ok(()))
+        self.0.run(py, &mut slice, &mut || Ok(()))
     }
 
     fn watch(&self, invariants: &Object<'_>) -> PyResult<()> {
@@ -546,7 +544,7 @@ impl PyWorld {
         let mut interrupt = None;
         self.0.run(
             py,
-            |world, most| {
+            &mut |world, most| {
                 let chunk = &seeds[done..seeds.len().min(done + most as usize / 64 + 16)];
                 done += chunk.len();
                 match Python::attach(|py| listening(py, |stop| cancellable_trials(world, chunk, &plan, stop)))
@@ -556,7 +554,7 @@ impl PyWorld {
                 }
                 Ok(done < seeds.len() && interrupt.is_none())
             },
-            || Ok(()),
+            &mut || Ok(()),
         )?;
         interrupt.map_or_else(|| columns::trials(py, &rows), Err)
     }

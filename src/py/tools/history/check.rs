@@ -1,18 +1,18 @@
 //! Checks as Python asks for them: off the interpreter lock, with a clock, and with Ctrl-C.
 #![expect(clippy::disallowed_types, reason = "a time limit is about the wall clock")]
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, sync_channel};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use distlab_check::consistency::judge::{Judgement, Objects, judge, judge_and_shrink};
 use distlab_check::consistency::spec::{Machine, Spec, StateMachine};
 use distlab_check::consistency::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 use distlab_components::store::MachineKind;
-use distlab_py_convert::errors::class::{BudgetExceeded, HistoryError, ParameterError};
+use distlab_py_convert::errors::class::{HistoryError, ParameterError};
 use distlab_py_convert::errors::{bad_type, bad_value};
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
+use distlab_py_convert::patience::listening;
 use distlab_sim::Value;
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -24,9 +24,6 @@ use crate::value::value_of;
 
 /// The name for objects that have several values at a time.
 const SIBLINGS: &str = "siblings";
-
-/// How often a check looks whether Ctrl-C was pressed.
-const PATIENCE: Duration = Duration::from_millis(20);
 
 /// What a check may spend.
 #[derive(Clone, Copy)]
@@ -162,7 +159,7 @@ fn read_versions(history: &History, given: &Bound<'_, PyAny>) -> PyResult<Vec<(u
     Ok(versions)
 }
 
-/// The judges work on a thread of their own, while this one looks after signals.
+/// Runs the checker in another thread, while this one handles signals.
 fn off_the_lock(
     py: Python<'_>,
     core: &History,
@@ -170,35 +167,11 @@ fn off_the_lock(
     known: Known,
     limits: Limits,
 ) -> PyResult<Judgement> {
-    let cancelled = AtomicBool::new(false);
     let deadline = deadline(limits);
-    let stop = || cancelled.load(Ordering::Relaxed) || deadline.is_some_and(|it| Instant::now() >= it);
-    let budget = budget(limits, &stop);
-    let result = std::thread::scope(|scope| {
-        let (sender, receiver) = sync_channel(1);
-        let receiver = Mutex::new(receiver); // so that it may be waited for off the lock
-        let wait = |patience| receiver.lock().expect("nobody else locks it").recv_timeout(patience);
-        let budget = &budget;
-        scope.spawn(move || {
-            let judged = guarded(None, || run(core, model, &mut known.objects(), budget, limits.shrink));
-            let _ = sender.send(judged);
-        });
-        loop {
-            match py.detach(|| wait(PATIENCE)) {
-                Ok(judged) => return judged,
-                Err(RecvTimeoutError::Timeout) => {
-                    if let Err(interrupt) = py.check_signals() {
-                        cancelled.store(true, Ordering::Relaxed);
-                        let _ = py.detach(|| wait(Duration::MAX));
-                        return Err(interrupt);
-                    }
-                }
-                Err(RecvTimeoutError::Disconnected) => {
-                    return Err(BudgetExceeded::new_err(("check", "the checker's thread could not run")));
-                }
-            }
-        }
-    })?;
+    let result = listening(py, move |cancelled| {
+        let stop = || cancelled.load(Ordering::Relaxed) || deadline.is_some_and(|it| Instant::now() >= it);
+        guarded(None, || run(core, model, &mut known.objects(), &budget(limits, &stop), limits.shrink))
+    })??;
     result.map_err(|error| refused(&error))
 }
 
