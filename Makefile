@@ -86,7 +86,7 @@ $(BIN)/maturin:
 	$(BIN)/python -m pip install --quiet 'maturin>=1.16,<2'
 
 # The install is editable: only a change to Rust code needs a new build.
-$(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock $(shell find src -type f)
+$(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs $(shell find src -type f)
 	@echo '==> Compiling the Rust core'
 	PIP_QUIET=1 $(BIN)/maturin develop $(CARGO_FLAGS)
 	@rm -f .venv/core-* && touch $@

@@ -28,12 +28,8 @@ pub mod machines {
 }
 
 #[cfg(feature = "python")]
-#[pyo3::pymodule(name = "_core")]
-fn core_module(module: &pyo3::Bound<'_, pyo3::types::PyModule>) -> pyo3::PyResult<()> {
-    distlab_py_convert::register(module)?;
-    distlab_py_tools::register(module)?;
-    distlab_py_cluster::register(module)
-}
+#[path = "py/module.rs"]
+mod python_module;
 
 /// Runs the examples of the manual as tests.
 #[cfg(doctest)]

@@ -1,0 +1,9 @@
+//! The entry point of the native module `distlab._core`. This file belongs to the crate `distlab`.
+use pyo3::prelude::*;
+
+#[pymodule(name = "_core")]
+fn core_module(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    distlab_py_convert::register(module)?;
+    distlab_py_tools::register(module)?;
+    distlab_py_cluster::register(module)
+}
