@@ -11,17 +11,30 @@ from typing import Any, ParamSpec, TypeVar
 
 from .errors import ParameterError, ParameterTypeError
 
-__all__ = ["aliases", "renamed", "with_defaults", "with_new_names"]
+__all__ = ["aliases", "normalized", "renamed", "with_defaults", "with_new_names"]
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
 
 
+class _DefaultInt(int): ...
+
+
+class _DefaultStr(str): ...
+
+
+class _DefaultTuple(tuple[Any, ...]): ...
+
+
+_MARKED: Mapping[type, type] = {int: _DefaultInt, str: _DefaultStr, tuple: _DefaultTuple}
+"""Types of the defaults in published signatures. They tell a default that was filled in from a caller's equal value."""
+
+
 def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]:
     """Decorate a function so that it also accepts old names of its parameters, each given as ``old="new"``.
 
-    Type checkers see the new names; ``inspect.signature`` lists both. A call may use both if one has its default
-    value, as after ``BoundArguments.apply_defaults``. An error names the keyword that the caller used.
+    Type checkers see the new names; ``inspect.signature`` lists both. A call may use both only if one was filled in
+    from that signature, as by ``BoundArguments.apply_defaults``. An error names the keyword that the caller used.
 
     Examples
     --------
@@ -30,8 +43,8 @@ def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]
     ...     return nodes // 2 + 1
     >>> inspect.signature(majority)
     <Signature (servers=3, *, nodes=3)>
-    >>> majority(5), majority(servers=5), majority(nodes=5), majority(3, nodes=5)
-    (3, 3, 3, 3)
+    >>> majority(5), majority(servers=5), majority(nodes=5)
+    (3, 3, 3)
     >>> majority(servers=5, nodes=7)
     Traceback (most recent call last):
     ...
@@ -39,31 +52,23 @@ def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]
     """
 
     def decorate(function: Callable[_P, _R]) -> Callable[_P, _R]:
-        signature = inspect.signature(function)
-        positional = [it for it in signature.parameters.values() if it.kind is it.POSITIONAL_OR_KEYWORD]
-
         @wraps(function)
         def call(*given: Any, **options: Any) -> _R:
-            if not options:
-                return function(*given, **options)
             if sys._getframe(1).f_globals.get("__name__") == "dataclasses":
                 # replace() passes every saved field, under its old name, beside the caller's changes.
                 options = {name: it for name, it in options.items() if new_by_old.get(name) not in options}
-            options = _without_repeats(call, options)
-            used = {old: new for old, new in new_by_old.items() if old in options}
-            arguments, options = list(given), renamed(options, used)
-            for place, parameter in enumerate(positional[: len(given)]):
-                if parameter.name in options and parameter.name in new_by_old.values():
-                    arguments[place] = _either(parameter, given[place], options.pop(parameter.name))
+            used = {old: new for old, new in new_by_old.items() if old in _without_repeats(call, options)}
+            given, options = normalized(call, given, options)
             try:
-                return function(*arguments, **options)
+                return function(*given, **options)
             except (ParameterError, ParameterTypeError) as error:
                 for old, new in used.items():
                     error.parameter = re.sub(rf"^(\w+\.)?{new}\b", rf"\g<1>{old}", error.parameter)
                     error.args = (error.parameter, *error.args[1:])
                 raise
 
-        vars(call).update(__aliases__=new_by_old, __signature__=_with_old_names(signature, new_by_old))
+        signature = _with_old_names(inspect.signature(function), new_by_old)
+        vars(call).update(__aliases__=new_by_old, __signature__=signature)
         return call
 
     return decorate
@@ -75,6 +80,8 @@ def _with_old_names(signature: inspect.Signature, new_by_old: Mapping[str, str])
     for old, new in new_by_old.items():
         if (it := listed.get(new)) is None:
             continue  # one of **options, which the base class lists
+        if marked := _MARKED.get(type(it.default)):
+            it = listed[new] = it.replace(default=marked(it.default))
         if it.kind is it.KEYWORD_ONLY:
             last.append(it.replace(name=old))
         else:
@@ -84,11 +91,16 @@ def _with_old_names(signature: inspect.Signature, new_by_old: Mapping[str, str])
 
 
 def _is_default(parameter: inspect.Parameter, value: Any) -> bool:
-    return repr(value) == repr(parameter.default)  # == would confuse True with 1, and raise for arrays
+    """Return whether a value was filled in from the signature. Defaults such as ``None`` carry no mark."""
+    return type(value) in _MARKED.values() or (value is parameter.default and type(value) not in _MARKED)
+
+
+def _unmarked(value: Any) -> Any:
+    return type(value).__base__(value) if type(value) in _MARKED.values() else value
 
 
 def _either(parameter: inspect.Parameter, by_position: Any, by_name: Any) -> Any:
-    """Return the one of two values of a parameter that is not its default."""
+    """Return the one of two values of a parameter that was not filled in from the signature."""
     if _is_default(parameter, by_name):
         return by_position
     if _is_default(parameter, by_position):
@@ -98,7 +110,7 @@ def _either(parameter: inspect.Parameter, by_position: Any, by_name: Any) -> Any
 
 
 def _without_repeats(function: Any, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Where both names of a parameter are given, leave out one that has the default value."""
+    """Where both names of a parameter are given, leave out one that was filled in from the signature."""
     kept = dict(options)
     for old, new in _aliases_of(function).items():
         if old in kept and new in kept:
@@ -119,7 +131,22 @@ def renamed(options: Mapping[str, Any], new_by_old: Mapping[str, str]) -> dict[s
 
 def with_new_names(function: Any, options: Mapping[str, Any]) -> dict[str, Any]:
     """Return keyword arguments for a function or class under their new names."""
-    return renamed(_without_repeats(function, options), _aliases_of(function))
+    return normalized(function, (), options)[1]
+
+
+def normalized(
+    function: Any, given: tuple[Any, ...], options: Mapping[str, Any]
+) -> tuple[tuple[Any, ...], dict[str, Any]]:
+    """Return the arguments of a call to a function or class with each parameter given once, under its new name."""
+    new_by_old = _aliases_of(function)
+    arguments, options = list(given), renamed(_without_repeats(function, options), new_by_old)
+    if arguments and not options.keys().isdisjoint(new_by_old.values()):
+        parameters = inspect.signature(function).parameters
+        positional = [it.name for it in parameters.values() if it.kind <= it.POSITIONAL_OR_KEYWORD]
+        for place, old in enumerate(positional[: len(arguments)]):
+            if (new := new_by_old.get(old, "")) in options:
+                arguments[place] = _either(parameters[new], arguments[place], options.pop(new))
+    return tuple(map(_unmarked, arguments)), {name: _unmarked(it) for name, it in options.items()}
 
 
 def with_defaults(kind: Any, defaults: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:

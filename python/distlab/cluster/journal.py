@@ -9,7 +9,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self, TypeVar, cast
 
 from .. import units
-from .._aliases import with_new_names
+from .._aliases import normalized
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
 from . import watching
 from .plan import Plan, brief, from_core
@@ -123,7 +123,7 @@ class Journal:
 
     def __new__(cls, *arguments: Any, **options: Any) -> Self:
         self = super().__new__(cls)
-        self._made, self._deeds = (arguments, with_new_names(cls, options)), []
+        self._made, self._deeds = normalized(cls, arguments, options), []
         watching.made(self)
         return self
 

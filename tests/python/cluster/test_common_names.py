@@ -110,6 +110,13 @@ def test_keyword_beside_a_positional_argument_is_refused(name):
         dl.Gfs(4, **{name: 6})
 
 
+def test_default_value_under_the_second_name_is_refused_too():
+    with pytest.raises(dl.ParameterTypeError, match="^nodes: was given twice: 4 by position, and 5 by name"):
+        dl.Gfs(4, nodes=5)
+    with pytest.raises(dl.ParameterTypeError, match="^chunkservers: is the old name of nodes"):
+        dl.Gfs(chunkservers=5, nodes=4)
+
+
 def test_every_old_name_is_in_the_signature_and_is_documented_as_old():
     found = [(it, old, new) for it in calls() for old, new in it.aliases.items() if it.method != "message_counts"]
     assert len(found) > 40
