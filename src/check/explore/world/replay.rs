@@ -1,6 +1,6 @@
 //! The way back: steps that an exploration found, gone by the simulator itself, so that they become an ordinary run
 //! with a trace.
-use distlab_sim::{Fault, NodeId, Pending, PendingKind, Protocol, TraceLevel, World};
+use distlab_sim::{Fault, NodeId, Pending, PendingKind, Protocol, TraceLevel, World, label};
 use thiserror::Error;
 
 use super::Worlds;
@@ -15,7 +15,7 @@ pub enum Stuck {
     Impossible {
         /// Which step, counted from 1.
         at: usize,
-        /// The step.
+        /// The kind of step or request.
         what: String,
         /// Why, in words.
         why: String,
@@ -25,7 +25,7 @@ pub enum Stuck {
     Refused {
         /// Which step, counted from 1; 0: before the first.
         at: usize,
-        /// The step.
+        /// The kind of step or request.
         what: String,
         /// What the world says.
         error: distlab_sim::Error,
@@ -63,7 +63,7 @@ impl<P: Protocol> Replay<P> {
         world.calm();
         for (node, calls) in calls {
             for call in calls {
-                let refused = |error| Stuck::Refused { at: 0, what: format!("{call:?}"), error };
+                let refused = |error| Stuck::Refused { at: 0, what: label(call).to_owned(), error };
                 world.call(*node, call.clone()).map_err(refused)?;
             }
         }
@@ -95,14 +95,14 @@ impl<P: Protocol> Replay<P> {
         match self.go(step) {
             Ok(()) => {}
             Err(No::Error(distlab_sim::Error::Invariant(_))) => self.world.script([]),
-            Err(No::Error(error)) => return Err(Stuck::Refused { at, what: format!("{step:?}"), error }),
+            Err(No::Error(error)) => return Err(Stuck::Refused { at, what: label(step).to_owned(), error }),
             Err(No::Why(why)) => {
-                return Err(Stuck::Impossible { at, what: format!("{step:?}"), why: why.to_owned() });
+                return Err(Stuck::Impossible { at, what: label(step).to_owned(), why: why.to_owned() });
             }
         }
         if self.world.scripted() > 0 {
             let why = "fewer choices are made than before".to_owned();
-            return Err(Stuck::Impossible { at, what: format!("{step:?}"), why });
+            return Err(Stuck::Impossible { at, what: label(step).to_owned(), why });
         }
         Ok(())
     }

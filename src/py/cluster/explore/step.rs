@@ -70,7 +70,7 @@ impl Inner {
                 set(facts, "instead", self.say(py, instead)?)?;
                 Ok("lie")
             }
-            _ => unreachable!("{step:?} is one of a node"),
+            _ => unreachable!("a step of a node"),
         }
     }
 
@@ -108,7 +108,7 @@ impl Inner {
             Step::Sync { node: id } => of(id).map(|()| ("sync", &[][..]))?,
             Step::Start { node: id, choices } => of(id).map(|()| ("start", &choices[..]))?,
             Step::Recover { node: id, choices } => of(id).map(|()| ("recover", &choices[..]))?,
-            _ => unreachable!("{step:?} is one of the network"),
+            _ => unreachable!("a step of the network"),
         };
         made(facts, choices)?;
         Ok(kind)
