@@ -88,7 +88,7 @@ $(BIN)/maturin:
 # The install is editable: only a change to Rust code needs a new build.
 $(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs $(shell find src -type f)
 	@echo '==> Compiling the Rust core'
-	PIP_QUIET=1 $(BIN)/maturin develop $(CARGO_FLAGS)
+	PIP_QUIET=1 PIP_COMPILE=false $(BIN)/maturin develop $(CARGO_FLAGS)
 	@rm -f .venv/core-* && touch $@
 
 .venv/extra-%: pyproject.toml | $(CORE)
