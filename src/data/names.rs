@@ -1,6 +1,5 @@
 //! The names that a body uses: of variants, and of the fields of structs.
-use hashbrown::HashMap;
-use indexmap::IndexSet;
+use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::Error;
@@ -19,7 +18,7 @@ pub struct Used {
 /// A map from texts to numbers, with a direct-mapped cache in front, which makes saving a large cluster 14 to 19 % faster.
 #[derive(Debug, Default)]
 struct Lookup {
-    numbers: HashMap<&'static str, u16, FxBuildHasher>,
+    numbers: IndexMap<&'static str, u16, FxBuildHasher>,
     /// Empty, or `1 << CACHE_BITS` entries of `numbers`.
     cache: Vec<Option<(&'static str, u16)>>,
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
-use hashbrown::HashMap;
+use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 use super::fault::Weather;
@@ -68,7 +68,7 @@ pub(super) struct Links {
     pub(super) network: Network,
     seed: u64,
     /// The links that have carried a message, by sender and receiver. Nothing may depend on the order of iteration.
-    used: HashMap<(NodeId, NodeId), Link, FxBuildHasher>,
+    used: IndexMap<(NodeId, NodeId), Link, FxBuildHasher>,
     cut: Marks,
     fronts: Vec<Front>,
     /// When the backbone has passed on all it was given.

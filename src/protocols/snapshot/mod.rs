@@ -26,7 +26,7 @@
 //! sees all channels told it where it stands, and one that still needs it never completes.
 //!
 //! Invariants: those of the application. That a snapshot is a consistent cut is a property of whole runs: see
-//! `tests/it/snapshot.rs`.
+//! `tests/rust/snapshot.rs`.
 mod global;
 mod message;
 mod monitor;
