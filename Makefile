@@ -32,7 +32,7 @@ test: $(CORE) .venv/extra-dev ## test every area, in Rust and Python, with few s
 	$(BIN)/python -m pytest
 
 test-all: export DISTLAB_TESTS := all
-test-all: test ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
+test-all: test docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
 	$(BIN)/python .ci/versions
 
 lint: $(CORE) .venv/extra-dev ## run every linter and type checker
@@ -45,7 +45,7 @@ lint: $(CORE) .venv/extra-dev ## run every linter and type checker
 	.ci/actionlint
 	cargo clippy $(CARGO_FLAGS) --workspace --all-targets --features python -- -D warnings
 
-verify: lint docs api test ## run all checks of CI; changes no tracked file
+verify: lint api test ## run all checks of CI; changes no tracked file
 	.ci/wheel --quick $(PROFILE)
 
 fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
@@ -54,7 +54,7 @@ fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
 	$(BIN)/ruff format $(PYTHON_CODE)
 
 notebooks: $(CORE) .venv/extra-dev ## run every notebook and store its output
-	UPDATE=1 DISTLAB_TESTS=all $(BIN)/python -m pytest tests/python/docs/test_notebooks.py
+	UPDATE=1 $(BIN)/python -m pytest tests/python/docs/test_notebooks.py
 
 site: $(CORE) .venv/extra-dev ## build the manual and the Python reference as a website in ./out/site
 	$(BIN)/python -m sphinx -q -W --keep-going -j auto -c docs -d out/doctrees . out/site

@@ -240,6 +240,7 @@ mod tests {
 
     /// Every model of the ladder on random histories: what one implies holds wherever it holds.
     #[test]
+    #[ignore = "slow: make test-all"]
     fn the_ladder_holds_on_random_histories() {
         let mut held = [0; Model::ALL.len()];
         let runs = 8_000;

@@ -59,6 +59,7 @@ fn registers_agree_with_the_definition() {
 }
 
 #[test]
+#[ignore = "slow: make test-all"]
 fn operations_that_touch_are_concurrent() {
     let (mut held, mut exact, mut coarse) = (0, 0, 0);
     for seed in 0..30_000 {
@@ -107,6 +108,7 @@ fn stacks_of_different_elements_need_no_search() {
 }
 
 #[test]
+#[ignore = "slow: make test-all"]
 fn every_specification_agrees_with_the_definition() {
     for (spec, kinds) in naive::catalogue() {
         against_all_orders(&spec, kinds, 3_000);

@@ -43,6 +43,7 @@ fn shape(chance: &mut Chance) -> Shape {
 }
 
 #[test]
+#[ignore = "slow: make test-all"]
 fn registers_agree_with_the_definition() {
     let mut held = 0;
     for seed in 0..50_000 {

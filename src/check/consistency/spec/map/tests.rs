@@ -43,6 +43,7 @@ fn random(seed: u64) -> History {
 }
 
 #[test]
+#[ignore = "slow: make test-all"]
 fn scans_agree_with_the_definition_of_linearizability() {
     let mut held = 0;
     for seed in 0..50_000 {
