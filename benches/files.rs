@@ -3,7 +3,7 @@
 //! All worlds are of the union of all protocols, as Python's is.
 use std::sync::Arc;
 
-use distlab::machines::content::Content;
+use distlab::components::content::Content;
 use distlab::protocols::{AnyCall, AnyNode, gfs, map_reduce};
 use distlab::sim::{Config, DiskModel, Distribution, Fault, Network, NodeId, Time, TraceLevel, World};
 use divan::Bencher;

@@ -3,7 +3,7 @@
 //! All worlds are of the union of all protocols, as Python's is, on the network that Python's clusters have.
 use std::sync::Arc;
 
-use distlab::machines::versions::Rule;
+use distlab::components::versions::Rule;
 use distlab::protocols::dynamo::{self, Coordinator, Hints, Member, Plan, Repair, Ring};
 use distlab::protocols::swim::{self, Targets};
 use distlab::protocols::{AnyNode, raft};

@@ -1,5 +1,5 @@
 //! Raft through the whole simulator: network, disk, timers, the union of all protocols.
-use distlab::machines::store::Op;
+use distlab::components::store::Op;
 use distlab::protocols::AnyCall;
 use distlab::protocols::AnyNode;
 use distlab::protocols::raft::{self, Call, Role, Server};

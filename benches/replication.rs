@@ -3,7 +3,7 @@
 //! All worlds are of the union of all protocols, as Python's is.
 use std::sync::Arc;
 
-use distlab::machines::store::{MachineKind, Op};
+use distlab::components::store::{MachineKind, Op};
 use distlab::protocols::configuration::{self, Arbiter, Scheme, Service};
 use distlab::protocols::detector::Detector;
 use distlab::protocols::replicas::{Acks, Authority, Call, Client, Config, Node, Readers, Replicate, Server};

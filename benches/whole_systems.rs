@@ -1,7 +1,7 @@
 //! The engine for whole systems: shared capacity, thousands of nodes, large contents.
 //!
 //! All worlds are of the union of all protocols, as Python's is. Compare with `bounce` of `engine.rs`.
-use distlab::machines::content::Content;
+use distlab::components::content::Content;
 use distlab::protocols::{AnyCall, AnyMsg, AnyNode, carrier, echo};
 use distlab::sim::{Config, DiskModel, Distribution, Network, NodeId, Time, TraceLevel, World};
 use divan::Bencher;

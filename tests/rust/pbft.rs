@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use distlab::machines::store::{Answer, MachineKind, Op};
+use distlab::components::store::{Answer, MachineKind, Op};
 use distlab::protocols::pbft::{Call, Client, Config, Node, Replica, Reply};
 use distlab::sim::{
     self, Distribution, Fault, Invariants, Network, NodeId, Probability, Rng, Span, Time, Value, World,

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use distlab::machines::clocks::Discipline;
+use distlab::components::clocks::Discipline;
 use distlab::protocols::{berkeley, cristian, ntp};
 use distlab::sim::{
     Config, Distribution, Error, Fault, Invariants, Network, NodeId, Places, Probability, Protocol, Purpose,

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use distlab::check::consistency::judge::{Objects, judge_and_shrink};
 use distlab::check::consistency::{Budget, History, Model, Spec, Verdict};
-use distlab::machines::locks::Victim;
-use distlab::machines::serial::Policy;
+use distlab::components::locks::Victim;
+use distlab::components::serial::Policy;
 use distlab::protocols::concurrency_control::{
     Call, Client, Config, Control, Coordinator, Deadlock, Disk, Node, Op, Reply, Server,
 };

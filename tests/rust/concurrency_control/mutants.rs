@@ -1,5 +1,5 @@
 //! Clusters that break one rule each: the test of the tests.
-use distlab::machines::serial::Policy;
+use distlab::components::serial::Policy;
 use distlab::protocols::concurrency_control::{Control, Deadlock, Mutant};
 
 use super::storm::Storm;

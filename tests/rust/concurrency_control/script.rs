@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use distlab::machines::serial::Policy;
+use distlab::components::serial::Policy;
 use distlab::protocols::concurrency_control::{
     Call, Control, Deadlock, Msg, Need, Node, Op, Reply, Timer, TxnId,
 };

@@ -159,7 +159,7 @@ storms! {
 /// The storms are no idle wind: transactions commit and abort in them, for many reasons.
 #[test]
 fn storms_make_transactions_abort_for_every_reason_there_is() {
-    use distlab::machines::serial::Policy;
+    use distlab::components::serial::Policy;
     use distlab::protocols::concurrency_control::Deadlock;
     let cases = [
         (graph(Policy::All, 2 * MS), vec!["abort: stale", "abort: cycle"]),

@@ -6,7 +6,7 @@ mod storm;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use distlab::machines::versions::{Siblings, Version};
+use distlab::components::versions::{Siblings, Version};
 use distlab::protocols::dynamo::members::Change;
 use distlab::protocols::dynamo::{
     Call, Client, Config, Coordinator, Hints, Manner, Member, Node, Place, Plan, Quorum, Repair, Reply, Ring,
@@ -28,7 +28,7 @@ pub fn config(servers: u32) -> Config {
         window: 600_000 * MS,
         most_hints: 1_000,
         hint_rate: 10_000,
-        versions: distlab::machines::versions::Rule::Dotted,
+        versions: distlab::components::versions::Rule::Dotted,
         repair: Repair::After,
         compare: Some(200 * MS),
         leaves: 4,
@@ -162,7 +162,7 @@ pub fn get(key: &str) -> Call {
 /// What a write was answered: its client's name for it, and what its writer had seen.
 pub fn written(
     reply: &Reply,
-) -> Option<(distlab::machines::versions::Dot, &distlab::machines::versions::Seen)> {
+) -> Option<(distlab::components::versions::Dot, &distlab::components::versions::Seen)> {
     match reply {
         Reply::Put { request: Some(name), context: Some(context), .. } => Some((*name, &context.seen)),
         _ => None,

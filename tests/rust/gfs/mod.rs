@@ -8,7 +8,7 @@ mod storm;
 
 use std::sync::Arc;
 
-use distlab::machines::content::Content;
+use distlab::components::content::Content;
 use distlab::protocols::gfs::{
     Ack, Call, Client, Config, LogKind, Master, Mutant, Node, Place, Push, Reply, Server, Verb,
 };

@@ -5,7 +5,7 @@ mod storm;
 
 use std::sync::Arc;
 
-use distlab::machines::content::Content;
+use distlab::components::content::Content;
 use distlab::protocols::gfs::{self, Ack, Place, Push};
 use distlab::protocols::map_reduce::{
     Call, Config, Coordinator, Costs, Course, DRAFTS, How, Input, Job, Kind, Machine, Mutant, Node, Output,

@@ -1,7 +1,7 @@
 //! Clients: exactly once, whoever leads.
 use super::storm::{final_list, judge};
 use super::*;
-use distlab::machines::store::Answer;
+use distlab::components::store::Answer;
 use distlab::protocols::raft::{Command, Entries, Entry, Msg, ReadMode, Session};
 use distlab::sim::{Access, Fault, Network, Outcome, Protocol, Request};
 

@@ -2,7 +2,7 @@
 //! purpose is found out, by a way that the simulator goes too.
 use distlab::check::explore::world::{Budget, Messages, Replay, Setup, Step, Worlds};
 use distlab::check::explore::{Limits, Model, Options, Outcome, Report, explore};
-use distlab::machines::store::Op;
+use distlab::components::store::Op;
 use distlab::protocols::raft::{Call, Config, Mutant, Node, Server};
 use distlab::sim::{
     self, DiskModel, Distribution, Fingerprint, Invariants, NodeId, PendingKind, Span, Time, World,

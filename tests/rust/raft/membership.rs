@@ -1,5 +1,5 @@
 //! Who belongs to the cluster, and how that changes under way.
-use distlab::machines::membership::Membership;
+use distlab::components::membership::Membership;
 use distlab::protocols::raft::{Command, ConfEffective, Entry, Msg, Mutant, Timer, Way};
 use distlab::sim::{Distribution, Network};
 

@@ -14,7 +14,7 @@ mod safety;
 mod script;
 mod storm;
 
-use distlab::machines::store::Op;
+use distlab::components::store::Op;
 use distlab::protocols::raft::{Call, Client, ClientConfig, Config, Disk, Node, Reply, Role, Server};
 use distlab::sim::{self, Fault, Invariants, NodeId, OpId, Rng, Time, World};
 

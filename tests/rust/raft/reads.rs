@@ -1,5 +1,5 @@
 //! Reads without the log: by a leader with a lease, and by followers.
-use distlab::machines::store::Answer;
+use distlab::components::store::Answer;
 use distlab::protocols::raft::{Mutant, ReadMode};
 use distlab::sim::Value;
 

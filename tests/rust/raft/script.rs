@@ -17,8 +17,8 @@
 //! Besides there is what all scripts have ([`by_hand`](crate::shared::by_hand)).
 use std::fmt::Write as _;
 
-use distlab::machines::membership::Membership;
-use distlab::machines::store::Op;
+use distlab::components::membership::Membership;
+use distlab::components::store::Op;
 use distlab::protocols::raft::{
     Call, Command, Config, Disk, Entry, Msg, Node, Progress, ReadMode, Reply, Role, Server, Snapshot, Timer,
     Way,

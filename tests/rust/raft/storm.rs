@@ -1,5 +1,5 @@
 //! Everything that may go wrong, at random, and then the question whether anything did.
-use distlab::machines::store::{Answer, Op};
+use distlab::components::store::{Answer, Op};
 use distlab::protocols::raft::{Call, Compaction, Mutant, Node, ReadMode, Reply};
 use distlab::sim::{self, DiskModel, Distribution, Fault, History, NodeId, Rng, Time, Value, Weather};
 

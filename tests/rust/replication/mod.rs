@@ -7,8 +7,8 @@ mod storm;
 
 use std::sync::Arc;
 
-use distlab::machines::configuration::{Configuration, Member};
-use distlab::machines::store::{Answer, MachineKind, Op};
+use distlab::components::configuration::{Configuration, Member};
+use distlab::components::store::{Answer, MachineKind, Op};
 use distlab::protocols::configuration::{self, Arbiter, Scheme, Service};
 use distlab::protocols::detector::Detector;
 use distlab::protocols::replicas::{

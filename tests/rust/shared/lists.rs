@@ -1,5 +1,5 @@
 //! Whether what clients saw of a list that only grows is linearizable.
-use distlab::machines::store::Op;
+use distlab::components::store::Op;
 use distlab::sim::{Time, Value};
 
 /// What somebody saw of a list.

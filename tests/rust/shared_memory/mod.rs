@@ -6,7 +6,7 @@ mod random;
 
 use std::sync::Arc;
 
-use distlab::machines::content::Content;
+use distlab::components::content::Content;
 use distlab::protocols::shared_memory::{Call, Config, Costs, Kind, Mutant, Node, Reply, Start};
 use distlab::sim::{self, Distribution, Invariants, Network, NodeId, OpId, Time, World};
 

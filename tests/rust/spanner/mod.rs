@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use distlab::check::consistency::judge::{Objects, judge_and_shrink};
 use distlab::check::consistency::{Budget, History, Model, Spec};
-use distlab::machines::program::Op;
-use distlab::machines::store::Tablet;
+use distlab::components::program::Op;
+use distlab::components::store::Tablet;
 use distlab::protocols::spanner::{Call, Client, Clock, Config, Node, Reply, Server, When};
 use distlab::sim::{
     self, DiskModel, Distribution, Fault, Invariants, Network, NodeId, OpId, Reading, Time, World,

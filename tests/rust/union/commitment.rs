@@ -10,7 +10,7 @@
 //! Besides there is what all scripts have ([`by_hand`](crate::shared::by_hand)).
 use std::fmt::Write as _;
 
-use distlab::machines::commitment::{Decision, Ledger, Op, Open, Part, Txn};
+use distlab::components::commitment::{Decision, Ledger, Op, Open, Part, Txn};
 use distlab::protocols::two_phase_commit::{ClientConfig, Msg as Msg2};
 use distlab::protocols::{
     AnyCall, AnyDisk, AnyMsg, AnyNode, AnyReply, three_phase_commit as three, two_phase_commit as two,

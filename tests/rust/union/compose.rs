@@ -1,5 +1,5 @@
 //! One world of several protocols: the union is a protocol like any other.
-use distlab::machines::store::Op;
+use distlab::components::store::Op;
 use distlab::protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, echo, raft};
 use distlab::sim::{Config, Cx, Fault, Invariants, Monitor, NodeId, Outcome, Protocol, World, label};
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@ mod mutants;
 mod splits;
 mod storm;
 
-use distlab::machines::commitment::{Decision, Ledger, Op, Part, Txn};
+use distlab::components::commitment::{Decision, Ledger, Op, Part, Txn};
 use distlab::protocols::three_phase_commit::{
     Call, Client, ClientConfig, Config, Coordinator, Node, Participant, Reply,
 };
