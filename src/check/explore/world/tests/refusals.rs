@@ -83,7 +83,7 @@ fn a_step_that_is_not_possible_is_named() {
     let never = Step::Deliver { from: client, to: server, msg: Msg::Ping(7), choices: vec![] };
     let stuck = worlds.replay(&world, &[start(server), start(client), never]).map(drop).unwrap_err();
     let said = stuck.to_string();
-    assert!(said.starts_with("step 3 (Deliver") && said.ends_with("no such message is under way"), "{said}");
+    assert!(said.starts_with("step 3 (deliver)") && said.ends_with("no such message is under way"), "{said}");
     let stuck = worlds.replay(&world, &[start(server), start(server)]).map(drop).unwrap_err();
     assert!(stuck.to_string().ends_with("the node has started already"), "{stuck}");
     let stuck =
