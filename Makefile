@@ -39,7 +39,7 @@ lint: $(CORE) .venv/extra-dev ## run every linter and type checker
 	$(FORMAT_RUST) --check
 	$(BIN)/ruff check $(PYTHON_CODE)
 	$(BIN)/ruff format --check $(PYTHON_CODE)
-	$(BIN)/lint-imports
+	$(BIN)/lint-imports --no-logo
 	$(BIN)/mypy
 	$(BIN)/python -m mypy.stubtest distlab._core --allowlist .ci/stubs-allow
 	.ci/actionlint

@@ -96,7 +96,7 @@ def _is_default(parameter: inspect.Parameter, value: Any) -> bool:
 
 
 def _unmarked(value: Any) -> Any:
-    return type(value).__base__(value) if type(value) in _MARKED.values() else value
+    return type(value).__bases__[0](value) if type(value) in _MARKED.values() else value
 
 
 def _either(parameter: inspect.Parameter, by_position: Any, by_name: Any) -> Any:
