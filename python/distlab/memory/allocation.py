@@ -79,7 +79,7 @@ class ContiguousMemory(_Memory):
     """
 
     def __init__(self, size: Size, fit: Fit = "first") -> None:
-        self._core: Contiguous = Contiguous(arguments.size(size, "size"), _name(fit, "fit"))
+        self._core: Contiguous = Contiguous(_units(size, "size"), _name(fit, "fit"))
 
     def _restore(self, state: bytes) -> None:
         self._core = Contiguous.from_state(state)
@@ -104,7 +104,7 @@ class ContiguousMemory(_Memory):
         ParameterError
             If the owner already has memory, or the size is below 1.
         """
-        return self._core.allocate(_name(owner, "owner"), arguments.size(size, "size"))
+        return self._core.allocate(_name(owner, "owner"), _units(size, "size"))
 
     def free(self, owner: str) -> None:
         """Free the memory of ``owner``.
@@ -216,7 +216,7 @@ class PagedMemory(_Memory):
     """
 
     def __init__(self, size: Size, page_size: Size) -> None:
-        self._core: Paged = Paged(arguments.size(size, "size"), arguments.size(page_size, "page_size"))
+        self._core: Paged = Paged(_units(size, "size"), _units(page_size, "page_size"))
 
     def _restore(self, state: bytes) -> None:
         self._core = Paged.from_state(state)
@@ -241,7 +241,7 @@ class PagedMemory(_Memory):
         ParameterError
             If the owner already has frames, or the size is below 1.
         """
-        return self._core.allocate(_name(owner, "owner"), arguments.size(size, "size"))
+        return self._core.allocate(_name(owner, "owner"), _units(size, "size"))
 
     def free(self, owner: str) -> None:
         """Free the frames of ``owner``.
@@ -287,6 +287,12 @@ def _empty(units: int) -> list[str | None]:
     if units > 1_000_000:
         raise ParameterError("size", units, "at most 1,000,000 units for a layout")
     return [None] * units
+
+
+def _units(value: Any, name: str) -> int:
+    if isinstance(value, str):
+        return arguments.size(value, name)
+    return arguments.whole(value, name, "a whole number of units, from 1 to 2^63 - 1", least=1, most=2**63 - 1)
 
 
 def _name(value: Any, parameter: str) -> str:
