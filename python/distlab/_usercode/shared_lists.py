@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any
 
+from .syntax import parse
+
 __all__ = ["changes", "functions_of", "look_at", "parsed"]
 
 _CHANGING = {
@@ -94,7 +96,7 @@ def parsed(function: FunctionType) -> tuple[ast.FunctionDef, int] | None:
     """Return the code of a function and its first line; None where there is no source."""
     try:
         lines, first_line = inspect.getsourcelines(function)
-        tree = ast.parse(textwrap.dedent("".join(lines)))
+        tree = parse(textwrap.dedent("".join(lines)))
     except (OSError, TypeError, SyntaxError, ValueError, RecursionError):
         return None
     code = tree.body[0] if tree.body else None

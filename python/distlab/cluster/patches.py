@@ -11,6 +11,8 @@ from functools import lru_cache
 from types import ModuleType
 from typing import Any
 
+from .._usercode.syntax import parse
+
 __all__ = ["patches_of_class", "patches_of_module"]
 
 
@@ -54,6 +56,7 @@ def _tree(module: ModuleType) -> ast.Module:
 @lru_cache(maxsize=16)
 def _parsed(text: str) -> ast.Module:
     try:
-        return ast.parse(text)
+        tree: ast.Module = parse(text)
+        return tree
     except (SyntaxError, ValueError):  # the file has been edited since it was imported
         return ast.Module([], [])

@@ -23,6 +23,7 @@ import numpy as np
 
 from .._usercode.digests import closure_of
 from .._usercode.shared_lists import functions_of
+from .._usercode.syntax import parse
 
 _MAIN = ("__main__", "__mp_main__")
 """What no test can import: a notebook or a script."""
@@ -156,11 +157,11 @@ class Definitions:
     def _text(self, name: str, value: Any) -> str:
         """Return the source code that defines a class or function under a name, with the values that it has now."""
         if value.__name__ == "<lambda>":
-            found = _lambda_of(value.__code__, ast.parse("".join(inspect.findsource(value)[0])))
+            found = _lambda_of(value.__code__, parse("".join(inspect.findsource(value)[0])))
             self._pin_defaults(found.args, value)
             return f"{name} = {ast.unparse(found)}\n"
         own = textwrap.dedent(_text_of_class(value) if isinstance(value, type) else inspect.getsource(value))
-        tree = ast.parse(own).body[0]
+        tree = parse(own).body[0]
         if isinstance(tree, ast.ClassDef):
             own += "".join(f"{tree.name}.{key} = {self.code(it)}\n" for key, it in _set_later(value, tree))
         elif isinstance(tree, ast.FunctionDef) and self._pin_defaults(tree.args, inspect.unwrap(value)):
@@ -173,7 +174,8 @@ class Definitions:
             return False
 
         def pinned(value: Any) -> ast.expr:
-            return ast.parse(self.code(value), mode="eval").body
+            expression: ast.expr = parse(self.code(value), mode="eval").body
+            return expression
 
         named = function.__kwdefaults__ or {}
         arguments.defaults = [pinned(it) for it in function.__defaults__ or ()]
@@ -198,7 +200,7 @@ def _lambda_of(code: CodeType, tree: ast.Module) -> ast.Lambda:
 
 def _copied_names(text: str) -> Iterator[tuple[str, str]]:
     """Yield ``(attribute, variable)`` for each statement ``attribute = variable`` in the body of a class."""
-    for it in getattr(ast.parse(text).body[0], "body", ()):
+    for it in getattr(parse(text).body[0], "body", ()):
         match it:
             case ast.Assign([ast.Name(key)], ast.Name(variable)) | ast.AnnAssign(ast.Name(key), _, ast.Name(variable)):
                 yield key, variable
@@ -226,7 +228,7 @@ def _text_of_class(value: type) -> str:
         if len(entry) != 4 or entry[1] is not None:
             continue  # a file; what has no time is a cell of a notebook, and the last one counts
         with suppress(SyntaxError):
-            for it in ast.walk(ast.parse("".join(entry[2]))):
+            for it in ast.walk(parse("".join(entry[2]))):
                 if isinstance(it, ast.ClassDef) and it.name == value.__name__:
                     first = min([it.lineno, *(decorator.lineno for decorator in it.decorator_list)])
                     return "".join(entry[2][first - 1 : it.end_lineno])
@@ -265,7 +267,7 @@ def _around(value: Any) -> dict[str, Any]:
 def _is_literal(text: str, value: Any) -> bool:
     """Return whether ``text`` is a Python literal that is equal to ``value``."""
     try:
-        return _is_same(ast.literal_eval(text), value)
+        return _is_same(ast.literal_eval(parse(text, mode="eval")), value)
     except (SyntaxError, ValueError):
         return False
 

@@ -5,6 +5,7 @@ import subprocess
 import sys
 from functools import partial
 from importlib import import_module
+from operator import itemgetter
 
 import pytest
 
@@ -109,7 +110,7 @@ def test_stored_digests_do_not_change_when_code_moves():
     assert identity_of(partial(dl.Raft, 5)) == "86bed82d58622280"
     assert identity_of(partial(dl.check, spec=dl.History)) == "1584414de0deb6c7"
     assert name_of(dl.load) == "distlab.cluster.load"
-    assert saved_name(partial(max, [1, "a"], key=len)) == "builtins:max#a65c8e8 of 304829bb"
+    assert saved_name(partial(itemgetter(0), [1, "a"], key=len)) == "operator:itemgetter of 304829bb"
 
 
 def test_values_are_encoded_with_the_class_names_that_they_had():

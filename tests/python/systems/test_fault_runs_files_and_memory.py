@@ -78,7 +78,7 @@ def test_a_restarted_machine_serves_no_pages():
 
 
 def test_explore_says_how_to_create_a_memory_that_it_can_check():
-    with pytest.raises(dl.ParameterError, match=r"create it with dl\.Dsm\(\.\.\., retry=None\)"):
+    with pytest.raises(dl.ParameterError, match=r"create it with dl\.Dsm\(\.\.\., timeout=None\)"):
         dl.Dsm(2).explore()
 
 
