@@ -33,5 +33,5 @@ mod python_module;
 
 /// Runs the examples of the manual as tests.
 #[cfg(doctest)]
-#[doc = include_str!("../docs/protocols.md")]
+#[doc = include_str!("../docs/guide/writing-a-protocol.md")]
 pub struct Manual;

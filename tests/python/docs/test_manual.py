@@ -15,7 +15,7 @@ PAGES = [
     ROOT / "README.md",
     ROOT / "ARCHITECTURE.md",
     *(ROOT / it / "README.md" for it in ("benches", "notebooks")),
-    *ROOT.glob("docs/*.md"),
+    *ROOT.glob("docs/**/*.md"),
 ]
 
 
@@ -60,7 +60,9 @@ def test_links_lead_somewhere(page):
 
 def test_readme_lists_every_page():
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    assert [page.name for page in ROOT.glob("docs/*.md") if f"](docs/{page.name}) |" not in readme] == []
+    pages = [page.relative_to(ROOT).as_posix() for page in ROOT.glob("docs/**/*.md")]
+    assert pages
+    assert [page for page in pages if f"]({page}) |" not in readme] == []
 
 
 @pytest.mark.slow

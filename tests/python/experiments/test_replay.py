@@ -236,7 +236,7 @@ def test_a_failure_that_does_not_repeat_is_still_raised():
 
 @pytest.mark.slow
 def test_the_guide_ends_with_a_shrunk_failure_in_pytest_and_a_replay_that_fails(pytester):
-    guide = (ROOT / "docs" / "testing-your-protocol.md").read_text(encoding="utf-8")
+    guide = (ROOT / "docs" / "guide" / "testing-your-protocol.md").read_text(encoding="utf-8")
     sources = [it.source for it in doctest.DocTestParser().get_examples(guide)]
     pytester.makepyfile(
         register="".join(it for it in sources if it.startswith(("import", "class Register", "def make"))),
