@@ -1,42 +1,43 @@
-//! Random small histories for the tests of the judges.
+//! Generates random histories for the tests of the checkers.
 use distlab_sim::{Outcome, Value};
 use rand_pcg::Pcg64Mcg;
 use rand_pcg::rand_core::Rng as _;
 
 use super::history::{Builder, History, Kind, NULL};
 
-/// What histories to make.
+/// Parameters of a random history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
     pub processes: u64,
     pub operations: usize,
     pub keys: u64,
-    /// How many different values are written to a key; 0: every write has its own.
+    /// Number of distinct values that are written to a key. If 0, every write has a unique value.
     pub values: u64,
-    /// Of 100 reads, how many return something else than an atomic register would.
-    pub lies: u64,
-    /// Of 100 operations, how many end as `info` (a new process goes on) or `fail`.
+    /// Percentage of reads that return a random value instead of the value of an atomic register.
+    pub bad_reads: u64,
+    /// Approximate percentage of operations that end as `info` or `fail`. After `info`, the client continues
+    /// as a new process.
     pub unknown: u64,
 }
 
-/// Chance, the same for the same seed on every machine.
+/// A seeded random number generator that gives the same sequence on every platform.
 pub(crate) struct Chance(Pcg64Mcg);
 
 impl Chance {
     pub(crate) fn new(seed: u64) -> Self {
         Self(Pcg64Mcg::new(u128::from(seed) << 1 | 1))
     }
-    /// A number below `n`; 0 for `n = 0`.
+    /// Returns a number in `0..n`, or 0 if `n` is 0.
     pub(crate) fn below(&mut self, n: u64) -> u64 {
         if n == 0 { 0 } else { (self.0.next_u64() >> 16) % n }
     }
-    /// True in so many of 100 cases.
+    /// Returns `true` with a probability of `percent` / 100.
     pub(crate) fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }
 }
 
-struct Open {
+struct Pending {
     process: u32,
     kind: Kind,
     key: u64,
@@ -45,13 +46,14 @@ struct Open {
     took_effect: Option<i64>,
 }
 
-/// How many operations a history may have for all that is odd to happen in it.
+/// Maximum length of histories that may get a non-null initial value and skewed clocks.
 const SMALL: usize = 12;
 
-/// The reads and writes of some processes on registers: atomic where nobody lies.
+/// Generates a history of reads and writes on registers. The registers are atomic if `shape.bad_reads` is 0.
 ///
-/// Each step invokes, lets take effect or completes one operation of one process. Times may coincide. Small histories
-/// may begin with any value, and the clocks of their processes may differ, so that only sessions are in order.
+/// Each step invokes, applies or completes one operation of one process. Events may have equal times. A small
+/// history may have a non-null initial value, and its processes may have skewed clocks, so that only the
+/// order within each session is reliable.
 pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
     let mut builder = Builder::default();
     let is_small = shape.operations <= SMALL;
@@ -59,10 +61,10 @@ pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
     if initial >= 0 {
         builder.initial(initial.into());
     }
-    let apart = if is_small && chance.percent(25) { 12 } else { 0 };
-    let late: Vec<i64> = (0..shape.processes).map(|_| chance.below(apart) as i64).collect();
+    let max_skew = if is_small && chance.percent(25) { 12 } else { 0 };
+    let skew: Vec<i64> = (0..shape.processes).map(|_| chance.below(max_skew) as i64).collect();
     let mut state = vec![0i64; shape.keys as usize];
-    let mut open: Vec<Option<Open>> = (0..shape.processes).map(|_| None).collect();
+    let mut open: Vec<Option<Pending>> = (0..shape.processes).map(|_| None).collect();
     let mut names = shape.processes;
     let mut lanes: Vec<u64> = (0..shape.processes).collect();
     let (mut clock, mut written, mut invoked) = (0, 0, 0);
@@ -75,7 +77,7 @@ pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
                 let write = chance.percent(45);
                 written += i64::from(write);
                 let value = if shape.values == 0 { written } else { 1 + chance.below(shape.values) as i64 };
-                open[lane] = Some(Open {
+                open[lane] = Some(Pending {
                     process: builder.process(&format!("p{}", lanes[lane])),
                     kind: if write { Kind::WRITE } else { Kind::READ },
                     key: chance.below(shape.keys),
@@ -94,10 +96,10 @@ pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
                 op.took_effect = Some(if fails { -1 } else { *cell });
             }
             Some(_) => {
-                let mut op = open[lane].take().expect("it is some");
-                op.invoked += late[lane];
+                let mut op = open[lane].take().expect("the operation is pending");
+                op.invoked += skew[lane];
                 let range = if shape.values == 0 { written as u64 } else { shape.values };
-                complete(&mut builder, chance, shape, op, clock + late[lane], (range, initial));
+                complete(&mut builder, chance, shape, op, clock + skew[lane], (range, initial));
                 if builder.ends_in_info() {
                     lanes[lane] = names;
                     names += 1;
@@ -112,7 +114,7 @@ fn complete(
     builder: &mut Builder,
     chance: &mut Chance,
     shape: Shape,
-    op: Open,
+    op: Pending,
     clock: i64,
     (range, initial): (u64, i64),
 ) {
@@ -120,8 +122,8 @@ fn complete(
     let key = builder.value(Value::from(&*format!("k{}", op.key)));
     let failed = saw < 0;
     let unknown = failed || chance.percent(shape.unknown / 2);
-    let lie = op.kind == Kind::READ && chance.percent(shape.lies);
-    let seen = if lie { chance.below(range + 1) as i64 } else { saw };
+    let is_bad_read = op.kind == Kind::READ && chance.percent(shape.bad_reads);
+    let seen = if is_bad_read { chance.below(range + 1) as i64 } else { saw };
     let argument = if op.kind == Kind::WRITE { builder.value(op.value.into()) } else { NULL };
     // The initial value may be returned as null or as itself.
     let seen = if seen == 0 && chance.percent(50) { initial.max(0) } else { seen };
@@ -141,8 +143,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn histories_have_the_asked_number_of_operations_of_every_status() {
-        let shape = Shape { processes: 3, operations: 12, keys: 2, values: 2, lies: 20, unknown: 40 };
+    fn histories_have_the_requested_length_and_all_statuses() {
+        let shape = Shape { processes: 3, operations: 12, keys: 2, values: 2, bad_reads: 20, unknown: 40 };
         let mut seen = [0; 3];
         for seed in 0..200 {
             let history = registers(&mut Chance::new(seed), shape);

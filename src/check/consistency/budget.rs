@@ -1,15 +1,15 @@
-//! How much a judge may spend.
+//! Resource limits for a checker.
 
-/// What a check may spend before it gives up with `ok = None`.
+/// Resource limits of a check. When one is exceeded, the checker gives up and returns `ok = None`.
 ///
-/// The core has no clock: whoever has one says `stop`.
+/// The core has no wall clock, so a caller implements a timeout through `stop`.
 #[derive(Clone, Copy)]
 pub struct Budget<'a> {
-    /// How many states (configurations, decisions, assignments) to look at.
+    /// Maximum number of states (configurations, decisions or assignments) to visit.
     pub states: u64,
-    /// How many bytes the tables of a search may take.
+    /// Maximum size of the tables of a search, in bytes.
     pub memory_bytes: u64,
-    /// Asked now and then (every few thousand states); true: give up.
+    /// Polled every few thousand states. The check is canceled when it returns `true`.
     pub stop: &'a (dyn Fn() -> bool + Sync),
 }
 

@@ -1,4 +1,4 @@
-//! What a judge cannot judge.
+//! Errors for input that a checker cannot handle.
 use std::sync::Arc;
 
 use distlab_sim::Value;
@@ -7,57 +7,58 @@ use thiserror::Error;
 use super::history::number;
 use super::model::Model;
 
-/// Why a history cannot be held against a model. (A history that merely breaks it gets a verdict.)
+/// The reason why a history cannot be checked against a model. A violation of the model is reported in a
+/// [`Verdict`](super::Verdict), not as an error.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Error {
-    /// The specification does not know this kind of operation.
+    /// The specification does not support this kind of operation.
     #[error("operation {row} ({what}): `{spec}` has no operation `{kind}`; it has {allowed}")]
     UnknownKind {
-        /// Which operation.
+        /// The row of the operation.
         row: usize,
-        /// The operation in words.
+        /// A description of the operation.
         what: String,
-        /// The specification.
+        /// The name of the specification.
         spec: String,
-        /// The kind it does not have.
+        /// The unsupported kind.
         kind: Arc<str>,
-        /// The kinds it has.
+        /// The kinds that the specification supports.
         allowed: String,
     },
-    /// An operation of a known kind, but with something that it cannot have.
+    /// An operation of a supported kind has an invalid key, argument or result.
     #[error("operation {row} ({what}): {problem}")]
     BadOperation {
-        /// Which operation.
+        /// The row of the operation.
         row: usize,
-        /// The operation in words.
+        /// A description of the operation.
         what: String,
-        /// What is wrong, and what would be right.
+        /// A description of the problem and of the expected form.
         problem: String,
     },
-    /// The objects cannot begin so.
-    #[error("the objects of `{spec}` begin with {allowed} (got {})", number::words(value))]
+    /// The initial value of the history is invalid for the specification.
+    #[error("the initial value of `{spec}` must be {allowed} (got {})", number::format(value))]
     Initial {
-        /// The specification.
+        /// The name of the specification.
         spec: String,
-        /// What the history says.
+        /// The initial value of the history.
         value: Value,
-        /// What it may say.
+        /// A description of the valid initial values.
         allowed: String,
     },
-    /// The model says nothing about such histories.
+    /// The model is not defined for this kind of history.
     #[error("{model} is not defined for {what}; {hint}")]
     NotDefined {
         /// The model.
         model: Model,
-        /// What it is not defined for.
+        /// A description of the unsupported input.
         what: String,
-        /// What to do instead.
+        /// A suggested alternative.
         hint: String,
     },
-    /// A user's specification failed; what it raised is known to who called.
+    /// A user-defined specification failed. The caller, which owns the specification, has the original error.
     #[error("the specification failed at operation {row}")]
     Specification {
-        /// The operation it was given.
+        /// The row of the operation that the specification was applying.
         row: usize,
     },
 }

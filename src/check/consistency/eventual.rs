@@ -1,11 +1,13 @@
-//! Eventual consistency: after the last write, all agree (notes 2.5.4).
+//! Checks eventual consistency: after the last write, all processes read the same value (notes 2.5.4).
 //!
-//! A history ends, so "eventually" has to mean something at its end: of each key, after its last write has
-//! completed, the last read of each process returns the same value as that of every other process. What was read
-//! must have been written. A write of which nobody knows whether it took effect never completes: if somebody read
-//! (or may have read) its value, nothing can be demanded of its key; if nobody did, it is left out of account. In
-//! a linearizable history all reads that begin after the last write agree, so linearizability implies this.
-//! O(n log n), for the matching of reads with writes.
+//! A history is finite, so "eventually" is evaluated at its end. A *final read* is the last read of a key by
+//! a process, if it was invoked after the last write to that key completed. All final reads of a key must
+//! return the same value, and every value that is read must have been written.
+//!
+//! An indeterminate (`info`) write never completes. If a read may have returned its value, its key is not
+//! checked; otherwise the write is ignored. In a linearizable history all reads that begin after the last
+//! write agree, so linearizability implies this model. The check takes O(n log n), for matching reads with
+//! writes.
 use distlab_sim::Outcome;
 
 use super::history::NULL;
@@ -18,21 +20,21 @@ mod tests;
 
 const ALGORITHM: &str = "final reads after the last write";
 
-/// Judges a history of reads and writes by [`Model::Eventual`]. `states` of the verdict says how many final reads
-/// were compared.
+/// Checks a history of reads and writes against [`Model::Eventual`]. The `states` of the verdict are the
+/// number of final reads that were compared.
 ///
 /// # Errors
-/// [`Error::UnknownKind`] for other operations than reads and writes.
+/// Returns [`Error::UnknownKind`] for operations other than reads and writes.
 pub fn check(history: &History, _budget: &Budget<'_>) -> Result<Verdict, Error> {
     let reads = match Reads::of(history, Model::Eventual)? {
         Ok(reads) => reads,
         Err(flaw) => return Ok(Verdict::fails(Model::Eventual, ALGORITHM, flaw)),
     };
     let run = &reads.run;
-    let open = maybe_written(&reads);
+    let skipped = keys_with_indeterminate_reads(&reads);
     let (order, starts) = group(&run.key, run.slots.len() - 1);
     let mut compared = 0;
-    for (_, range) in starts.windows(2).enumerate().filter(|(key, _)| !open[*key]) {
+    for (_, range) in starts.windows(2).enumerate().filter(|(key, _)| !skipped[*key]) {
         let finals = final_reads(run, &order[range[0] as usize..range[1] as usize]);
         compared += finals.len() as u64;
         let value = |read: &u32| value_of(run, *read);
@@ -45,21 +47,21 @@ pub fn check(history: &History, _budget: &Budget<'_>) -> Result<Verdict, Error> 
     Ok(Verdict::holds(Model::Eventual, ALGORITHM, Witness::Absence).after(compared))
 }
 
-/// Of each key, whether somebody may have read a write of which it is unknown whether it took effect.
-fn maybe_written(reads: &Reads<'_>) -> Vec<bool> {
+/// Returns for each key whether a read may have returned the value of an indeterminate write.
+fn keys_with_indeterminate_reads(reads: &Reads<'_>) -> Vec<bool> {
     let run = &reads.run;
-    let mut open = vec![false; run.slots.len()];
-    let unsure = |op: u32| run.history.status[run.rows[op as usize] as usize] != Outcome::Ok;
+    let mut skipped = vec![false; run.slots.len()];
+    let is_indeterminate = |op: u32| run.history.status[run.rows[op as usize] as usize] != Outcome::Ok;
     let known = (0..run.len() as u32).filter_map(|read| run.source_of(read));
-    let maybe = reads.behind.writes.iter().flatten().copied().filter(|it| *it != INITIAL);
-    for write in known.chain(maybe).filter(|write| unsure(*write)) {
-        open[run.key[write as usize] as usize] = true;
+    let maybe = reads.ambiguities.writes.iter().flatten().copied().filter(|it| *it != INITIAL);
+    for write in known.chain(maybe).filter(|write| is_indeterminate(*write)) {
+        skipped[run.key[write as usize] as usize] = true;
     }
-    open
+    skipped
 }
 
-/// The last read of each session of a key (given its operations, session by session), if it began after the last
-/// write that surely happened had completed.
+/// Returns the last read of each session, if it was invoked after the last successful write completed. `ops`
+/// are the operations on one key, grouped by session.
 fn final_reads(run: &Run<'_>, ops: &[u32]) -> Vec<u32> {
     let history = run.history;
     let row = |op: u32| run.rows[op as usize] as usize;
@@ -81,7 +83,7 @@ fn final_reads(run: &Run<'_>, ops: &[u32]) -> Vec<u32> {
     finals
 }
 
-/// The value that a read returned; null for the initial one.
+/// Returns the result of a read, with the initial value normalized to null.
 fn value_of(run: &Run<'_>, read: u32) -> u32 {
     let value = run.history.result[run.rows[read as usize] as usize];
     if run.history.is_initial(value) { NULL } else { value }
@@ -102,9 +104,9 @@ fn disagreement(run: &Run<'_>, one: u32, other: u32) -> Flaw {
     Flaw {
         anomaly: "no convergence".to_owned(),
         reason: format!(
-            "After the last write, {} and {} are the last reads of their processes, and they differ.",
-            run.say(one),
-            run.say(other)
+            "After the last write, the final reads of two processes differ: {} and {}.",
+            run.describe(one),
+            run.describe(other)
         ),
         culprits,
         ..Flaw::default()

@@ -1,42 +1,46 @@
-//! Consistency: histories, and the models they are held against (notes 2.5 and 2.6.1).
+//! Consistency checking: histories of operations, and checkers for consistency models (notes 2.5 and 2.6.1).
 //!
-//! [`judge`](judge::judge) is the one door: any history against any model. Each judge is a folder of its own that
-//! knows its algorithm and the paper it is from:
+//! [`checker::check`] is the entry point: it checks any history against any model. Each checker has its own
+//! module, whose header describes the algorithm and cites its source:
 //!
-//! - [`linearizable`] and [`sequential`]: one order for all, with any sequential specification ([`spec`]);
-//! - [`causal`], [`views`] (causal memory, PRAM), [`sessions`], [`eventual`], [`release`]: what weaker systems
-//!   promise about reads and writes;
-//! - [`siblings`]: stores that return several values of a key;
-//! - [`transactions`]: from read committed to strict serializable.
+//! - [`linearizable`] and [`sequential`] search for one total order that satisfies a sequential specification
+//!   ([`spec`]).
+//! - [`causal`], [`views`] (causal memory, PRAM), [`sessions`], [`eventual`] and [`release`] check weaker
+//!   models on histories of reads and writes.
+//! - [`siblings`] checks multi-value stores, whose reads return all concurrent values of a key.
+//! - [`transactions`] checks isolation levels from read committed to strict serializability.
 //!
-//! [`shrink`] makes counterexamples small.
+//! [`shrink`] reduces a failing history to a minimal counterexample.
 
-#[cfg(test)]
-mod agreement;
 #[cfg(test)]
 pub(crate) mod arbitrary;
 pub mod budget;
 pub mod causal;
+pub mod checker;
+mod coarse_times;
+#[cfg(test)]
+mod differential_tests;
 pub mod error;
 pub mod eventual;
 pub mod history;
-pub mod judge;
 pub mod linearizable;
 pub mod model;
+mod old_names;
 mod reads_from;
 pub mod release;
+mod rounds;
 pub mod sequential;
 pub mod sessions;
 pub mod shrink;
 pub mod siblings;
 pub mod spec;
-mod touching;
 pub mod transactions;
-mod turns;
 pub mod verdict;
 pub mod views;
 
 pub use budget::Budget;
+#[doc(hidden)]
+pub use checker as judge;
 pub use error::Error;
 pub use history::History;
 pub use model::Model;

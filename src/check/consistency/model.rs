@@ -1,68 +1,75 @@
-//! The models, by name, and which implies which.
+//! The consistency models, their names, and the implications between them.
 use std::fmt;
 
 use distlab_data::{Deserialize, Serialize};
 
-/// What a history may be expected to be. The order is that of the notes, strongest first in each group.
+/// A consistency model or an isolation level. A model precedes the weaker models that it implies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Model {
-    /// One order for all, which keeps real time (Herlihy and Wing 1990).
+    /// Linearizability: a total order of all operations respects real-time order (Herlihy and Wing 1990).
     Linearizable,
-    /// One order for all, which keeps the order of each process (Lamport 1979).
+    /// Sequential consistency: a total order of all operations respects the program order of each process
+    /// (Lamport 1979).
     Sequential,
-    /// Causal memory: each process has its own order, which keeps causality (Ahamad et al. 1995).
+    /// Causal memory: each process sees all writes in an order of its own that respects causality (Ahamad et
+    /// al. 1995).
     CausalMemory,
-    /// Causal convergence: causality, and one order of conflicting writes for all.
+    /// Causal convergence: causal consistency, and all processes agree on one order of conflicting writes.
     CausalConvergence,
-    /// Plain causal consistency: no read returns what is overwritten in its causal past.
+    /// Plain causal consistency: no read returns a value that was overwritten in its causal past.
     Causal,
-    /// Pipelined RAM, FIFO: everybody sees the writes of each process in its order.
+    /// Pipelined RAM (FIFO consistency): all processes see the writes of each process in program order.
     Pram,
-    /// A process sees what it wrote.
+    /// Read your writes: a process sees its own earlier writes.
     ReadYourWrites,
-    /// A process never sees an older state than before.
+    /// Monotonic reads: a process never reads an older state than it has read before.
     MonotonicReads,
-    /// The writes of a process are seen in its order.
+    /// Monotonic writes: the writes of a process become visible in program order.
     MonotonicWrites,
-    /// Who sees a write also sees what its writer had read before.
+    /// Writes follow reads: a process that sees a write also sees the writes that the writer had read before.
     WritesFollowReads,
-    /// After the last write, all final reads agree.
+    /// Eventual consistency: after the last write, all final reads agree.
     Eventual,
-    /// What was written before a lock was released, everybody sees afterwards.
+    /// Eager release consistency: writes made before a lock is released are visible to all processes after
+    /// the release.
     Release,
-    /// What was written before a lock was released, the next one who takes it sees.
+    /// Lazy release consistency: writes made before a lock is released are visible to the next process that
+    /// acquires it.
     LazyRelease,
-    /// Serializable, in an order that keeps real time.
+    /// Serializability in an order that respects real-time order.
     StrictSerializable,
-    /// Serializable, in an order that keeps the order of each process.
+    /// Serializability in an order that respects session order.
     StrongSessionSerializable,
-    /// As if the transactions ran one after the other, in any order.
+    /// Serializability: the history is equivalent to some serial execution of its transactions.
     Serializable,
-    /// Snapshot isolation; snapshots have what the same process did before.
+    /// Snapshot isolation in which each snapshot includes the earlier transactions of the same session.
     StrongSessionSnapshotIsolation,
-    /// Each transaction reads a snapshot, and of two that are concurrent and write one key only one commits.
+    /// Snapshot isolation: each transaction reads from a snapshot, and at most one of two concurrent
+    /// transactions that write the same key commits.
     SnapshotIsolation,
-    /// Prefix; a transaction reads what the same process did before.
+    /// Prefix consistency in which each prefix includes the earlier transactions of the same session.
     StrongSessionPrefix,
-    /// Each transaction reads a prefix of one order of all.
+    /// Prefix consistency: each transaction reads from a prefix of one total order of all transactions.
     Prefix,
-    /// Each transaction reads what is causally before it (what the same process did, too), with one order of
-    /// conflicting writes.
+    /// Transactional causal consistency: each transaction sees its causal past, including its session, and
+    /// conflicting writes have one order.
     TransactionalCausal,
-    /// The same, but causality is only who read from whom.
+    /// Like [`TransactionalCausal`](Self::TransactionalCausal), but causality consists only of the reads-from
+    /// relation, without session order.
     CausalCerone,
-    /// Read atomic; a transaction reads what the one before it in its process wrote.
+    /// Read atomic, and each transaction sees the writes of the previous transaction in its session.
     StrongSessionReadAtomic,
-    /// A transaction is seen whole or not at all.
+    /// Read atomic: a transaction sees either all or none of the writes of another transaction.
     ReadAtomic,
-    /// Monotonic atomic view, in an order of commits that keeps the order of each process.
+    /// Monotonic atomic view with a commit order that respects session order.
     StrongSessionMonotonicAtomicView,
-    /// Once a transaction has seen something of another one, it sees all of that.
+    /// Monotonic atomic view: once a transaction has seen one write of another transaction, its later reads
+    /// see all of them.
     MonotonicAtomicView,
-    /// Read committed, in an order of commits that keeps the order of each process.
+    /// Read committed with a commit order that respects session order.
     StrongSessionReadCommitted,
-    /// Only committed, final values are read, and information never flows in circles.
+    /// Read committed: no aborted reads, intermediate reads or circular information flow (G1a, G1b, G1c).
     ReadCommitted,
 }
 
@@ -101,7 +108,7 @@ impl Model {
         ReadCommitted,
     ];
 
-    /// Its name: lower case, with hyphens.
+    /// Returns the name of the model, in lower case with hyphens.
     pub fn name(self) -> &'static str {
         match self {
             Linearizable => "linearizable",
@@ -135,7 +142,7 @@ impl Model {
         }
     }
 
-    /// The model of a name, or of another word for it (`fifo` is `pram`, `cc` is `causal`).
+    /// Parses the name of a model or a synonym (`fifo` for `pram`, `cc` for `causal`), ignoring case.
     pub fn parse(name: &str) -> Option<Self> {
         let plain = name.to_ascii_lowercase().replace(['_', ' '], "-");
         let other = match plain.as_str() {
@@ -162,12 +169,13 @@ impl Model {
         other.or_else(|| Self::ALL.into_iter().find(|model| model.name() == plain))
     }
 
-    /// Whether it is about transactions.
+    /// Returns `true` if this is an isolation level for transactions.
     pub fn is_transactional(self) -> bool {
         self >= StrictSerializable
     }
 
-    /// The models that it directly implies; all that it implies are reached through these.
+    /// Returns the models that this model directly implies. See [`all_implied`](Self::all_implied) for the
+    /// transitive closure.
     pub fn implies(self) -> &'static [Self] {
         match self {
             Linearizable => &[Sequential, Eventual],
@@ -196,7 +204,8 @@ impl Model {
 }
 
 impl Model {
-    /// All models that it implies, directly or not, in the order of [`ALL`](Self::ALL).
+    /// Returns all models that this model implies, directly or transitively, in the order of
+    /// [`ALL`](Self::ALL).
     pub fn all_implied(self) -> Vec<Self> {
         let mut found = self.implies().to_vec();
         let mut next = 0;
@@ -224,12 +233,12 @@ mod tests {
     fn implications_are_transitive() {
         assert!(Linearizable.all_implied().contains(&ReadYourWrites));
         assert_eq!(StrictSerializable.all_implied().len(), 14);
-        assert!(!Serializable.all_implied().contains(&TransactionalCausal), "that keeps sessions");
+        assert!(!Serializable.all_implied().contains(&TransactionalCausal), "it needs session order");
         assert!(Eventual.all_implied().is_empty());
     }
 
     #[test]
-    fn every_name_reads_back() {
+    fn every_name_parses_to_its_model() {
         for model in Model::ALL {
             assert_eq!(Model::parse(model.name()), Some(model));
             assert_eq!(Model::parse(&model.name().to_uppercase().replace('-', "_")), Some(model));

@@ -1,84 +1,85 @@
-//! What a judge says.
+//! The result of a consistency check: a verdict with a witness or a violation.
 use distlab_data::{Deserialize, Serialize};
 
 use super::model::Model;
 
-/// What a checker found out about a history.
+/// The result of checking a history against a model.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Verdict {
-    /// Whether the history is what the model asks for; `None`: the budget ran out.
+    /// Whether the history satisfies the model, or `None` if the check was inconclusive, usually because the
+    /// budget ran out.
     pub ok: Option<bool>,
-    /// What was asked for.
+    /// The model that was checked.
     pub model: Model,
-    /// How it was found out.
+    /// The name of the algorithm that produced the verdict.
     pub algorithm: String,
-    /// How many states (configurations, edges, …) were looked at.
+    /// Number of states (configurations, edges, and so on) that the checker visited.
     pub states: u64,
-    /// The proof that it is.
+    /// Evidence that the model holds, if `ok` is `Some(true)`.
     pub witness: Option<Witness>,
-    /// The proof that it is not.
+    /// The violation, if `ok` is `Some(false)`.
     pub flaw: Option<Flaw>,
 }
 
-/// A proof that a history is what a model asks for.
+/// Evidence that a history satisfies a model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Witness {
-    /// One order of all operations that took effect (by row). Failed ones are not in it, unless they say what they
-    /// found, nor those `info` ones that need not have happened.
+    /// A total order of the operations that took effect, as rows. It omits failed operations, unless their
+    /// result constrains the state, and indeterminate (`info`) operations that need not have taken effect.
     Order(Vec<u32>),
-    /// An order for each process that has operations, as (process, order): what it saw.
+    /// For each process that has operations, the order in which it saw the operations, as (process, rows).
     Views(Vec<(u32, Vec<u32>)>),
-    /// Nothing had to be ordered: what the model forbids does not occur.
+    /// None of the anomalies that the model forbids occurs, so no order is needed.
     Absence,
 }
 
-/// A proof that a history is not what a model asks for.
+/// A violation: evidence that a history does not satisfy a model.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flaw {
-    /// What it is called: `stale read`, `G1a`, `lost update`, …
+    /// The name of the anomaly, such as `stale read` or `G1a`.
     pub anomaly: String,
-    /// What is wrong, in words.
+    /// A human-readable explanation.
     pub reason: String,
-    /// The operations that the reason speaks of, by row, the culprit first.
+    /// The rows of the operations involved, starting with the offending operation.
     pub culprits: Vec<u32>,
-    /// The cycle, if the flaw is one.
+    /// The dependency cycle, or empty if the violation is not a cycle.
     pub cycle: Vec<Edge>,
-    /// The smallest part of the history that was found to have the flaw, by row, ascending.
+    /// The rows of the smallest failing sub-history that was found, in ascending order.
     pub counterexample: Vec<u32>,
-    /// Of transactions: those of their accesses that matter, by index into `accesses`; all, if empty.
+    /// The relevant accesses of transactions, as indices into the history's `accesses`. Empty means all.
     pub accesses: Vec<u32>,
 }
 
-/// A step of a cycle.
+/// An edge of a dependency cycle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edge {
-    /// Which operation, by row,
+    /// The row of the operation that must come first.
     pub from: u32,
-    /// must come before which.
+    /// The row of the operation that must come after `from`.
     pub to: u32,
-    /// Why: `wr`, `ww`, `rw`, `session`, `real-time`, …
+    /// The type of the dependency, such as `wr`, `ww`, `rw`, `session` or `real-time`.
     pub kind: String,
-    /// Why, in words: `reads x = 1`.
+    /// A human-readable explanation, such as `reads x = 1`.
     pub why: String,
 }
 
 impl Verdict {
-    /// It holds.
+    /// Returns a verdict that the model holds.
     pub fn holds(model: Model, algorithm: &str, witness: Witness) -> Self {
         Self { ok: Some(true), witness: Some(witness), ..Self::unknown(model, algorithm) }
     }
 
-    /// It does not hold.
+    /// Returns a verdict that the model is violated.
     pub fn fails(model: Model, algorithm: &str, flaw: Flaw) -> Self {
         Self { ok: Some(false), flaw: Some(flaw), ..Self::unknown(model, algorithm) }
     }
 
-    /// The budget ran out.
+    /// Returns an inconclusive verdict.
     pub fn unknown(model: Model, algorithm: &str) -> Self {
         Self { ok: None, model, algorithm: algorithm.to_owned(), states: 0, witness: None, flaw: None }
     }
 
-    /// The same, after so many states.
+    /// Sets the number of visited states.
     #[must_use]
     pub fn after(mut self, states: u64) -> Self {
         self.states = states;

@@ -17,7 +17,7 @@ pub(crate) fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(misordered_commits, m)?)
 }
 
-/// Runs a checker without the interpreter lock, with a default budget that Ctrl+C ends.
+/// Runs a checker without the interpreter lock, with a default budget. Ctrl+C cancels it.
 pub(crate) fn interruptible<T: Send>(
     py: Python<'_>,
     check: impl FnOnce(&Budget<'_>) -> T + Send,
@@ -35,11 +35,12 @@ pub(crate) fn out_of_memory(task: &str) -> PyErr {
     ))
 }
 
-/// The columns `at`, `size` and `kind` of the log of a machine, and its earlier epochs and barriers.
+/// The columns `at`, `size` and `kind` of a machine's access log, and its numbers of earlier epochs and
+/// barriers.
 type LogColumns<'py> =
     (PyReadonlyArray1<'py, u64>, PyReadonlyArray1<'py, u32>, PyReadonlyArray1<'py, u32>, u32, u32);
 
-/// The index of a variable, and the index of each machine with the name of its access.
+/// A race: the index of the variable, and for both accesses the index of the machine and "read" or "write".
 type RaceRow = (usize, [(usize, &'static str); 2]);
 
 /// Returns the data races in the logs of machines.
@@ -80,7 +81,7 @@ fn log((at, size, kind, earlier_epochs, earlier_barriers): &LogColumns<'_>) -> P
     Ok(Log { events, earlier_epochs: *earlier_epochs, earlier_barriers: *earlier_barriers })
 }
 
-/// The path, the time of the invocation, and the handle and version of each chunk.
+/// A read: its path, its invocation time, and the handle and version of each chunk.
 type ReadRow = (String, f64, Vec<(u64, u64)>);
 
 /// Returns the indices of the stale reads. `files` is called with a list of paths if their chunks are needed.

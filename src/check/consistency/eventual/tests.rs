@@ -1,20 +1,21 @@
-//! Eventual consistency: figures, its definition by naive loops, and that linearizability implies it.
+//! Tests of eventual consistency: known examples, comparison with a naive definition, and that
+//! linearizability implies it.
 use super::super::arbitrary::Chance;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Verdict};
 
-fn judge(history: &History) -> Verdict {
+fn verdict_of(history: &History) -> Verdict {
     super::check(history, &Budget::default()).expect("reads and writes")
 }
 
 #[track_caller]
 fn expect(text: &str, expected: bool, compared: u64) {
-    let verdict = judge(&history(text));
+    let verdict = verdict_of(&history(text));
     assert_eq!((verdict.ok, verdict.states), (Some(expected), compared), "{text}");
 }
 
 #[test]
-fn figures_and_examples() {
+fn examples_have_their_known_verdicts() {
     expect("wx1 | wy2 | ry2@11-12 rx0@13-14 rx1@15-16 | rx1@11-12 ry0@13-14 ry2@15-16", true, 4);
     expect("wx1 | wx2 | rx1@11-12 rx2@13-14 | rx2@11-12 rx1@13-14", false, 2);
     expect("wx1 | rx0 rx0@11-12 | rx1@11-12", false, 2);
@@ -48,7 +49,7 @@ fn definition(small: &Small) -> bool {
         .all(|a| finals.iter().all(|b| !same(*a, *b) || open(ops[*a].key) || ops[*a].value == ops[*b].value))
 }
 
-/// One order of all, which keeps real time.
+/// Returns `true` if some legal total order respects real-time order.
 fn linearizable(small: &Small) -> bool {
     let n = small.ops.len();
     let before: Vec<Vec<bool>> =
@@ -65,13 +66,13 @@ fn verdicts_agree_with_the_definition() {
         let shape = super::super::arbitrary::Shape { processes: 3, ..testing::shape(chance) };
         let history = super::super::arbitrary::registers(chance, shape);
         let all = Small::all(&history);
-        let verdict = judge(&history);
+        let verdict = verdict_of(&history);
         let expected = all.first().is_some_and(definition);
         assert_eq!(verdict.ok, Some(expected), "seed {seed}: {verdict:?} {:?}", all.first());
         assert!(expected || !all.iter().any(linearizable), "seed {seed}: linearizable");
         counts[usize::from(expected)] += 1;
         if let Some(flaw) = &verdict.flaw {
-            let part = judge(&history.select(&flaw.culprits));
+            let part = verdict_of(&history.select(&flaw.culprits));
             assert_eq!(part.ok, Some(false), "seed {seed}: {flaw:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! Making histories, row by row.
+//! Builds histories row by row.
 use std::sync::Arc;
 
 use distlab_sim::{Outcome, Value};
@@ -8,7 +8,7 @@ use rustc_hash::FxBuildHasher;
 use super::order::{self, OPEN};
 use super::{Access, Accesses, History, Kind, Kinds, Malformed, NULL, Names, Table};
 
-/// Makes a history row by row.
+/// Builds a history row by row.
 ///
 /// ```
 /// use distlab_check::consistency::history::{Builder, Kind};
@@ -43,7 +43,7 @@ struct Columns {
 }
 
 impl Builder {
-    /// The number of a process.
+    /// Interns the name of a process and returns its ID.
     pub fn process(&mut self, name: &str) -> u32 {
         if let Some(index) = self.processes.get_index_of(name) {
             return index as u32;
@@ -52,43 +52,43 @@ impl Builder {
         self.processes.len() as u32 - 1
     }
 
-    /// The number of a kind.
+    /// Interns the name of a kind. Synonyms, such as `get` and `read`, give the same kind.
     pub fn kind(&mut self, name: &str) -> Kind {
         self.names.kinds.intern(name)
     }
 
-    /// The number of a kind, by exactly this name.
+    /// Interns the name of a kind without resolving synonyms.
     pub fn kind_exactly(&mut self, name: &str) -> Kind {
         self.names.kinds.intern_exactly(name)
     }
 
-    /// The number of a key, argument or result.
+    /// Interns a key, argument or result and returns its ID.
     pub fn value(&mut self, value: Value) -> u32 {
         self.names.values.intern(value)
     }
 
-    /// The value of a number.
+    /// Returns the value with this ID.
     pub fn value_of(&self, number: u32) -> &Value {
         self.names.values.value(number)
     }
 
-    /// All values so far.
+    /// Returns the table of interned values.
     pub fn values(&mut self) -> &mut Table {
         &mut self.names.values
     }
 
-    /// The name of a process.
+    /// Returns the name of a process.
     pub fn process_name(&self, process: u32) -> &Arc<str> {
         &self.processes[process as usize]
     }
 
-    /// Says what registers hold before the first write; null unless said.
+    /// Sets the initial value of the registers. The default is null.
     pub fn initial(&mut self, value: Value) {
         self.initial = self.value(value);
     }
 
-    /// Adds an operation. Without a completion time, or with the status `info`, it never completes; but what failed is
-    /// over at once.
+    /// Adds an operation. It never completes if its status is `info` or it has no completion time, except
+    /// that a failed operation without a completion time completes when it is invoked.
     #[expect(clippy::too_many_arguments, reason = "a row has these columns")]
     pub fn push(
         &mut self,
@@ -102,9 +102,10 @@ impl Builder {
         completed: Option<i64>,
     ) {
         let argument = if kind == Kind::TRANSFER { self.transfer(argument) } else { argument };
-        // What an operation found that failed some time or other says nothing.
-        let is_vague = completed.is_none() && status == Outcome::Fail;
-        let (result, completed) = if is_vague { (NULL, Some(invoked)) } else { (result, completed) };
+        // The result of a failure at an unknown time does not constrain the state, so drop it.
+        let is_untimed_failure = completed.is_none() && status == Outcome::Fail;
+        let (result, completed) =
+            if is_untimed_failure { (NULL, Some(invoked)) } else { (result, completed) };
         let columns = &mut self.columns;
         columns.process.push(process);
         columns.kind.push(kind);
@@ -118,7 +119,8 @@ impl Builder {
         self.accesses.end();
     }
 
-    /// A transfer that names its parts (from, to, amount), as the list of them.
+    /// Converts the argument of a transfer from named fields to the list `[from, to, amount]`. Other forms
+    /// are returned unchanged.
     fn transfer(&mut self, argument: u32) -> u32 {
         let Value::List(pairs) = self.value_of(argument) else { return argument };
         let part = |name: &str| {
@@ -150,31 +152,32 @@ impl Builder {
         self.push(process, Kind::TXN, NULL, NULL, NULL, status, invoked, completed);
     }
 
-    /// Keeps a list that a transaction read, for [`Access::ReadList`].
+    /// Stores a list that a transaction read, and returns its ID for [`Access::ReadList`].
     pub fn list(&mut self, elements: impl IntoIterator<Item = u32>) -> u32 {
         self.accesses.add_list(elements)
     }
 
-    /// How many operations there are so far.
+    /// Returns the number of operations added so far.
     pub fn len(&self) -> usize {
         self.columns.process.len()
     }
 
-    /// Whether there are none so far.
+    /// Returns `true` if no operation has been added.
     pub fn is_empty(&self) -> bool {
         self.columns.process.is_empty()
     }
 
-    /// Whether the last operation is one of which nobody knows whether it took effect.
+    /// Returns `true` if the last operation is indeterminate (`info`).
     pub fn ends_in_info(&self) -> bool {
         self.columns.status.last() == Some(&Outcome::Info)
     }
 
-    /// The history, if it is well formed. O(n log n), O(n) if the rows come in order of invocation.
+    /// Returns the history, or an error if it is malformed. Takes O(n log n), or O(n) if the rows were added
+    /// in order of invocation.
     pub fn finish(self) -> Result<History, Malformed> {
         let Self { mut names, processes, columns, mut accesses, initial } = self;
-        if names.kinds.names().len() > Kinds::MOST {
-            return Err(Malformed::TooManyKinds { limit: Kinds::MOST, got: names.kinds.names().len() });
+        if names.kinds.names().len() > Kinds::MAX_LEN {
+            return Err(Malformed::TooManyKinds { limit: Kinds::MAX_LEN, got: names.kinds.names().len() });
         }
         accesses.read_null_as_empty_list();
         names.processes = processes.into_iter().collect();
@@ -217,11 +220,11 @@ mod tests {
         let error = history(&[("a", 0, Some(2)), ("b", 1, Some(3)), ("a", 1, Some(4))]).unwrap_err();
         assert!(matches!(error, Malformed::Overlap { row: 2, open: 0, .. }), "{error}");
         let error = history(&[("a", 0, None), ("a", 7, Some(8))]).unwrap_err();
-        assert!(error.to_string().contains("goes on as a new process"), "{error}");
+        assert!(error.to_string().contains("continue as a new process"), "{error}");
     }
 
     #[test]
-    fn what_touches_is_concurrent_but_a_process_keeps_its_order() {
+    fn touching_operations_are_concurrent_unless_they_share_a_process() {
         let it =
             history(&[("a", 0, Some(2)), ("b", 2, Some(3)), ("a", 2, Some(4)), ("c", 4, Some(4))]).unwrap();
         assert!(!it.precedes(0, 1), "they touch");
@@ -233,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_completes_before_it_begins() {
+    fn completion_before_invocation_is_rejected() {
         let error = history(&[("a", 0, Some(2)), ("b", 3, Some(1))]).unwrap_err();
         assert!(matches!(error, Malformed::Backwards { row: 1, .. }), "{error}");
     }

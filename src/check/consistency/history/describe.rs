@@ -1,4 +1,4 @@
-//! Operations in words.
+//! Formats operations for messages.
 use std::fmt::Write;
 
 use distlab_sim::Outcome;
@@ -6,12 +6,13 @@ use distlab_sim::Outcome;
 use super::{Access, History, Kind, NULL, number};
 
 impl History {
-    /// An operation in one line: `alice: write(x, 1)`, `bob: read(x) -> 1`, `c: txn[r(x, 1) append(y, 2)]`.
+    /// Formats an operation on one line: `alice: write(x, 1)`, `bob: read(x) -> 1`,
+    /// `c: txn[r(x, 1) append(y, 2)]`.
     pub fn describe(&self, row: usize) -> String {
         format!("{}: {}", self.names.processes[self.process[row] as usize], self.describe_short(row))
     }
 
-    /// An operation without its process.
+    /// Formats an operation without its process.
     pub fn describe_short(&self, row: usize) -> String {
         if self.kind[row] == Kind::TXN {
             return self.describe_txn(row);
@@ -63,7 +64,7 @@ impl History {
         text
     }
 
-    /// One access of a transaction: `r(x, 1)`, `w(x, 2)`, `append(x, 3)`, `r(x, [1, 2])`.
+    /// Formats one access of a transaction: `r(x, 1)`, `w(x, 2)`, `append(x, 3)`, `r(x, [1, 2])`.
     pub fn describe_access(&self, key: u32, access: Access) -> String {
         let key = self.show(key);
         match access {
@@ -78,8 +79,9 @@ impl History {
         }
     }
 
-    /// Returns the name of a transaction: that of its process, and `c3#2` for the second of several of process `c3`.
-    pub fn who(&self, row: u32) -> String {
+    /// Returns the name of a transaction. This is the name of its process, with an ordinal if the process has
+    /// several: `c3#2` is the second transaction of `c3`.
+    pub fn transaction_name(&self, row: u32) -> String {
         let (process, invoked) = (self.process[row as usize], self.invoked[row as usize]);
         let name = &self.names.processes[process as usize];
         let own = || (0..self.len()).filter(|it| self.process[*it] == process);
@@ -89,8 +91,8 @@ impl History {
         format!("{name}#{}", own().filter(|it| self.invoked[*it] <= invoked).count())
     }
 
-    /// A value in words: texts without quotes, as `x` in `read(x)`.
+    /// Formats the value with this ID. Strings have no quotes, like `x` in `read(x)`.
     pub fn show(&self, value: u32) -> String {
-        number::words(self.names.values.value(value))
+        number::format(self.names.values.value(value))
     }
 }

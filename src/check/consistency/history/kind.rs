@@ -1,4 +1,4 @@
-//! The kinds of operations, by name.
+//! The kinds of operations (Jepsen's `:f`) and their names.
 use std::fmt;
 use std::sync::Arc;
 
@@ -6,12 +6,13 @@ use distlab_data::{Deserialize, Serialize};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-/// What kind an operation is: a number into a [`Kinds`] table, in which the kinds below always come first.
+/// The kind of an operation, as an index into a [`Kinds`] table. The built-in kinds have the same index in
+/// every table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Kind(pub u16);
 
-/// The names of the known kinds, in the order of their numbers, each with the other words for it.
-const KNOWN: [(&str, &[&str]); 24] = [
+/// The names of the built-in kinds in index order, each with its synonyms.
+const BUILT_IN: [(&str, &[&str]); 24] = [
     ("read", &["r", "R", "get"]),
     ("write", &["w", "W", "put", "set"]),
     ("cas", &["CAS", "compare_and_set", "compare-and-set"]),
@@ -51,53 +52,53 @@ kinds! {
     READ = 0,
     /// Overwrites a value.
     WRITE = 1,
-    /// Overwrites a value if it is the expected one.
+    /// Compare-and-set: overwrites a value if it equals the expected one.
     CAS = 2,
-    /// Puts an element at the end of a list (or text).
+    /// Appends an element to a list or a string.
     APPEND = 3,
-    /// Makes a key null.
+    /// Sets a key to null.
     DELETE = 4,
-    /// Puts an element into a set, or a number onto a counter.
+    /// Adds an element to a set, or a number to a counter.
     ADD = 5,
-    /// Takes an element out of a set.
+    /// Removes an element from a set.
     REMOVE = 6,
-    /// Asks whether an element is in a set.
+    /// Tests whether a set contains an element.
     CONTAINS = 7,
-    /// Makes a counter larger (by one, unless said).
+    /// Increments a counter, by one if there is no argument.
     INCREMENT = 8,
-    /// Makes a counter smaller (by one, unless said).
+    /// Decrements a counter, by one if there is no argument.
     DECREMENT = 9,
-    /// Puts an element at the end of a queue.
+    /// Adds an element to the back of a queue.
     ENQUEUE = 10,
-    /// Takes the first element of a queue; null from an empty one.
+    /// Removes and returns the front element of a queue, or null if the queue is empty.
     DEQUEUE = 11,
-    /// Puts an element on a stack.
+    /// Pushes an element onto a stack.
     PUSH = 12,
-    /// Takes the top element of a stack; null from an empty one.
+    /// Removes and returns the top element of a stack, or null if the stack is empty.
     POP = 13,
-    /// Takes a lock.
+    /// Acquires a lock.
     ACQUIRE = 14,
-    /// Gives a lock back.
+    /// Releases a lock.
     RELEASE = 15,
     /// Moves an amount between accounts.
     TRANSFER = 16,
-    /// Puts an amount into an account.
+    /// Deposits an amount into an account.
     DEPOSIT = 17,
-    /// Takes an amount out of an account.
+    /// Withdraws an amount from an account.
     WITHDRAW = 18,
-    /// Several accesses as one.
+    /// A transaction, which consists of several accesses.
     TXN = 19,
-    /// Reads some keys in order.
+    /// Reads a range of keys in key order.
     SCAN = 20,
     /// Overwrites a value and returns the old one.
     SWAP = 21,
-    /// Reads who holds a lock.
+    /// Returns the holder of a lock.
     HOLDER = 22,
-    /// Reads the first element of a queue; null of an empty one.
+    /// Returns the front element of a queue without removing it, or null if the queue is empty.
     PEEK = 23,
 }
 
-/// Names for kinds: the known ones, then those that only a user's specification knows.
+/// The table of kind names: the built-in kinds, followed by user-defined ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kinds {
     names: IndexSet<Arc<str>, FxBuildHasher>,
@@ -105,15 +106,15 @@ pub struct Kinds {
 
 impl Default for Kinds {
     fn default() -> Self {
-        Self { names: KNOWN.iter().map(|(name, _)| Arc::from(*name)).collect() }
+        Self { names: BUILT_IN.iter().map(|(name, _)| Arc::from(*name)).collect() }
     }
 }
 
 impl Kinds {
-    /// How many names there may be.
-    pub const MOST: usize = 1 << 16;
+    /// The maximum number of kinds.
+    pub const MAX_LEN: usize = 1 << 16;
 
-    /// The kind of this name, or of a name that means the same (`get` is `read`); a new one if it is new.
+    /// Returns the kind with this name or synonym (`get` is `read`), adding it if it is new.
     pub fn intern(&mut self, name: &str) -> Kind {
         let known = Kind::named(name).map(|kind| kind.0.into());
         let index = known.or_else(|| self.names.get_index_of(name)).unwrap_or_else(|| {
@@ -123,17 +124,18 @@ impl Kinds {
         Kind(index as u16)
     }
 
-    /// The kind of exactly this name, whatever other words mean the same: for objects that tell them apart.
+    /// Returns the kind with exactly this name, adding it if it is new. Use this for objects that distinguish
+    /// synonyms such as `get` and `read`.
     pub fn intern_exactly(&mut self, name: &str) -> Kind {
         Kind(self.names.insert_full(name.into()).0 as u16)
     }
 
-    /// The name of a kind.
+    /// Returns the name of a kind.
     pub fn name(&self, kind: Kind) -> &Arc<str> {
         &self.names[kind.0 as usize]
     }
 
-    /// All names, in the order of their numbers.
+    /// Returns all names in index order.
     pub fn names(&self) -> impl ExactSizeIterator<Item = &Arc<str>> {
         self.names.iter()
     }
@@ -142,19 +144,19 @@ impl Kinds {
 impl Kind {
     /// Returns the built-in kind that has this name or synonym.
     pub fn named(name: &str) -> Option<Self> {
-        let index = KNOWN.iter().position(|(known, others)| *known == name || others.contains(&name));
+        let index = BUILT_IN.iter().position(|(known, others)| *known == name || others.contains(&name));
         index.map(|index| Self(index as u16))
     }
 
-    /// Whether this is one of the kinds that every table knows.
+    /// Returns `true` if this is a built-in kind.
     pub fn is_known(self) -> bool {
-        (self.0 as usize) < KNOWN.len()
+        (self.0 as usize) < BUILT_IN.len()
     }
 }
 
 impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match KNOWN.get(self.0 as usize) {
+        match BUILT_IN.get(self.0 as usize) {
             Some((name, _)) => f.write_str(name),
             None => write!(f, "kind {}", self.0),
         }
@@ -166,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_words_mean_the_same_kind_and_new_words_a_new_one() {
+    fn synonyms_share_a_kind_and_new_names_get_a_new_one() {
         let mut kinds = Kinds::default();
         assert_eq!(kinds.intern("get"), Kind::READ);
         assert_eq!(kinds.intern("W"), Kind::WRITE);

@@ -1,8 +1,8 @@
-//! Histories: what was asked and what was answered, as columns.
+//! Histories of operations (invocations and responses), stored as columns.
 //!
-//! Everything that can repeat (keys, values, names) is interned, so that checkers compare numbers. A history is
-//! made by [`Builder`], which refuses what is not well formed: an operation that completes before it is
-//! invoked, or that overlaps another one of the same process.
+//! Keys, values and names are interned, so that checkers compare integer IDs. A history is created with
+//! [`Builder`], which rejects malformed input: an operation that completes before it is invoked, or that
+//! overlaps another operation of the same process.
 use std::sync::Arc;
 
 use distlab_sim::{Outcome, Value};
@@ -24,48 +24,51 @@ mod recorded;
 mod table;
 mod txn;
 
-/// The completion of an operation that never completed.
+/// The completion position of an operation that never completed.
 pub const NEVER: u32 = u32::MAX;
 
-/// What was asked and what was answered. All columns are equally long; a row is an operation.
+/// A history of operations. Each row is one operation, and all columns have the same length.
 ///
-/// Only the order of times counts: `invoked` and `completed` are the places of these events among all events of
-/// the history, no two of them equal. At one instant, what is invoked comes before what completes, so operations
-/// that only touch are concurrent; but the operations of one process keep their order. Where several processes complete
-/// one operation and invoke the next at the same instant, the places say more than is known, and `instants` what is.
+/// Only the order of times matters. `invoked` and `completed` are *positions* in the sequence of all events,
+/// so no two are equal. Among events with the same time, invocations precede completions, so operations that
+/// merely touch are concurrent; the operations of one process still keep their order. If several processes
+/// each complete an operation and invoke the next at the same instant, the positions imply orderings that are
+/// not known. `instants` then records which events were simultaneous.
 ///
-/// An `info` operation (nobody knows whether it took effect) never completes, so it is the last one of its process; one
-/// that failed took no effect, and no model looks at it, except that nobody may read what it wrote.
+/// An `info` operation is indeterminate: it may or may not have taken effect. It never completes, so it is
+/// the last operation of its process. A failed operation had no effect, so no read may return a value that
+/// only it wrote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History {
-    /// Who asked: a number into `names.processes`.
+    /// The invoking process, as an index into `names.processes`.
     pub process: Vec<u32>,
-    /// What kind of operation.
+    /// The kind of the operation.
     pub kind: Vec<Kind>,
-    /// What it is about, as a number into `names.values`; [`NULL`]: it has no key.
+    /// The key, as an ID in `names.values`, or [`NULL`] if the operation has none.
     pub key: Vec<u32>,
-    /// What it was given, as a number into `names.values`.
+    /// The argument, as an ID in `names.values`.
     pub argument: Vec<u32>,
-    /// What came back, as a number into `names.values`; [`NULL`] for nothing (or null).
+    /// The result, as an ID in `names.values`, or [`NULL`] if it is absent or null.
     pub result: Vec<u32>,
-    /// Whether it took effect.
+    /// The outcome: `ok`, `fail` or `info`.
     pub status: Vec<Outcome>,
-    /// When it was asked: its place among all events.
+    /// The position of the invocation among all events.
     pub invoked: Vec<u32>,
-    /// When it was answered: its place among all events; [`NEVER`] without an answer and for `info`.
+    /// The position of the response among all events, or [`NEVER`] for an `info` operation.
     pub completed: Vec<u32>,
-    /// Of each place, the first one of the same instant; empty if places say no more than is known.
+    /// For each position, the first position with the same time. Empty if the positions describe the
+    /// real-time order exactly.
     pub instants: Arc<[u32]>,
-    /// What the transactions among the operations did inside.
+    /// The accesses (micro-operations) of the transactions.
     pub accesses: Accesses,
-    /// What a register holds before the first write, as a number into `names.values`. A read that returns null
-    /// always means the initial value, whatever it is.
+    /// The value of every register before its first write, as an ID in `names.values`. A read that returns
+    /// null always counts as a read of the initial value.
     pub initial: u32,
-    /// What the numbers stand for; shared by the parts of a history.
+    /// The tables that map IDs to names and values. Sub-histories share them.
     pub names: Arc<Names>,
 }
 
-/// What the numbers in a history stand for.
+/// The tables that map the IDs in a history to names and values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
     /// The names of the processes.
@@ -76,104 +79,105 @@ pub struct Names {
     pub values: Table,
 }
 
-/// A row that no history can have.
+/// The reason why a set of operations is not a well-formed history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Malformed {
     /// An operation completes before it is invoked.
     #[error("operation {row} ({what}) completes before it is invoked")]
     Backwards {
-        /// Which.
+        /// The row of the operation.
         row: usize,
-        /// The operation in words.
+        /// A description of the operation.
         what: String,
     },
     /// Two operations of one process overlap.
     #[error(
         "operation {row} ({what}) of process {process} begins while its operation {open} ({open_what}) is still \
-         open: a process has one operation at a time{hint}"
+         open: a process runs one operation at a time{hint}"
     )]
     Overlap {
-        /// The later one.
+        /// The row of the later operation.
         row: usize,
-        /// The later one in words.
+        /// A description of the later operation.
         what: String,
-        /// The earlier one.
+        /// The row of the earlier operation.
         open: usize,
-        /// The earlier one in words.
+        /// A description of the earlier operation.
         open_what: String,
-        /// Whose.
+        /// The name of the process.
         process: Arc<str>,
-        /// What may help.
+        /// A suggested fix, or an empty string.
         hint: &'static str,
     },
-    /// There are more names of kinds than numbers for them.
+    /// The history has too many distinct kinds of operations.
     #[error("a history has at most {limit} kinds of operations (got {got})")]
     TooManyKinds {
-        /// How many there may be.
+        /// The maximum number of kinds.
         limit: usize,
-        /// How many there are.
+        /// The actual number of kinds.
         got: usize,
     },
-    /// There are more rows, keys or values than numbers for them.
+    /// The history has too many operations.
     #[error("a history has at most {limit} operations (got {got})")]
     TooLong {
-        /// How many there may be.
+        /// The maximum number of operations.
         limit: usize,
-        /// How many there are.
+        /// The actual number of operations.
         got: usize,
     },
 }
 
 impl History {
-    /// How many operations there are.
+    /// Returns the number of operations.
     pub fn len(&self) -> usize {
         self.process.len()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if the history has no operations.
     pub fn is_empty(&self) -> bool {
         self.process.is_empty()
     }
 
-    /// Whether one operation was answered before another was asked.
+    /// Returns `true` if operation `one` completed before `other` was invoked (real-time order).
     pub fn precedes(&self, one: usize, other: usize) -> bool {
         let (end, begin) = (self.completed[one], self.invoked[other]);
         end < begin && (self.process[one] == self.process[other] || self.instant(end) < self.instant(begin))
     }
 
-    /// When the event of a place happened: the same for all that may have happened in any order.
-    pub fn instant(&self, place: u32) -> u32 {
-        self.instants.get(place as usize).copied().unwrap_or(place)
+    /// Returns the instant of the event at `position`. Events whose relative order is unknown have the same
+    /// instant.
+    pub fn instant(&self, position: u32) -> u32 {
+        self.instants.get(position as usize).copied().unwrap_or(position)
     }
 
-    /// Whether the places of events may say more than is known.
+    /// Returns `true` if times are so coarse that the positions of events imply orderings that are not known.
     pub fn is_coarse(&self) -> bool {
         !self.instants.is_empty()
     }
 
-    /// The same history where all operations that touch are concurrent, those of one process, too.
+    /// Returns a copy in which all operations that touch are concurrent, even those of the same process.
     pub fn loosened(&self) -> Self {
-        let places = |column: &[u32], kind: u32| {
-            let event = |(row, place): (usize, &u32)| (self.instant(*place), kind, *place, row);
+        let positions = |column: &[u32], kind: u32| {
+            let event = |(row, position): (usize, &u32)| (self.instant(*position), kind, *position, row);
             column.iter().enumerate().filter(|it| *it.1 != NEVER).map(event).collect::<Vec<_>>()
         };
-        let mut events = places(&self.invoked, 0);
-        events.extend(places(&self.completed, 1));
+        let mut events = positions(&self.invoked, 0);
+        events.extend(positions(&self.completed, 1));
         events.sort_unstable();
         let mut history = Self { instants: Arc::default(), ..self.clone() };
-        for (place, (_, kind, _, row)) in events.into_iter().enumerate() {
+        for (position, (_, kind, _, row)) in events.into_iter().enumerate() {
             let column = if kind == 0 { &mut history.invoked } else { &mut history.completed };
-            column[row] = place as u32;
+            column[row] = position as u32;
         }
         history
     }
 
-    /// Whether any operation is a transaction.
+    /// Returns `true` if any operation is a transaction.
     pub fn is_transactional(&self) -> bool {
         self.kind.contains(&Kind::TXN)
     }
 
-    /// Returns `true` if the response of the operation tells something about the state of an object.
+    /// Returns `true` if the response of the operation reveals something about the state of an object.
     pub fn observes(&self, row: usize) -> bool {
         let is_read = |(_, access)| matches!(access, Access::Read(_) | Access::ReadList(_));
         match (self.status[row], self.kind[row]) {
@@ -190,7 +194,7 @@ impl History {
         }
     }
 
-    /// The rows of each process, in its order.
+    /// Returns the rows of each process in program order.
     pub fn sessions(&self) -> Vec<Vec<u32>> {
         let mut sessions = vec![Vec::new(); self.names.processes.len()];
         for (row, process) in self.process.iter().enumerate() {
@@ -202,14 +206,14 @@ impl History {
         sessions
     }
 
-    /// The same history where registers hold another value before the first write.
+    /// Returns a copy with another initial value for the registers.
     pub fn with_initial(&self, initial: Value) -> Self {
         let mut names = (*self.names).clone();
         let initial = names.values.intern(initial);
         Self { initial, names: Arc::new(names), ..self.clone() }
     }
 
-    /// Whether a read that returned this value read the initial one (unless somebody wrote that value too).
+    /// Returns `true` if `value` is null or the initial value. A write may also have written the same value.
     pub fn is_initial(&self, value: u32) -> bool {
         value == NULL || value == self.initial
     }

@@ -1,4 +1,4 @@
-//! From times to places: the events of a history in one order.
+//! Sorts the events of a history by time and assigns their positions.
 use std::sync::Arc;
 
 use distlab_sim::Outcome;
@@ -11,11 +11,12 @@ pub(super) const OPEN: i64 = i64::MAX;
 
 const LIMIT: usize = (u32::MAX / 2) as usize;
 
-/// Checks that the times are possible and fills in the places of all events.
+/// Validates the times and fills in the positions of all events.
 ///
-/// Events are ordered by time. Among those of one instant, invocations come before completions, except that a
-/// process invokes only after its own completion. Such turns stand between the others, one after the other; where they
-/// are of several processes, no order of the events says that these touch, and the instants are kept, too.
+/// Events are ordered by time. Within one instant, invocations precede completions, except that a process
+/// invokes its next operation only after its own completion. Such back-to-back pairs go between the other
+/// invocations and completions, one pair after the other. If pairs of several processes share an instant, no
+/// sequence of events can express that they touch, so `history.instants` is filled in as well.
 pub(super) fn arrange(history: &mut History, invoked: &[i64], completed: &[i64]) -> Result<(), Malformed> {
     if invoked.len() > LIMIT {
         return Err(Malformed::TooLong { limit: LIMIT, got: invoked.len() });
@@ -39,37 +40,38 @@ pub(super) fn arrange(history: &mut History, invoked: &[i64], completed: &[i64])
         let [(time, level, one), (next_time, next_level, other)] = *pair else { return false };
         time == next_time && level > FIRST && next_level < LAST && process(one) != process(other)
     };
-    if levels.turns > 1 && events.windows(2).any(touch) {
+    if levels.back_to_back > 1 && events.windows(2).any(touch) {
         history.instants = instants(&events);
     }
-    for (place, (_, _, event)) in events.into_iter().enumerate() {
+    for (position, (_, _, event)) in events.into_iter().enumerate() {
         let column = if event % 2 == 0 { &mut history.invoked } else { &mut history.completed };
-        column[event as usize / 2] = place as u32;
+        column[event as usize / 2] = position as u32;
     }
     Ok(())
 }
 
-/// Of each place, the first one of the same time.
+/// Returns for each position the first position with the same time.
 fn instants(events: &[(i64, u32, u32)]) -> Arc<[u32]> {
     let mut first = 0;
-    let mut instant = |place: usize| {
-        if events[place].0 != events[first].0 {
-            first = place;
+    let mut instant = |position: usize| {
+        if events[position].0 != events[first].0 {
+            first = position;
         }
         first as u32
     };
     (0..events.len()).map(&mut instant).collect()
 }
 
-/// Where events stand among those of their instant: invocations, turns, completions.
+/// Tie-breaking levels within one instant: invocations are `FIRST`, completions `LAST`, and back-to-back
+/// pairs lie between.
 const FIRST: u32 = 0;
 const LAST: u32 = u32::MAX;
 
 struct Levels {
     invoked: Vec<u32>,
     completed: Vec<u32>,
-    /// How often a process invoked at the instant of its last completion.
-    turns: u32,
+    /// Number of times that a process invoked an operation at the instant of its previous completion.
+    back_to_back: u32,
 }
 
 impl Levels {
@@ -79,8 +81,11 @@ impl Levels {
             let row = *row as usize;
             (invoked[row], completed[row])
         });
-        let mut levels =
-            Self { invoked: vec![FIRST; invoked.len()], completed: vec![LAST; invoked.len()], turns: 0 };
+        let mut levels = Self {
+            invoked: vec![FIRST; invoked.len()],
+            completed: vec![LAST; invoked.len()],
+            back_to_back: 0,
+        };
         let mut latest: Vec<Option<usize>> = vec![None; history.names.processes.len()];
         for row in order {
             let row = row as usize;
@@ -90,9 +95,9 @@ impl Levels {
                     return Err(overlap(history, open, row));
                 }
                 if completed[open] == invoked[row] {
-                    levels.turns += 1;
-                    levels.completed[open] = 2 * levels.turns - 1;
-                    levels.invoked[row] = 2 * levels.turns;
+                    levels.back_to_back += 1;
+                    levels.completed[open] = 2 * levels.back_to_back - 1;
+                    levels.invoked[row] = 2 * levels.back_to_back;
                 }
             }
             *latest = Some(row);
@@ -103,9 +108,10 @@ impl Levels {
 
 #[cfg(test)]
 impl History {
-    /// The same history by a clock that shows so many places as one instant.
-    pub(crate) fn coarser(&self, places: u32) -> Self {
-        let time = |place: &u32| if *place == NEVER { OPEN } else { i64::from(place / places) };
+    /// Returns a copy with a coarser clock, on which each run of `positions` consecutive positions is one
+    /// instant.
+    pub(crate) fn coarser(&self, positions: u32) -> Self {
+        let time = |position: &u32| if *position == NEVER { OPEN } else { i64::from(position / positions) };
         let [invoked, completed] =
             [&self.invoked, &self.completed].map(|column| column.iter().map(time).collect::<Vec<_>>());
         let mut history = Self { instants: Arc::default(), ..self.clone() };
@@ -116,7 +122,7 @@ impl History {
 
 fn overlap(history: &History, open: usize, row: usize) -> Malformed {
     let hint = if history.status[open] == Outcome::Info {
-        " (an operation of status info stays open for ever: its client goes on as a new process)"
+        " (an operation of status info never completes, so its client must continue as a new process)"
     } else {
         ""
     };

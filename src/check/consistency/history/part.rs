@@ -1,21 +1,25 @@
-//! Parts of histories: what a counterexample is cut out with.
+//! Extracts sub-histories, such as counterexamples.
 use distlab_sim::Outcome;
 
 use super::{Access, Accesses, History, Kind};
 
 impl History {
-    /// The operations of these rows, in that order, as a history of its own. It shares the names.
+    /// Returns the sub-history of `rows`, in that order. It shares the name tables with `self`.
     pub fn select(&self, rows: &[u32]) -> Self {
         self.map_accesses(rows, |index, accesses| Some(self.copy_list(index, accesses)))
     }
 
-    /// The operations of these rows with those of their accesses that are wanted, given by index into `accesses`.
+    /// Returns the sub-history of `rows`, keeping only the accesses whose index in `accesses` satisfies
+    /// `wanted`.
     pub fn select_accesses(&self, rows: &[u32], wanted: impl Fn(usize) -> bool) -> Self {
         self.map_accesses(rows, |index, accesses| wanted(index).then(|| self.copy_list(index, accesses)))
     }
 
-    /// The operations of these rows with what `keep` makes of each of their accesses, given by index into
-    /// `accesses`; a list that the copy needs goes into the accesses it is handed.
+    /// Returns the sub-history of `rows`, with each access replaced by the result of `keep`, or dropped if
+    /// that is `None`.
+    ///
+    /// `keep` receives the index of the access and the accesses of the new history, to which it must add any
+    /// list that it refers to.
     pub fn map_accesses(
         &self,
         rows: &[u32],
@@ -56,7 +60,7 @@ impl History {
         }
     }
 
-    /// The same history with every plain read and write as a transaction of one access.
+    /// Returns a copy in which every plain read and write is a transaction of one access.
     pub fn as_transactions(&self) -> Self {
         let mut history = self.clone();
         let mut accesses = Accesses::default();

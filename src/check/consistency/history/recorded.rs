@@ -1,17 +1,18 @@
-//! From what a world has recorded to a history that can be judged.
+//! Converts the operations that a simulation recorded into a history for the checkers.
 use distlab_sim::{Outcome, Protocol, Value};
 
 use super::{Access, Builder, History, Kind, Malformed};
 
 impl History {
-    /// The history of a world, whatever protocol it runs.
+    /// Converts the recorded history of a world, for any protocol.
     ///
-    /// An operation of the kind `txn` is a transaction: its result, or else its argument, is the list of its
-    /// accesses, each a list `["r", key, value]`, `["w", key, value]` or `["append", key, element]`. What it
-    /// read is null if that is unknown; a write of null directly after such a read of its key has an unknown value.
+    /// An operation of the kind `txn` is a transaction. Its result, or its argument if the result is null, is
+    /// the list of its accesses: `["r", key, value]`, `["w", key, value]` or `["append", key, element]`. An
+    /// unknown read has the value null. A write of null directly after such a read of the same key has an
+    /// unknown value.
     ///
     /// # Errors
-    /// [`Malformed`], if there are too many operations.
+    /// Returns [`Malformed`] if there are too many operations.
     ///
     /// ```
     /// use distlab_check::consistency::History;
@@ -46,7 +47,7 @@ impl History {
     }
 }
 
-/// The accesses of a transaction; whatever is none is left out.
+/// Parses the accesses of a transaction, skipping entries that are not accesses.
 fn accesses(builder: &mut Builder, given: &Value, status: Outcome) -> Vec<(u32, Access)> {
     let Value::List(given) = given else { return vec![] };
     let mut found = Vec::new();

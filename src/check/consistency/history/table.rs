@@ -1,12 +1,12 @@
-//! Values by number.
+//! The table of interned values.
 use distlab_sim::Value;
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-/// The number of [`Value::Null`] in every table.
+/// The ID of [`Value::Null`] in every table.
 pub const NULL: u32 = 0;
 
-/// Values, each once, by number; number 0 is null.
+/// Maps distinct values to consecutive IDs. ID 0 is null.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
     values: IndexSet<Value, FxBuildHasher>,
@@ -19,27 +19,27 @@ impl Default for Table {
 }
 
 impl Table {
-    /// The number of a value, a new one if it is new.
+    /// Returns the ID of a value, adding the value if it is new.
     pub fn intern(&mut self, value: Value) -> u32 {
         self.values.insert_full(value).0 as u32
     }
 
-    /// The number of a value, if it has one.
+    /// Returns the ID of a value, if it has been interned.
     pub fn number(&self, value: &Value) -> Option<u32> {
         self.values.get_index_of(value).map(|it| it as u32)
     }
 
-    /// The value of a number.
+    /// Returns the value with this ID.
     pub fn value(&self, number: u32) -> &Value {
         &self.values[number as usize]
     }
 
-    /// How many there are, null included.
+    /// Returns the number of values, including null.
     pub fn len(&self) -> usize {
         self.values.len()
     }
 
-    /// Never: there is null.
+    /// Always returns `false`, because every table contains null.
     pub fn is_empty(&self) -> bool {
         false
     }

@@ -1,4 +1,4 @@
-//! What transactions do inside: their accesses, as columns.
+//! The accesses (micro-operations) of transactions, stored as columns.
 use std::ops::Range;
 
 use super::NULL;
@@ -6,24 +6,24 @@ use super::NULL;
 /// One access of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Access {
-    /// Read this value (0: null, the key was never written).
+    /// A read that returned the value with this ID. Null (0) means that the key had not been written.
     Read(u32),
-    /// Read this list; the number names it in [`Accesses::list`].
+    /// A read that returned a list. The ID refers to [`Accesses::list`].
     ReadList(u32),
-    /// Read something, but nobody knows what.
+    /// A read whose result is unknown.
     ReadUnknown,
-    /// Overwrote the key with this value.
+    /// A write of the value with this ID.
     Write(u32),
-    /// Put this element at the end of the key's list.
+    /// An append of the element with this ID to the key's list.
     Append(u32),
 }
 
-/// The accesses of all transactions of a history, one after the other.
+/// The accesses of all transactions of a history, concatenated in row order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Accesses {
-    /// Of each access, the key.
+    /// The key of each access.
     pub key: Vec<u32>,
-    /// Of each access, what it did.
+    /// The type and value of each access.
     pub access: Vec<Access>,
     starts: Vec<u32>,
     list_starts: Vec<u32>,
@@ -43,35 +43,37 @@ impl Accesses {
         self.access.push(access);
     }
 
-    /// Ends the transaction being built; an operation that is none ends an empty one.
+    /// Finishes the current row. Must be called for every operation, including those that are not
+    /// transactions.
     pub fn end(&mut self) {
         self.starts.push(self.key.len() as u32);
     }
 
-    /// Keeps a list for [`Access::ReadList`].
+    /// Stores a list and returns its ID for [`Access::ReadList`].
     pub fn add_list(&mut self, elements: impl IntoIterator<Item = u32>) -> u32 {
         self.elements.extend(elements);
         self.list_starts.push(self.elements.len() as u32);
         self.list_starts.len() as u32 - 2
     }
 
-    /// The elements of a list.
+    /// Returns the elements of a list.
     pub fn list(&self, list: u32) -> &[u32] {
         let list = list as usize;
         &self.elements[self.list_starts[list] as usize..self.list_starts[list + 1] as usize]
     }
 
-    /// Where the accesses of an operation are; empty if it is no transaction.
+    /// Returns the index range of the accesses of an operation. It is empty unless the operation is a
+    /// transaction.
     pub fn range(&self, row: usize) -> Range<usize> {
         self.starts.get(row + 1).map_or(0..0, |end| self.starts[row] as usize..*end as usize)
     }
 
-    /// The accesses of an operation, as (key, access).
+    /// Returns the accesses of an operation, as (key, access).
     pub fn of(&self, row: usize) -> impl ExactSizeIterator<Item = (u32, Access)> + Clone + '_ {
         self.range(row).map(|i| (self.key[i], self.access[i]))
     }
 
-    /// Where a key is a list, reading null means reading the empty list.
+    /// Replaces reads of null by reads of the empty list, for every key that holds a list.
     pub(super) fn read_null_as_empty_list(&mut self) {
         let is_list = |access: &Access| matches!(access, Access::Append(_) | Access::ReadList(_));
         let null = |access: &Access| *access == Access::Read(NULL);

@@ -1,12 +1,13 @@
-//! The figures of the notes, and what is said where something is wrong.
+//! Tests of linearizability on known examples, and of the explanations of violations.
 use distlab_sim::{Outcome, Value};
 
 use super::*;
 use crate::consistency::history::{Builder, Kind, NULL};
 use crate::consistency::sequential;
-use crate::consistency::spec::Broken;
+use crate::consistency::spec::SpecError;
 
-/// Operations as (process, kind, value, invoked, completed): what a write writes, what a read returns.
+/// Builds a history from (process, kind, value, invoked, completed). The value is the argument of a write or
+/// the result of a read.
 fn history(rows: &[(&str, Kind, i64, i64, Option<i64>)]) -> History {
     let mut builder = Builder::default();
     builder.initial(0.into());
@@ -29,13 +30,13 @@ fn linearizable(history: &History) -> Verdict {
 }
 
 #[test]
-fn the_figures_of_the_notes_are_judged_as_their_captions_say() {
-    // 2.18: the initial value is read after a write of another one completed.
+fn textbook_examples_have_their_known_verdicts() {
+    // Figure 2.18 of the notes: the initial value is read after another process completed a write.
     let figure = history(&[("a", W, 1, 0, Some(2)), ("b", R, 0, 3, Some(4)), ("b", R, 1, 5, Some(6))]);
     let flaw = linearizable(&figure).flaw.unwrap();
     assert_eq!(flaw.anomaly, "stale read");
     assert!(sequential::check(&figure, &Spec::Register, &Budget::default()).unwrap().ok.unwrap());
-    // 2.19
+    // Figure 2.19: each read overlaps the write whose value it returns.
     let figure = history(&[
         ("a", W, 1, 0, Some(2)),
         ("b", R, 1, 1, Some(4)),
@@ -43,7 +44,8 @@ fn the_figures_of_the_notes_are_judged_as_their_captions_say() {
         ("b", R, 2, 5, Some(7)),
     ]);
     assert_eq!(linearizable(&figure).witness, Some(Witness::Order(vec![0, 1, 2, 3])));
-    // 2.21: the old value is read after the write of the new one finished; 2.22: no order but real time forbids it.
+    // Figures 2.21 and 2.22: the old value is read after the new one was written. Only real-time order
+    // forbids this.
     let figure = history(&[
         ("a", W, 1, 0, Some(1)),
         ("a", W, 2, 2, Some(3)),
@@ -54,7 +56,7 @@ fn the_figures_of_the_notes_are_judged_as_their_captions_say() {
     assert!(flaw.reason.contains("read(x) -> 1 by b"), "{}", flaw.reason);
     let verdict = sequential::check(&figure, &Spec::Register, &Budget::default()).unwrap();
     assert_eq!(verdict.witness, Some(Witness::Order(vec![0, 2, 1, 3])));
-    // Neither: two processes see two writes in different orders.
+    // Neither linearizable nor sequentially consistent: two processes see two writes in different orders.
     let figure = history(&[
         ("a", W, 1, 0, Some(9)),
         ("b", W, 2, 0, Some(9)),
@@ -72,18 +74,18 @@ fn the_figures_of_the_notes_are_judged_as_their_captions_say() {
 }
 
 #[test]
-fn what_nobody_wrote_is_a_flaw_and_no_error() {
+fn unwritten_value_is_a_violation_and_not_an_error() {
     let verdict = linearizable(&history(&[("a", W, 1, 0, Some(1)), ("b", R, 7, 2, Some(3))]));
     let flaw = verdict.flaw.unwrap();
     assert_eq!(
         (flaw.reason.as_str(), &flaw.culprits[..]),
-        ("b reads 7 from x, which nobody wrote.", &[1][..])
+        ("b reads 7 from x, which was never written.", &[1][..])
     );
     assert_eq!(linearizable(&history(&[])).ok, Some(true));
 }
 
 #[test]
-fn a_write_that_may_have_happened_may_be_read_late_but_not_unread() {
+fn indeterminate_write_may_take_effect_late_but_not_be_undone() {
     let open = ("a", W, 1, 0, None);
     assert_eq!(
         linearizable(&history(&[open, ("b", R, 0, 5, Some(6)), ("b", R, 1, 7, Some(8))])).ok,
@@ -105,7 +107,7 @@ fn unknown_kinds_and_impossible_arguments_are_named() {
 }
 
 #[test]
-fn queues_say_what_is_wrong_with_them() {
+fn queue_violations_name_their_anomaly() {
     let (put, take) = (Kind::ENQUEUE, Kind::DEQUEUE);
     let queue = |rows: &[_]| check(&history(rows), &Spec::Queue, &Budget::default()).unwrap().flaw.unwrap();
     let puts = [("a", put, 1, 0, Some(1)), ("a", put, 2, 2, Some(3))];
@@ -118,7 +120,7 @@ fn queues_say_what_is_wrong_with_them() {
 }
 
 #[test]
-fn a_spent_budget_is_no_verdict() {
+fn exhausted_budget_gives_an_unknown_verdict() {
     let mut rows = vec![];
     let names: Vec<String> = (0..12).map(|it| format!("p{it}")).collect();
     for (at, name) in names.iter().enumerate() {
@@ -137,22 +139,22 @@ fn a_spent_budget_is_no_verdict() {
     }
 }
 
-/// A register, as a user would write it; broken where it is told to be.
-struct Mine<'a> {
+/// A user-defined register specification that fails at the row `breaks_at`.
+struct UserRegister<'a> {
     history: &'a History,
     breaks_at: Option<u32>,
-    asked: usize,
+    steps: usize,
 }
 
-impl Machine for Mine<'_> {
-    fn initial(&mut self, _: u32) -> Result<u32, Broken> {
+impl Machine for UserRegister<'_> {
+    fn initial(&mut self, _: u32) -> Result<u32, SpecError> {
         Ok(self.history.initial)
     }
-    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, Broken> {
-        self.asked += 1;
+    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, SpecError> {
+        self.steps += 1;
         let at = row as usize;
         match self.history.kind[at] {
-            _ if self.breaks_at == Some(row) => Err(Broken),
+            _ if self.breaks_at == Some(row) => Err(SpecError),
             W => Ok(Some(self.history.argument[at])),
             _ => Ok((self.history.result[at] == state).then_some(state)),
         }
@@ -163,25 +165,25 @@ impl Machine for Mine<'_> {
 }
 
 #[test]
-fn a_users_own_specification_is_asked_once_for_each_pair_and_may_fail() {
+fn user_specification_is_memoized_and_may_fail() {
     let rows: Vec<_> =
         (0..40).map(|at| ("a", [W, R][at % 2], 1 + at as i64 / 2 % 2, at as i64, Some(at as i64))).collect();
     let good = history(&rows);
-    let mut mine = Mine { history: &good, breaks_at: None, asked: 0 };
-    assert_eq!(check_machine(&good, &mut mine, &Budget::default()).unwrap().ok, Some(true));
-    assert!(mine.asked <= 12, "{}", mine.asked);
-    assert_eq!(sequential::check_machine(&good, &mut mine, &Budget::default()).unwrap().ok, Some(true));
+    let mut register = UserRegister { history: &good, breaks_at: None, steps: 0 };
+    assert_eq!(check_machine(&good, &mut register, &Budget::default()).unwrap().ok, Some(true));
+    assert!(register.steps <= 12, "{}", register.steps);
+    assert_eq!(sequential::check_machine(&good, &mut register, &Budget::default()).unwrap().ok, Some(true));
     let bad = history(&[("a", W, 1, 0, Some(1)), ("b", R, 2, 2, Some(3))]);
-    let mut mine = Mine { history: &bad, breaks_at: None, asked: 0 };
-    assert_eq!(check_machine(&bad, &mut mine, &Budget::default()).unwrap().ok, Some(false));
-    mine.breaks_at = Some(1);
+    let mut register = UserRegister { history: &bad, breaks_at: None, steps: 0 };
+    assert_eq!(check_machine(&bad, &mut register, &Budget::default()).unwrap().ok, Some(false));
+    register.breaks_at = Some(1);
     let error = Error::Specification { row: 1 };
-    assert_eq!(check_machine(&bad, &mut mine, &Budget::default()), Err(error.clone()));
-    assert_eq!(sequential::check_machine(&bad, &mut mine, &Budget::default()), Err(error));
+    assert_eq!(check_machine(&bad, &mut register, &Budget::default()), Err(error.clone()));
+    assert_eq!(sequential::check_machine(&bad, &mut register, &Budget::default()), Err(error));
 }
 
 #[test]
-fn the_kinds_of_a_history_tell_its_specification() {
+fn specification_is_inferred_from_the_kinds() {
     let of = |kind, value: Value| {
         let mut builder = Builder::default();
         let (process, value) = (builder.process("a"), builder.value(value));

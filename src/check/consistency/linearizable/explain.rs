@@ -1,48 +1,47 @@
-//! Why there is no order, in words.
+//! Explains why no linearization exists.
 use distlab_sim::{Outcome, Value};
 
 use super::search::Stuck;
 use super::timeline::Timeline;
-use crate::consistency::history::number::words;
-use crate::consistency::history::{History, Kind, NULL};
+use crate::consistency::history::{History, Kind, NULL, number};
 use crate::consistency::spec::Object;
 use crate::consistency::verdict::Flaw;
 
-/// How many of the operations before the one that fails are named as culprits.
-const BEFORE: usize = 6;
+/// Maximum number of preceding updates, and of following reads, that are listed as culprits.
+const MAX_CULPRITS: usize = 6;
 
-/// How many characters of a state are shown.
-const SHOWN: usize = 60;
+/// Maximum number of characters of a state to show.
+const MAX_STATE_CHARS: usize = 60;
 
-/// The flaw of a search that got stuck.
+/// Builds the violation for a search that found no linearization.
 pub fn stuck(history: &History, rows: &[u32], object: &impl Object, line: &Timeline, stuck: &Stuck) -> Flaw {
     let row = rows[stuck.op as usize];
     let what = with_process(history, row);
-    if let Some(flaw) = from_nowhere(history, row) {
+    if let Some(flaw) = unwritten_value(history, row) {
         return flaw;
     }
     if let Some(reader) = stuck.reader {
-        return overtaken(history, rows, line, stuck, rows[reader as usize]);
+        return overwritten(history, rows, line, stuck, rows[reader as usize]);
     }
     let others = stuck.open.iter().filter(|op| **op != stuck.op).map(|op| rows[*op as usize]);
     let open: Vec<u32> = others.collect();
     let mut states: Vec<String> = vec![];
     for state in &stuck.states {
-        let words = brief(object.show_to(history, *state, stuck.op));
-        if !states.contains(&words) {
-            states.push(words);
+        let text = truncate(object.show_for(history, *state, stuck.op));
+        if !states.contains(&text) {
+            states.push(text);
         }
     }
-    let thing = match history.key[row as usize] {
+    let object_name = match history.key[row as usize] {
         _ if history.kind[row as usize] == Kind::SCAN => String::from("the map"),
         NULL => String::from("the object"),
         key => history.show(key),
     };
     let mut reason = if line.observes[stuck.op as usize] {
-        format!("{what} cannot be explained: before it returned, {thing} can only have been ")
+        format!("{what} cannot be explained: before it returned, {object_name} can only have been ")
     } else {
         format!(
-            "{what} has no place that explains all answers: before it returned, {thing} can only have been "
+            "{what} has no valid linearization point: before it returned, {object_name} can only have been "
         )
     };
     reason += &states.join(" or ");
@@ -53,7 +52,7 @@ pub fn stuck(history: &History, rows: &[u32], object: &impl Object, line: &Timel
         .collect();
     if !around.is_empty() {
         let around: Vec<_> = around.into_iter().map(|row| with_process(history, *row)).collect();
-        reason += &format!(", while {} still ran", around.join(" and "));
+        reason += &format!(", with {} still pending", around.join(" and "));
     }
     reason.push('.');
     let mut culprits = vec![row];
@@ -74,9 +73,9 @@ pub fn stuck(history: &History, rows: &[u32], object: &impl Object, line: &Timel
     Flaw { anomaly: anomaly.to_owned(), reason, culprits, ..Flaw::default() }
 }
 
-/// The flaw of what returned something that was overwritten by then.
-fn overtaken(history: &History, rows: &[u32], line: &Timeline, stuck: &Stuck, reader: u32) -> Flaw {
-    if let Some(flaw) = from_nowhere(history, reader) {
+/// Builds the violation for a read whose value had already been overwritten.
+fn overwritten(history: &History, rows: &[u32], line: &Timeline, stuck: &Stuck, reader: u32) -> Flaw {
+    if let Some(flaw) = unwritten_value(history, reader) {
         return flaw;
     }
     let row = rows[stuck.op as usize];
@@ -90,44 +89,45 @@ fn overtaken(history: &History, rows: &[u32], line: &Timeline, stuck: &Stuck, re
     }
     Flaw {
         anomaly: String::from("stale read"),
-        reason: format!("{what} cannot be explained: {write} had overwritten what it returned by then."),
+        reason: format!("{what} cannot be explained: {write} had already overwritten the value."),
         culprits,
         ..Flaw::default()
     }
 }
 
-/// `read(x) -> 0 by C2`.
+/// Formats an operation with its process: `read(x) -> 0 by C2`.
 pub fn with_process(history: &History, row: u32) -> String {
     let process = &history.names.processes[history.process[row as usize] as usize];
     format!("{} by {process}", history.describe_short(row as usize))
 }
 
-/// What changed the object and returned last before an event, latest first.
+/// Returns the rows of the last updates that completed before `event`, latest first.
 fn last_changes(rows: &[u32], line: &Timeline, event: usize) -> Vec<u32> {
     let returned = line.events[..event].iter().rev().filter(|it| *it % 2 == 1).map(|it| it / 2);
     let changes = returned.filter(|op| !line.observes[*op as usize]);
-    changes.take(BEFORE).map(|op| rows[op as usize]).collect()
+    changes.take(MAX_CULPRITS).map(|op| rows[op as usize]).collect()
 }
 
-/// What is read after an event, soonest first.
+/// Returns the rows of the first reads that complete at or after `event`, earliest first.
 fn next_reads(rows: &[u32], line: &Timeline, event: usize) -> Vec<u32> {
     let returned = line.events[event..].iter().filter(|it| *it % 2 == 1).map(|it| it / 2);
     let reads = returned.filter(|op| line.observes[*op as usize]);
-    reads.take(BEFORE).map(|op| rows[op as usize]).collect()
+    reads.take(MAX_CULPRITS).map(|op| rows[op as usize]).collect()
 }
 
-/// The end of a long text, which is what tells it from others.
-fn brief(text: String) -> String {
+/// Truncates a long text to its end, which is the part in which states usually differ.
+fn truncate(text: String) -> String {
     let length = text.chars().count();
-    if length <= SHOWN {
+    if length <= MAX_STATE_CHARS {
         return text;
     }
-    let end: String = text.chars().skip(length - SHOWN).collect();
+    let end: String = text.chars().skip(length - MAX_STATE_CHARS).collect();
     format!("…{end}")
 }
 
-/// The flaw of a read or a scan of a value that nobody can have put there, if nothing but writes could have.
-fn from_nowhere(history: &History, row: u32) -> Option<Flaw> {
+/// Builds the violation for a read or scan that returned a value that was never written. Applies only to keys
+/// whose values come from plain writes.
+fn unwritten_value(history: &History, row: u32) -> Option<Flaw> {
     let at = row as usize;
     let values = &history.names.values;
     match (history.kind[at], values.value(history.result[at])) {
@@ -143,15 +143,15 @@ fn from_nowhere(history: &History, row: u32) -> Option<Flaw> {
                 Some(key) => has_no_origin(history, row, key, values.number(value))?,
                 None => None,
             };
-            let place = format!(" from {}", words(key));
-            Some(unwritten_there(history, row, &words(value), &place, failed))
+            let from_key = format!(" from {}", number::format(key));
+            Some(unwritten_flaw(history, row, &number::format(value), &from_key, failed))
         }),
         _ => None,
     }
 }
 
-/// Whether nobody can have put this value (none: one that is named nowhere) there for `row` to read; if a write
-/// that failed would have, also which.
+/// Returns `Some` if no operation can have written `value` to `key`, with the row of a failed write of that
+/// value if there is one. `value` is `None` if it is not interned in the history.
 fn has_no_origin(history: &History, row: u32, key: u32, value: Option<u32>) -> Option<Option<u32>> {
     if value.is_some_and(|value| history.is_initial(value)) {
         return None;
@@ -169,28 +169,31 @@ fn has_no_origin(history: &History, row: u32, key: u32, value: Option<u32>) -> O
     Some(failed)
 }
 
-/// The flaw of a read of a value that no write wrote, unless one that failed.
+/// Builds the violation for a read of a value that was never written, or only by the `failed` write.
 pub fn unwritten(history: &History, row: u32, failed: Option<u32>) -> Flaw {
     let at = row as usize;
-    let place = match history.key[at] {
+    let from_key = match history.key[at] {
         NULL => String::new(),
         key => format!(" from {}", history.show(key)),
     };
-    unwritten_there(history, row, &history.show(history.result[at]), &place, failed)
+    unwritten_flaw(history, row, &history.show(history.result[at]), &from_key, failed)
 }
 
-fn unwritten_there(history: &History, row: u32, value: &str, place: &str, failed: Option<u32>) -> Flaw {
-    let who = &history.names.processes[history.process[row as usize] as usize];
+fn unwritten_flaw(history: &History, row: u32, value: &str, from_key: &str, failed: Option<u32>) -> Flaw {
+    let process = &history.names.processes[history.process[row as usize] as usize];
     let (anomaly, why) = match failed {
-        None => ("read from nowhere", String::from("which nobody wrote")),
+        None => ("read from nowhere", String::from("which was never written")),
         Some(write) => {
             let write = history.describe_short(write as usize);
-            ("aborted read", format!("which only the failed {} wrote", write.trim_end_matches(" failed")))
+            (
+                "aborted read",
+                format!("which was written only by the failed {}", write.trim_end_matches(" failed")),
+            )
         }
     };
     Flaw {
         anomaly: anomaly.to_owned(),
-        reason: format!("{who} reads {value}{place}, {why}."),
+        reason: format!("{process} reads {value}{from_key}, {why}."),
         culprits: [Some(row), failed].into_iter().flatten().collect(),
         ..Flaw::default()
     }

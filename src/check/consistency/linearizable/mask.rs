@@ -1,24 +1,24 @@
-//! Sets of slots: which of the open operations have taken effect.
+//! Bit sets of slots, which record the pending operations that have been linearized.
 use std::hash::Hash;
 
 use smallvec::SmallVec;
 
-/// A set of small numbers.
+/// A set of small integers.
 pub trait Mask: Clone + Default + Eq + Hash {
-    /// How many numbers fit in, if there is a limit.
+    /// The capacity, or `usize::MAX` if there is no limit.
     const LIMIT: usize;
-    /// Whether `slot` is in.
-    fn has(&self, slot: u32) -> bool;
-    /// Puts `slot` in.
+    /// Returns `true` if the set contains `slot`.
+    fn contains(&self, slot: u32) -> bool;
+    /// Adds `slot` to the set.
     fn insert(&mut self, slot: u32);
-    /// Takes `slot` out.
+    /// Removes `slot` from the set.
     fn remove(&mut self, slot: u32);
-    /// Adds to `slots` those that are in this set but not in `other`, ascending.
+    /// Appends to `slots` the members of `self` that are not in `other`, in ascending order.
     fn difference(&self, other: &Self, slots: &mut Vec<u32>);
-    /// Those that are in both.
-    fn both(&self, other: &Self) -> Self;
-    /// Whether all are in `other` too.
-    fn is_within(&self, other: &Self) -> bool;
+    /// Returns the intersection with `other`.
+    fn intersection(&self, other: &Self) -> Self;
+    /// Returns `true` if `self` is a subset of `other`.
+    fn is_subset(&self, other: &Self) -> bool;
 }
 
 macro_rules! word {
@@ -26,7 +26,7 @@ macro_rules! word {
         impl Mask for $word {
             const LIMIT: usize = <$word>::BITS as usize;
             #[inline]
-            fn has(&self, slot: u32) -> bool {
+            fn contains(&self, slot: u32) -> bool {
                 self >> slot & 1 == 1
             }
             #[inline]
@@ -46,11 +46,11 @@ macro_rules! word {
                 }
             }
             #[inline]
-            fn both(&self, other: &Self) -> Self {
+            fn intersection(&self, other: &Self) -> Self {
                 self & other
             }
             #[inline]
-            fn is_within(&self, other: &Self) -> bool {
+            fn is_subset(&self, other: &Self) -> bool {
                 self & !other == 0
             }
         }
@@ -60,7 +60,8 @@ macro_rules! word {
 word!(u64);
 word!(u128);
 
-/// As many slots as are asked for. No zeros at the end, so that equal sets are equal.
+/// A bit set of unlimited size. Trailing zero words are removed, so that equal sets have the same
+/// representation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Wide(SmallVec<[u64; 4]>);
 
@@ -74,8 +75,8 @@ impl Wide {
 
 impl Mask for Wide {
     const LIMIT: usize = usize::MAX;
-    fn has(&self, slot: u32) -> bool {
-        self.0.get(slot as usize / 64).is_some_and(|word| word.has(slot % 64))
+    fn contains(&self, slot: u32) -> bool {
+        self.0.get(slot as usize / 64).is_some_and(|word| word.contains(slot % 64))
     }
     fn insert(&mut self, slot: u32) {
         let index = slot as usize / 64;
@@ -97,14 +98,14 @@ impl Mask for Wide {
             slots[start..].iter_mut().for_each(|slot| *slot += 64 * index as u32);
         }
     }
-    fn both(&self, other: &Self) -> Self {
-        let mut both = Self(self.0.iter().zip(&other.0).map(|(one, other)| one & other).collect());
-        both.trim();
-        both
+    fn intersection(&self, other: &Self) -> Self {
+        let mut intersection = Self(self.0.iter().zip(&other.0).map(|(one, other)| one & other).collect());
+        intersection.trim();
+        intersection
     }
-    fn is_within(&self, other: &Self) -> bool {
+    fn is_subset(&self, other: &Self) -> bool {
         let word = |index| other.0.get(index).unwrap_or(&0);
-        self.0.iter().enumerate().all(|(index, it)| it.is_within(word(index)))
+        self.0.iter().enumerate().all(|(index, it)| it.is_subset(word(index)))
     }
 }
 
@@ -120,8 +121,8 @@ mod tests {
         assert_eq!(found, slots);
         let mut less = mask.clone();
         less.remove(slots[0]);
-        assert!(less.is_within(&mask) && !mask.is_within(&less) && mask.both(&less) == less);
-        assert!(mask.has(slots[0]) && !less.has(slots[0]));
+        assert!(less.is_subset(&mask) && !mask.is_subset(&less) && mask.intersection(&less) == less);
+        assert!(mask.contains(slots[0]) && !less.contains(slots[0]));
         found.clear();
         mask.difference(&less, &mut found);
         assert_eq!(found, slots[..1]);
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn sets_of_every_width_are_sets() {
+    fn masks_of_every_width_behave_as_sets() {
         check::<u64>(&[0, 5, 63]);
         check::<u128>(&[0, 64, 127]);
         check::<Wide>(&[3, 64, 1000]);

@@ -1,9 +1,10 @@
-//! Linearizability (Herlihy and Wing 1990): one order of all operations that is right for the object and keeps
-//! what was over before something else began.
+//! Checks linearizability (Herlihy and Wing 1990): some total order of all operations must be legal for the
+//! sequential specification and respect real-time order.
 //!
-//! Each independent part of a history is judged on its own (locality), by the best that is known for it:
-//! registers whose written values differ by their zones, queues whose elements differ by the order of these,
-//! stacks whose elements differ by how these nest, everything else by just-in-time search.
+//! Linearizability is local, so each independent partition of a history is checked separately, with the best
+//! algorithm for it. Registers with unique written values are checked by their zones, queues with unique
+//! elements by element order, and stacks with unique elements by nesting. All other partitions use
+//! just-in-time linearization.
 #[cfg(test)]
 mod cases;
 mod elements;
@@ -24,19 +25,19 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rayon::prelude::*;
 
-use self::elements::Shown;
+use self::elements::Analysis;
 use self::mask::{Mask, Wide};
 use self::search::{Found, Search};
 use self::timeline::Timeline;
-use self::zones::{Cell, Writers, Zoned};
+use self::zones::{Cell, Writers, ZoneResult};
 use super::budget::Budget;
+use super::coarse_times;
 use super::error::Error;
 use super::history::{History, Kind};
 use super::model::Model;
+use super::rounds::Rounds;
 use super::sequential;
-use super::spec::{Any, Custom, Keeps, Machine, Object, Parts, Spec, Subject, custom_parts, parts};
-use super::touching;
-use super::turns::Turns;
+use super::spec::{Any, Constraint, Custom, Machine, Object, Parts, Spec, Subject, custom_parts, parts};
 use super::verdict::{Flaw, Verdict, Witness};
 
 const SEARCH: &str = "just-in-time search (Lowe 2017)";
@@ -45,37 +46,38 @@ const QUEUE: &str = "order of elements (Henzinger et al. 2013)";
 const STACK: &str = "nesting of elements (after Lee and Mathur 2024)";
 const ZONES: &str = "zones (Gibbons-Korach 1997)";
 
-/// How many pieces the work of all parts is cut into.
+/// Number of chunks into which the partitions are divided for parallel checking.
 const CHUNKS: usize = 16;
 
-/// Below this many operations, threads cost more than they save.
-const WORTH_THREADS: usize = 2_000;
+/// Minimum number of operations for which threads save more time than they cost.
+const MIN_PARALLEL_OPS: usize = 2_000;
 
-/// What became of one part.
-struct Judged {
-    found: Part,
+/// The result of checking one partition.
+struct PartResult {
+    found: PartOutcome,
     algorithm: &'static str,
     states: u64,
 }
 
-enum Part {
-    /// An order, as (point, row); points are those of [`order::merge`] and do not descend.
+enum PartOutcome {
+    /// A linearization, as (linearization point, row), with non-decreasing points. See [`order::merge`].
     Order(Vec<(u32, u32)>),
     Flaw(Box<Flaw>),
     Exhausted,
 }
 
-/// Whether a history is linearizable with a built-in specification, as [`by_intervals`] finds out where the order of
-/// events is known. Where it is not, and several processes touch, a search over the positions of the processes may
-/// have to decide.
+/// Checks whether a history is linearizable with respect to a built-in specification.
+///
+/// Uses [`by_intervals`] if the order of events is known. If timestamps are so coarse that operations of
+/// several processes touch, a search over the program counters of the processes may be needed to decide.
 pub fn check(history: &History, spec: &Spec, budget: &Budget) -> Result<Verdict, Error> {
     let intervals = &mut |history: &History, budget: &Budget<'_>| by_intervals(history, spec, budget);
     let exactly =
         &mut |history: &History, budget: &Budget<'_>| sequential::in_real_time(history, spec, budget);
-    touching::judge(history, budget, intervals, exactly)
+    coarse_times::check(history, budget, intervals, exactly)
 }
 
-/// Whether a history is linearizable with a user's own specification. See [`check`].
+/// Checks whether a history is linearizable with respect to a user-defined specification. See [`check`].
 pub fn check_machine(
     history: &History,
     machine: &mut dyn Machine,
@@ -88,46 +90,50 @@ pub fn check_machine(
     let exactly = &mut |history: &History, budget: &Budget<'_>| {
         sequential::machine_in_real_time(history, &mut **machine.borrow_mut(), budget)
     };
-    touching::judge(history, budget, intervals, exactly)
+    coarse_times::check(history, budget, intervals, exactly)
 }
 
-/// Whether a history is linearizable with a built-in specification, if its places say what came before what.
+/// Checks linearizability with respect to a built-in specification, treating the positions of events as the
+/// exact real-time order.
 ///
-/// Each independent part is judged on its own: first those that need no search, then the others in turns,
-/// the small ones first, so that a fault is found soon wherever it lies. The budget's states are meant for each part;
-/// one that runs out hides no fault of another part. Takes O(n log n) where written values (or queued elements)
-/// differ, otherwise as long as the search takes: at worst exponential in the number of operations that are open at
-/// a time. Fails if the specification does not have an operation, or cannot begin as the history says.
+/// Each independent partition is checked separately. Those that need no search come first. The others are
+/// searched round-robin, smallest first, so that a violation is found quickly in any of them. The state limit
+/// of the budget applies to each partition, and a partition that exceeds it does not hide a violation in
+/// another.
+///
+/// Takes O(n log n) if written values (or queued elements) are unique. Otherwise the worst case is
+/// exponential in the number of concurrent operations. Returns an error if the specification does not support
+/// an operation or the initial value.
 pub fn by_intervals(history: &History, spec: &Spec, budget: &Budget) -> Result<Verdict, Error> {
-    let subject = Subject::new(history, spec, Keeps::RealTime)?;
+    let subject = Subject::new(history, spec, Constraint::RealTime)?;
     let parts = parts(&subject)?;
-    let judged = Trial { judged: without_search(&subject, &parts), states: 0 };
-    let many = history.len() >= WORTH_THREADS;
-    judged.search(history, &parts, budget, &mut |turns| {
+    let results = Progress { results: without_search(&subject, &parts), states: 0 };
+    let many = history.len() >= MIN_PARALLEL_OPS;
+    results.search(history, &parts, budget, &mut |rounds| {
         let failed = AtomicUsize::new(usize::MAX);
-        let judge = |place: usize| {
-            // What comes after one that failed does not matter, so what is found does not depend on how threads run.
-            if place > failed.load(Ordering::Relaxed) {
+        let check_part = |position: usize| {
+            // Partitions after a failed one are ignored, so the result does not depend on thread scheduling.
+            if position > failed.load(Ordering::Relaxed) {
                 return None;
             }
-            let rows = parts.rows(turns.waiting()[place]);
-            let one = search_any(&subject, rows, &turns.budget(budget, rows.len()));
-            if !matches!(one, Ok(Judged { found: Part::Order(_) | Part::Exhausted, .. })) {
-                failed.fetch_min(place, Ordering::Relaxed);
+            let rows = parts.rows(rounds.waiting()[position]);
+            let one = search_any(&subject, rows, &rounds.budget(budget, rows.len()));
+            if !matches!(one, Ok(PartResult { found: PartOutcome::Order(_) | PartOutcome::Exhausted, .. })) {
+                failed.fetch_min(position, Ordering::Relaxed);
             }
             Some(one)
         };
-        let places = turns.waiting().len();
-        let is_long = many || !turns.is_first();
-        if places > 1 && is_long {
-            (0..places).into_par_iter().with_max_len(1).map(judge).collect()
+        let positions = rounds.waiting().len();
+        let is_long = many || !rounds.is_first();
+        if positions > 1 && is_long {
+            (0..positions).into_par_iter().with_max_len(1).map(check_part).collect()
         } else {
-            (0..places).map(judge).collect()
+            (0..positions).map(check_part).collect()
         }
     })
 }
 
-/// The same with a user's own specification.
+/// Like [`by_intervals`], but with a user-defined specification.
 fn machine_by_intervals(
     history: &History,
     machine: &mut dyn Machine,
@@ -138,13 +144,14 @@ fn machine_by_intervals(
     let shared = RefCell::new(machine);
     let object = |part| Custom::new(&shared, history, parts.group(part), parts.rows(part));
     let mut objects: Vec<_> = (0..parts.len()).map(object).collect();
-    let judged = Trial { judged: (0..parts.len()).map(|_| None).collect(), states: 0 };
-    judged.search(history, &parts, budget, &mut |turns| {
+    let results = Progress { results: (0..parts.len()).map(|_| None).collect(), states: 0 };
+    results.search(history, &parts, budget, &mut |rounds| {
         let mut found = vec![];
-        for part in turns.waiting() {
+        for part in rounds.waiting() {
             let rows = parts.rows(*part);
-            let one = search(history, rows, &mut objects[*part], &turns.budget(budget, rows.len()));
-            let ends = !matches!(one, Ok(Judged { found: Part::Order(_) | Part::Exhausted, .. }));
+            let one = search(history, rows, &mut objects[*part], &rounds.budget(budget, rows.len()));
+            let ends =
+                !matches!(one, Ok(PartResult { found: PartOutcome::Order(_) | PartOutcome::Exhausted, .. }));
             found.push(Some(one));
             if ends {
                 break;
@@ -154,47 +161,47 @@ fn machine_by_intervals(
     })
 }
 
-/// What is known so far of each part of a history.
-struct Trial {
-    judged: Vec<Option<Judged>>,
+/// The results so far for each partition of a history.
+struct Progress {
+    results: Vec<Option<PartResult>>,
     states: u64,
 }
 
-/// What became of the searches of one turn, in their order, up to the first that failed.
-type Turn = Vec<Option<Result<Judged, Error>>>;
+/// The results of the searches of one round, in order, up to the first failure.
+type RoundResults = Vec<Option<Result<PartResult, Error>>>;
 
-impl Trial {
-    /// Has all parts searched of which nothing is known yet, until there is a verdict.
+impl Progress {
+    /// Searches the undecided partitions in rounds until there is a verdict.
     fn search(
         mut self,
         history: &History,
         parts: &Parts,
         budget: &Budget,
-        search: &mut dyn FnMut(&Turns) -> Turn,
+        search: &mut dyn FnMut(&Rounds) -> RoundResults,
     ) -> Result<Verdict, Error> {
-        self.states = self.judged.iter().flatten().map(|it| it.states).sum();
-        let unknown = (0..parts.len()).filter(|part| self.judged[*part].is_none());
-        let mut turns = Turns::new(unknown.map(|part| (part, parts.rows(part).len())));
-        let is_flaw = |it: &&mut Judged| matches!(it.found, Part::Flaw(_));
-        if let Some(flawed) = self.judged.iter_mut().flatten().find(is_flaw) {
+        self.states = self.results.iter().flatten().map(|it| it.states).sum();
+        let unknown = (0..parts.len()).filter(|part| self.results[*part].is_none());
+        let mut rounds = Rounds::new(unknown.map(|part| (part, parts.rows(part).len())));
+        let is_flaw = |it: &&mut PartResult| matches!(it.found, PartOutcome::Flaw(_));
+        if let Some(flawed) = self.results.iter_mut().flatten().find(is_flaw) {
             return Ok(flawed.take().into_verdict(self.states));
         }
-        while !turns.waiting().is_empty() {
-            for (place, one) in search(&turns).into_iter().enumerate() {
+        while !rounds.waiting().is_empty() {
+            for (position, one) in search(&rounds).into_iter().enumerate() {
                 let Some(one) = one else { break };
-                let (one, part) = (one?, turns.waiting()[place]);
+                let (one, part) = (one?, rounds.waiting()[position]);
                 self.states += one.states;
-                if let Part::Flaw(_) = one.found {
+                if let PartOutcome::Flaw(_) = one.found {
                     return Ok(one.into_verdict(self.states));
                 }
-                let is_paused = matches!(one.found, Part::Exhausted)
-                    && one.states > turns.budget(budget, parts.rows(part).len()).states
+                let is_paused = matches!(one.found, PartOutcome::Exhausted)
+                    && one.states > rounds.budget(budget, parts.rows(part).len()).states
                     && one.states <= budget.states;
                 if !is_paused {
-                    self.judged[part] = Some(one);
+                    self.results[part] = Some(one);
                 }
             }
-            turns.next(|part| self.judged[part].is_none());
+            rounds.next(|part| self.results[part].is_none());
             if (budget.stop)() {
                 break;
             }
@@ -202,16 +209,16 @@ impl Trial {
         Ok(self.conclude(history))
     }
 
-    /// The verdict if no part has a flaw.
+    /// Returns the verdict when no partition has a violation.
     fn conclude(self, history: &History) -> Verdict {
         let mut algorithms: Vec<&str> = vec![];
         let mut orders = vec![];
-        let parts = self.judged.len();
-        for part in self.judged.into_iter().flatten() {
+        let parts = self.results.len();
+        for part in self.results.into_iter().flatten() {
             if !algorithms.contains(&part.algorithm) {
                 algorithms.push(part.algorithm);
             }
-            if let Part::Order(order) = part.found {
+            if let PartOutcome::Order(order) = part.found {
                 orders.push(order);
             }
         }
@@ -229,18 +236,19 @@ impl Trial {
     }
 }
 
-/// The parts that can be judged without a search, up to the first that has a flaw; none for the others.
-fn without_search(subject: &Subject<'_>, parts: &Parts) -> Vec<Option<Judged>> {
+/// Checks the partitions that need no search, stopping at the first violation. The entries of all other
+/// partitions are `None`.
+fn without_search(subject: &Subject<'_>, parts: &Parts) -> Vec<Option<PartResult>> {
     let Subject { history, spec, .. } = *subject;
     let registers = matches!(spec, Spec::Register | Spec::CasRegister | Spec::Kv);
     let cells = if registers { zones::cells(history, parts) } else { vec![] };
     let failed = AtomicUsize::new(usize::MAX);
-    let judge = |chunk: Range<usize>| {
+    let check_part = |chunk: Range<usize>| {
         let mut writers = None;
-        let mut judged = vec![];
+        let mut results = vec![];
         for part in chunk {
             if part > failed.load(Ordering::Relaxed) {
-                judged.push(None);
+                results.push(None);
                 continue;
             }
             let zoned = cells.get(parts.range(part)).filter(|it| !it.is_empty() && zones::apply(it));
@@ -248,62 +256,63 @@ fn without_search(subject: &Subject<'_>, parts: &Parts) -> Vec<Option<Judged>> {
                 Some(cells) => by_zones(history, cells, &mut writers),
                 None => by_elements(subject, parts.rows(part)),
             };
-            if matches!(one, Some(Judged { found: Part::Flaw(_), .. })) {
+            if matches!(one, Some(PartResult { found: PartOutcome::Flaw(_), .. })) {
                 failed.fetch_min(part, Ordering::Relaxed);
             }
-            judged.push(one);
+            results.push(one);
         }
-        judged
+        results
     };
-    if history.len() < WORTH_THREADS || parts.len() < 2 {
-        return judge(0..parts.len());
+    if history.len() < MIN_PARALLEL_OPS || parts.len() < 2 {
+        return check_part(0..parts.len());
     }
     let size = parts.len().div_ceil(CHUNKS);
     let chunks = (0..parts.len()).into_par_iter().step_by(size);
-    chunks.flat_map_iter(|start| judge(start..parts.len().min(start + size))).collect()
+    chunks.flat_map_iter(|start| check_part(start..parts.len().min(start + size))).collect()
 }
 
-impl Judged {
-    /// It, leaving an empty one behind.
+impl PartResult {
+    /// Moves the result out, leaving a placeholder.
     fn take(&mut self) -> Self {
-        Self { found: std::mem::replace(&mut self.found, Part::Exhausted), ..*self }
+        Self { found: std::mem::replace(&mut self.found, PartOutcome::Exhausted), ..*self }
     }
 
-    /// The verdict on a history with a part that has a flaw.
+    /// Converts the result of a partition with a violation into the verdict on the whole history.
     fn into_verdict(self, states: u64) -> Verdict {
-        let flaw = if let Part::Flaw(flaw) = self.found { *flaw } else { Flaw::default() };
+        let flaw = if let PartOutcome::Flaw(flaw) = self.found { *flaw } else { Flaw::default() };
         Verdict::fails(Model::Linearizable, self.algorithm, flaw).after(states)
     }
 }
 
-fn by_zones(history: &History, cells: &[Cell], writers: &mut Option<Writers>) -> Option<Judged> {
+fn by_zones(history: &History, cells: &[Cell], writers: &mut Option<Writers>) -> Option<PartResult> {
     let writers = writers.get_or_insert_with(|| Writers::new(history.names.values.len()));
-    let found = match zones::judge(history, cells, writers) {
-        Zoned::Order(order) => Part::Order(order),
-        Zoned::Flaw(flaw) => Part::Flaw(flaw),
-        Zoned::Repeated => return None,
+    let found = match zones::check(history, cells, writers) {
+        ZoneResult::Order(order) => PartOutcome::Order(order),
+        ZoneResult::Flaw(flaw) => PartOutcome::Flaw(flaw),
+        ZoneResult::Repeated => return None,
     };
-    Some(Judged { found, algorithm: ZONES, states: cells.len() as u64 })
+    Some(PartResult { found, algorithm: ZONES, states: cells.len() as u64 })
 }
 
-/// Judges a queue or a stack that is empty at first by its elements, if these differ and nobody only looks at them.
-fn by_elements(subject: &Subject<'_>, rows: &[u32]) -> Option<Judged> {
+/// Checks a queue or a stack by its elements. Returns `None` unless it starts empty, its elements are unique,
+/// and there are no peeks.
+fn by_elements(subject: &Subject<'_>, rows: &[u32]) -> Option<PartResult> {
     let peeks = || rows.iter().any(|row| subject.history.kind[*row as usize] == Kind::PEEK);
     let (shown, algorithm) = match subject.spec {
-        Spec::Queue | Spec::Stack if !subject.begins_empty() || peeks() => return None,
-        Spec::Queue => (queue::judge(subject.history, rows), QUEUE),
-        Spec::Stack => (stack::judge(subject.history, rows), STACK),
+        Spec::Queue | Spec::Stack if !subject.starts_empty() || peeks() => return None,
+        Spec::Queue => (queue::check(subject.history, rows), QUEUE),
+        Spec::Stack => (stack::check(subject.history, rows), STACK),
         _ => return None,
     };
     let found = match shown {
-        Shown::Order(order) => Part::Order(order),
-        Shown::Flaw(flaw) => Part::Flaw(flaw),
-        Shown::Unclear => return None,
+        Analysis::Order(order) => PartOutcome::Order(order),
+        Analysis::Flaw(flaw) => PartOutcome::Flaw(flaw),
+        Analysis::Undecided => return None,
     };
-    Some(Judged { found, algorithm, states: rows.len() as u64 })
+    Some(PartResult { found, algorithm, states: rows.len() as u64 })
 }
 
-fn search_any(subject: &Subject<'_>, rows: &[u32], budget: &Budget) -> Result<Judged, Error> {
+fn search_any(subject: &Subject<'_>, rows: &[u32], budget: &Budget) -> Result<PartResult, Error> {
     let history = subject.history;
     match subject.object(rows)? {
         Any::Cells(mut cells) => search(history, rows, &mut *cells, budget),
@@ -316,7 +325,7 @@ fn search(
     rows: &[u32],
     object: &mut impl Object,
     budget: &Budget,
-) -> Result<Judged, Error> {
+) -> Result<PartResult, Error> {
     let line = Timeline::new(history, rows, object);
     match line.width {
         width if width <= u64::LIMIT => run::<_, u64>(history, rows, object, &line, budget),
@@ -331,7 +340,7 @@ fn run<O: Object, M: Mask>(
     object: &mut O,
     line: &Timeline,
     budget: &Budget,
-) -> Result<Judged, Error> {
+) -> Result<PartResult, Error> {
     let mut search = Search::<O, M>::new(object, line);
     let found = search.run(budget);
     let states = search.states;
@@ -343,11 +352,13 @@ fn run<O: Object, M: Mask>(
                 let column = if event.is_multiple_of(2) { &history.invoked } else { &history.completed };
                 (2 * column[row] + when % 2, rows[op as usize])
             };
-            Part::Order(trail.into_iter().map(point).collect())
+            PartOutcome::Order(trail.into_iter().map(point).collect())
         }
-        Found::Stuck(stuck) => Part::Flaw(Box::new(explain::stuck(history, rows, object, line, &stuck))),
-        Found::Exhausted => Part::Exhausted,
-        Found::Broken(op) => return Err(Error::Specification { row: rows[op as usize] as usize }),
+        Found::Stuck(stuck) => {
+            PartOutcome::Flaw(Box::new(explain::stuck(history, rows, object, line, &stuck)))
+        }
+        Found::Exhausted => PartOutcome::Exhausted,
+        Found::SpecError(op) => return Err(Error::Specification { row: rows[op as usize] as usize }),
     };
-    Ok(Judged { found, algorithm: SEARCH, states })
+    Ok(PartResult { found, algorithm: SEARCH, states })
 }

@@ -1,12 +1,12 @@
-//! One order out of the orders of the parts.
+//! Merges the linearizations of independent partitions.
 use crate::consistency::history::History;
 
-/// The rows of all parts in one order that keeps real time.
+/// Returns the rows of all partitions in one order that respects real time.
 ///
-/// Each part is given as (point, row), in its order. A point is a moment within the operation: twice a place of
-/// the history for the moment just before that event, one more for the moment just after it. An event belongs
-/// to one part, so only operations of one part share points. O(n) for whole histories, O(n log n) for parts of
-/// them.
+/// Each partition is a linearization, as (point, row). A linearization point is twice the position of an
+/// event for the moment just before that event, and one more for the moment just after it. Each event belongs
+/// to one partition, so only operations of the same partition share points. Takes O(n) for whole histories,
+/// and O(n log n) for sub-histories.
 pub fn merge(history: &History, parts: Vec<Vec<(u32, u32)>>) -> Vec<u32> {
     let count: usize = parts.iter().map(Vec::len).sum();
     let mut parts = parts.into_iter();
@@ -20,37 +20,37 @@ pub fn merge(history: &History, parts: Vec<Vec<(u32, u32)>>) -> Vec<u32> {
         all.sort_by_key(|(point, _)| *point);
         return all.into_iter().map(|(_, row)| row).collect();
     }
-    // Window by window, so that what is written to at random stays small.
+    // Counting sort, one window at a time, to keep the randomly accessed memory small.
     let window = WINDOW.max(points * parts.len() / (4 * count + 1));
     let mut rest: Vec<&[(u32, u32)]> = parts.as_slice().iter().map(Vec::as_slice).collect();
-    let mut places = vec![0u32; window + 1];
+    let mut positions = vec![0u32; window + 1];
     let mut order = vec![0; count];
     let mut done = 0;
     for start in (0..points).step_by(window) {
-        places.fill(0);
+        positions.fill(0);
         let inside =
             |part: &[(u32, u32)]| part.iter().take_while(|it| (it.0 as usize) < start + window).count();
         let counts: Vec<usize> = rest.iter().map(|part| inside(part)).collect();
         for (part, count) in rest.iter().zip(&counts) {
-            part[..*count].iter().for_each(|(point, _)| places[*point as usize - start + 1] += 1);
+            part[..*count].iter().for_each(|(point, _)| positions[*point as usize - start + 1] += 1);
         }
         for index in 0..window {
-            places[index + 1] += places[index];
+            positions[index + 1] += positions[index];
         }
         for (part, count) in rest.iter_mut().zip(counts) {
             for (point, row) in &part[..count] {
-                let place = &mut places[*point as usize - start];
-                order[done + *place as usize] = *row;
-                *place += 1;
+                let position = &mut positions[*point as usize - start];
+                order[done + *position as usize] = *row;
+                *position += 1;
             }
             *part = &part[count..];
         }
-        done += places[window.saturating_sub(1)] as usize;
+        done += positions[window.saturating_sub(1)] as usize;
     }
     order
 }
 
-/// How many points are sorted at a time, at least.
+/// Minimum number of points in one window of the counting sort.
 const WINDOW: usize = 1 << 15;
 
 #[cfg(test)]
@@ -61,7 +61,7 @@ mod tests {
     use crate::consistency::history::{Builder, Kind, NULL};
 
     #[test]
-    fn the_windows_of_a_long_history_come_in_order() {
+    fn merge_keeps_the_order_across_windows() {
         let mut builder = Builder::default();
         let process = builder.process("a");
         let length = 3 * WINDOW as i64 / 4;

@@ -1,19 +1,20 @@
-//! Just-in-time linearization (Lowe 2017; after Wing and Gong 1993), depth first.
+//! Depth-first search with just-in-time linearization (Lowe 2017; after Wing and Gong 1993).
 //!
-//! The events of one object are gone through in order. Nothing is decided before it must be: when an operation
-//! returns that has not taken effect yet, some open operations take effect and then it. What was decided is a
-//! configuration: the event, which of the open operations have taken effect, the state. None is looked at
-//! twice, so there are at most events x 2^open x states of them; breadth-first search would look at the same
-//! ones or more. Three reductions, all sound:
-//! 1. what changes nothing in any state takes effect as soon as it is open and possible;
-//! 2. of two configurations that differ only in operations that never return, the one that has used fewer can do
-//!    all that the other can;
-//! 3. of equal open operations, the one that must return first takes effect first.
+//! The search processes the events of one object in order and delays every decision as long as possible. When
+//! an operation returns that is not yet linearized, the search linearizes some pending operations and then
+//! that one. A *configuration* consists of the current event, the set of linearized pending operations, and
+//! the state of the object. Configurations are cached, so at most events × 2^pending × states of them are
+//! visited; breadth-first search would visit at least the same ones. Three sound reductions apply:
+//! 1. A read-only operation is linearized as soon as it is pending and legal.
+//! 2. If two configurations differ only in their indeterminate operations, the one that has linearized a
+//!    subset of them subsumes the other.
+//! 3. Among identical pending operations, the one that returns first is linearized first.
 //!
-//! Where an object consists of cells, two more:
-//! 4. of the open operations, only those take effect before the one that returns now that cannot change places
-//!    with it, or with others that cannot, and so on: the rest can wait;
-//! 5. a value that somebody still has to read, and nobody will put in again, is not overwritten.
+//! Two more apply to objects that consist of independent cells:
+//! 4. Only pending operations that conflict with the returning operation, directly or transitively, are
+//!    linearized before it. The others commute with it and can wait.
+//! 5. A value is not overwritten while a remaining read needs it and no remaining operation can write it
+//!    again.
 use std::cmp::Reverse;
 use std::ops::Range;
 
@@ -23,32 +24,32 @@ use rustc_hash::FxBuildHasher;
 use super::mask::Mask;
 use super::timeline::Timeline;
 use crate::consistency::budget::Budget;
-use crate::consistency::spec::{Broken, Facts, Object};
+use crate::consistency::spec::{Facts, Object, SpecError};
 
-/// What a search found.
+/// The result of a search.
 pub enum Found {
-    /// The operations in the order in which they can have taken effect, each with the event before (even) or
-    /// just after (odd) which it did: twice the event's index, and one more if after it.
+    /// A linearization, as (operation, point). The point is twice the index of an event for the moment before
+    /// it, and one more for the moment after it.
     Order(Vec<(u32, u32)>),
-    /// There is no order.
+    /// No linearization exists.
     Stuck(Stuck),
     /// The budget ran out.
     Exhausted,
-    /// The user's specification failed at an operation.
-    Broken(u32),
+    /// The user-defined specification failed at this operation.
+    SpecError(u32),
 }
 
-/// Where every order ends.
+/// The furthest event that any partial linearization reached.
 pub struct Stuck {
-    /// The operation that can never take effect before it returns.
+    /// The operation that cannot be linearized before it returns.
     pub op: u32,
-    /// The operations that were open then, this one among them.
+    /// The operations that were pending at that event, including `op`.
     pub open: Vec<u32>,
-    /// States in which the object can have been (some of them, in the order in which they were found).
+    /// Up to eight possible states of the object at that event, in order of discovery.
     pub states: Vec<u32>,
-    /// The event of the return.
+    /// The index of the return event of `op`.
     pub event: usize,
-    /// What could not have returned what it did if the operation had taken effect, if that is why it cannot.
+    /// The read whose result `op` would make impossible, if that is why `op` cannot be linearized.
     pub reader: Option<u32>,
 }
 
@@ -56,35 +57,37 @@ struct Frame<M> {
     at: usize,
     done: M,
     trail: usize,
-    /// Where its untried candidates end in the common list, and where they begin.
+    /// The untried candidates of this frame are `candidates..next` in the shared list.
     candidates: usize,
     next: usize,
 }
 
-/// Configurations that need not be looked at again: by event, state and what returns; for each, the sets of
-/// used operations that never return.
-struct Memory<M> {
+/// The visited configurations. `heads` is keyed by event, state and the linearized operations that return.
+/// Each entry heads a linked list in `sets`, of the sets of indeterminate operations that were linearized.
+struct Visited<M> {
     heads: IndexMap<(u32, u32, M), u32, FxBuildHasher>,
     sets: Vec<(M, u32)>,
 }
 
 const NONE: u32 = u32::MAX;
 
-/// Where states only grow: what the reads that are still to come must have been begun by.
-struct Readings {
-    /// Reads, in the order of their returns, and the index of that event.
+/// Look-ahead for objects whose state only grows by appends: the state must be a prefix of each remaining
+/// read, unless a remaining write can start that prefix.
+struct LookAhead {
+    /// The reads in order of their returns, as (operation, index of the return event).
     reads: Vec<(u32, u32)>,
-    /// Of each of them: what puts in a value that begins what it returns.
-    founders: Vec<Vec<u32>>,
+    /// For each read, the writes whose value is a prefix of its result.
+    prefix_writes: Vec<Vec<u32>>,
 }
 
-/// How many of the reads to come are looked at.
-const AHEAD: usize = 4;
+/// Number of remaining reads that the look-ahead examines.
+const LOOK_AHEAD_READS: usize = 4;
 
-/// How many pairs of a read and a write are compared at most, to prepare for that.
-const PAIRS: usize = 1 << 22;
+/// Maximum number of read-write pairs to compare when preparing the look-ahead. With more pairs, it is
+/// disabled.
+const MAX_PAIRS: usize = 1 << 22;
 
-/// A search in one object.
+/// A search for a linearization of the operations on one object.
 pub struct Search<'a, O, M> {
     object: &'a mut O,
     line: &'a Timeline,
@@ -92,21 +95,22 @@ pub struct Search<'a, O, M> {
     state: u32,
     open: M,
     done: M,
-    endless: M,
+    indeterminate: M,
     holder: Vec<u32>,
     trail: Vec<(u32, u32)>,
     frames: Vec<Frame<M>>,
     candidates: Vec<(u32, u32)>,
-    memory: Memory<M>,
+    visited: Visited<M>,
     scratch: Vec<u32>,
     stamps: Vec<u32>,
     stamp: u32,
     deepest: Option<Stuck>,
-    readings: Option<Readings>,
+    look_ahead: Option<LookAhead>,
     facts: Option<Facts>,
-    /// Of each operation: the cells that it is about; empty if the object does not consist of cells.
+    /// For each operation, the range of cells that it accesses. Empty if the object does not consist of
+    /// cells.
     cells: Vec<Range<u32>>,
-    /// How many configurations were looked at.
+    /// Number of configurations visited.
     pub states: u64,
 }
 
@@ -117,10 +121,10 @@ enum Step {
 }
 
 impl<'a, O: Object, M: Mask> Search<'a, O, M> {
-    /// A search that has not begun. `line` must be of this object and not wider than `M`.
+    /// Creates a search. `line` must be the timeline of `object`, and its width must fit into `M`.
     pub fn new(object: &'a mut O, line: &'a Timeline) -> Self {
-        let mut endless = M::default();
-        line.endless.iter().for_each(|slot| endless.insert(*slot));
+        let mut indeterminate = M::default();
+        line.indeterminate.iter().for_each(|slot| indeterminate.insert(*slot));
         let ops = 0..line.slot.len() as u32;
         let top = ops.clone().map(|op| object.signature(op) as usize + 1).max();
         let cells = ops.map_while(|op| object.cells(op)).collect();
@@ -131,34 +135,34 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
             state: 0,
             open: M::default(),
             done: M::default(),
-            endless,
+            indeterminate,
             holder: vec![NONE; line.width],
             trail: Vec::with_capacity(line.slot.len()),
             frames: vec![],
             candidates: vec![],
-            memory: Memory { heads: IndexMap::default(), sets: vec![] },
+            visited: Visited { heads: IndexMap::default(), sets: vec![] },
             scratch: vec![],
             stamps: vec![0; top.unwrap_or(0)],
             stamp: 0,
             deepest: None,
-            readings: None,
+            look_ahead: None,
             facts: None,
             cells,
             states: 0,
         }
     }
 
-    /// Finds out what reads to come rely on.
+    /// Precomputes the dependencies of the reads, for pruning.
     fn prepare(&mut self) {
         self.facts = self.object.facts();
         for needed in self.facts.iter_mut().flat_map(|it| &mut it.needed) {
             needed.sort_unstable_by_key(|op| Reverse(self.line.deadline[*op as usize]));
         }
-        self.prepare_readings();
+        self.prepare_look_ahead();
     }
 
-    /// Finds out which writes begin which reads. O(reads x writes).
-    fn prepare_readings(&mut self) {
+    /// Finds for each read the writes whose value is a prefix of its result. Takes O(reads × writes).
+    fn prepare_look_ahead(&mut self) {
         let mut reads = vec![];
         for (index, event) in self.line.events.iter().enumerate() {
             if event % 2 == 1 && self.line.observes[*event as usize / 2] {
@@ -166,73 +170,74 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
             }
         }
         let count = self.line.slot.len() as u32;
-        let makers: Vec<(u32, u32)> =
-            (0..count).filter_map(|op| self.object.makes(op).map(|state| (op, state))).collect();
-        if !self.object.grows() || reads.len() * makers.len() > PAIRS {
+        let writes: Vec<(u32, u32)> =
+            (0..count).filter_map(|op| self.object.produces(op).map(|state| (op, state))).collect();
+        if !self.object.is_append_only() || reads.len() * writes.len() > MAX_PAIRS {
             return;
         }
         let object = &self.object;
-        let founders = |read: u32| {
-            let begins = |it: &&(u32, u32)| object.begins(it.1, read);
-            makers.iter().filter(begins).map(|it| it.0).collect()
+        let prefix_writes = |read: u32| {
+            let begins = |it: &&(u32, u32)| object.is_prefix(it.1, read);
+            writes.iter().filter(begins).map(|it| it.0).collect()
         };
-        let founders = reads.iter().map(|(read, _)| founders(*read)).collect();
-        self.readings = Some(Readings { reads, founders });
+        let prefix_writes = reads.iter().map(|(read, _)| prefix_writes(*read)).collect();
+        self.look_ahead = Some(LookAhead { reads, prefix_writes });
     }
 
-    /// Whether some read to come can no longer return what it returned, once the object is in `state` and `op`
-    /// has taken effect.
-    fn is_hopeless(&self, state: u32, op: u32) -> bool {
-        if self.reader_of_ended(state, op).is_some() {
+    /// Returns `true` if linearizing `op`, which leads to `state`, makes the result of a remaining read
+    /// impossible.
+    fn is_dead_end(&self, state: u32, op: u32) -> bool {
+        if self.invalidated_reader(state, op).is_some() {
             return true;
         }
-        let Some(readings) = &self.readings else { return false };
-        let from = readings.reads.partition_point(|(_, event)| (*event as usize) < self.at);
-        let mut left = AHEAD;
-        for (read, founders) in readings.reads[from..].iter().zip(&readings.founders[from..]) {
+        let Some(look_ahead) = &self.look_ahead else { return false };
+        let from = look_ahead.reads.partition_point(|(_, event)| (*event as usize) < self.at);
+        let mut left = LOOK_AHEAD_READS;
+        for (read, prefix_writes) in look_ahead.reads[from..].iter().zip(&look_ahead.prefix_writes[from..]) {
             let (read, _) = *read;
-            if !self.is_to_come(read) {
+            if !self.is_remaining(read) {
                 continue;
             }
             if left == 0 {
                 break;
             }
             left -= 1;
-            let founded = || founders.iter().any(|it| *it != op && self.is_to_come(*it));
-            if !self.object.begins(state, read) && !founded() {
+            let can_restart = || prefix_writes.iter().any(|it| *it != op && self.is_remaining(*it));
+            if !self.object.is_prefix(state, read) && !can_restart() {
                 return true;
             }
         }
         false
     }
 
-    /// An operation that still relies on a fact that `op`, which leads to the state `next`, would end for good.
-    fn reader_of_ended(&self, next: u32, op: u32) -> Option<u32> {
+    /// Returns a remaining operation that depends on a fact that `op` would permanently invalidate. `next` is
+    /// the state after `op`.
+    fn invalidated_reader(&self, next: u32, op: u32) -> Option<u32> {
         let facts = self.facts.as_ref()?;
-        let fact = self.object.ends(self.state, next, op)? as usize;
+        let fact = self.object.invalidated_fact(self.state, next, op)? as usize;
         let now = self.line.deadline[self.line.events[self.at] as usize / 2];
-        let is_other = |other: &u32| *other != op && self.is_to_come(*other);
-        // The operations that rely on it come in the reverse order of their returns.
+        let is_other = |other: &u32| *other != op && self.is_remaining(*other);
+        // The operations that depend on the fact are sorted by descending return time.
         let mut needed =
             facts.needed[fact].iter().copied().take_while(|it| self.line.deadline[*it as usize] >= now);
         needed.find(is_other).filter(|_| !facts.made[fact].iter().any(is_other))
     }
 
-    /// Whether an operation has not taken effect yet: it is open and has not, or has yet to be invoked.
-    fn is_to_come(&self, op: u32) -> bool {
+    /// Returns `true` if `op` is not yet linearized, because it is either pending or not yet invoked.
+    fn is_remaining(&self, op: u32) -> bool {
         let slot = self.line.slot[op as usize];
-        if self.open.has(slot) && self.holder[slot as usize] == op {
-            return !self.done.has(slot);
+        if self.open.contains(slot) && self.holder[slot as usize] == op {
+            return !self.done.contains(slot);
         }
         self.line.invoked[op as usize] as usize >= self.at
     }
 
-    /// Searches until there is an answer or the budget is spent.
+    /// Runs the search until it has a result or the budget runs out.
     pub fn run(&mut self, budget: &Budget) -> Found {
-        self.find(budget).unwrap_or_else(|(Broken, op)| Found::Broken(op))
+        self.find(budget).unwrap_or_else(|(SpecError, op)| Found::SpecError(op))
     }
 
-    fn find(&mut self, budget: &Budget) -> Result<Found, (Broken, u32)> {
+    fn find(&mut self, budget: &Budget) -> Result<Found, (SpecError, u32)> {
         self.state = self.object.initial().map_err(|it| (it, 0))?;
         self.prepare();
         let mut step = self.advance()?;
@@ -241,11 +246,11 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
                 Step::End => return Ok(Found::Order(std::mem::take(&mut self.trail))),
                 Step::Branch => {
                     self.states += 1;
-                    if self.is_spent(budget) {
+                    if self.is_exhausted(budget) {
                         return Ok(Found::Exhausted);
                     }
                     if self.is_new() {
-                        self.note_depth();
+                        self.record_deepest();
                         self.branch()?;
                     }
                     step = Step::Back;
@@ -253,7 +258,7 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
                 Step::Back => match self.next_candidate() {
                     None => return Ok(self.deepest.take().map_or(Found::Exhausted, Found::Stuck)),
                     Some((op, state)) => {
-                        self.take_effect(op, state)?;
+                        self.linearize(op, state)?;
                         step = self.advance()?;
                     }
                 },
@@ -261,7 +266,7 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         }
     }
 
-    fn is_spent(&self, budget: &Budget) -> bool {
+    fn is_exhausted(&self, budget: &Budget) -> bool {
         if self.states > budget.states {
             return true;
         }
@@ -269,29 +274,29 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
             return false;
         }
         // A table that grows needs room for the old and the new one, which is twice as large.
-        let table = self.memory.heads.capacity() * (size_of::<(u32, u32, M)>() + 32) * 2
-            + self.memory.sets.len() * size_of::<(M, u32)>() * 3;
+        let table = self.visited.heads.capacity() * (size_of::<(u32, u32, M)>() + 32) * 2
+            + self.visited.sets.len() * size_of::<(M, u32)>() * 3;
         let bytes = table + self.object.bytes();
         bytes as u64 > budget.memory_bytes || (budget.stop)()
     }
 
-    fn ask(&mut self, state: u32, op: u32) -> Result<Option<u32>, (Broken, u32)> {
+    fn step_object(&mut self, state: u32, op: u32) -> Result<Option<u32>, (SpecError, u32)> {
         self.object.step(state, op).map_err(|it| (it, op))
     }
 
-    /// Goes on until something must be decided.
-    fn advance(&mut self) -> Result<Step, (Broken, u32)> {
+    /// Processes events until the end, or until an operation returns that is not yet linearized.
+    fn advance(&mut self) -> Result<Step, (SpecError, u32)> {
         while let Some(event) = self.line.events.get(self.at) {
             let op = event / 2;
             let slot = self.line.slot[op as usize];
             if event % 2 == 0 {
                 self.holder[slot as usize] = op;
                 self.open.insert(slot);
-                if self.line.observes[op as usize] && self.ask(self.state, op)?.is_some() {
+                if self.line.observes[op as usize] && self.step_object(self.state, op)?.is_some() {
                     self.done.insert(slot);
                     self.trail.push((op, 2 * self.at as u32 + 1));
                 }
-            } else if self.done.has(slot) {
+            } else if self.done.contains(slot) {
                 self.done.remove(slot);
                 self.open.remove(slot);
             } else {
@@ -317,30 +322,30 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         }
     }
 
-    /// Whether the configuration must be looked at; remembers it if so.
+    /// Records the current configuration. Returns `false` if an earlier one equals or subsumes it.
     fn is_new(&mut self) -> bool {
-        let used = self.done.both(&self.endless);
+        let used = self.done.intersection(&self.indeterminate);
         let mut returning = self.done.clone();
         self.scratch.clear();
         used.difference(&M::default(), &mut self.scratch);
         self.scratch.iter().for_each(|slot| returning.remove(*slot));
-        let head = self.memory.heads.entry((self.at as u32, self.state, returning)).or_insert(NONE);
-        if self.line.endless.is_empty() {
+        let head = self.visited.heads.entry((self.at as u32, self.state, returning)).or_insert(NONE);
+        if self.line.indeterminate.is_empty() {
             return std::mem::replace(head, 0) == NONE;
         }
         let mut link = *head;
-        while let Some((set, next)) = self.memory.sets.get(link as usize) {
-            if set.is_within(&used) {
+        while let Some((set, next)) = self.visited.sets.get(link as usize) {
+            if set.is_subset(&used) {
                 return false;
             }
             link = *next;
         }
-        self.memory.sets.push((used, *head));
-        *head = self.memory.sets.len() as u32 - 1;
+        self.visited.sets.push((used, *head));
+        *head = self.visited.sets.len() as u32 - 1;
         true
     }
 
-    fn note_depth(&mut self) {
+    fn record_deepest(&mut self) {
         let event = self.at;
         if self.deepest.as_ref().is_none_or(|it| it.event < event) {
             self.scratch.clear();
@@ -358,15 +363,15 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         }
     }
 
-    /// Lists what may take effect next, best first: the operation that must, then what makes it possible, then
-    /// the rest in the order of their returns.
-    fn branch(&mut self) -> Result<(), (Broken, u32)> {
+    /// Pushes a frame with the operations that can be linearized next. The returning operation comes first,
+    /// then those that enable it, then the rest in order of their returns.
+    fn branch(&mut self) -> Result<(), (SpecError, u32)> {
         let must = self.line.events[self.at] / 2;
         let start = self.candidates.len();
         let (at, done, trail) = (self.at, self.done.clone(), self.trail.len());
-        if let Some(next) = self.ask(self.state, must)? {
-            if self.is_hopeless(next, must) {
-                let reader = self.reader_of_ended(next, must);
+        if let Some(next) = self.step_object(self.state, must)? {
+            if self.is_dead_end(next, must) {
+                let reader = self.invalidated_reader(next, must);
                 if let Some(deepest) = self.deepest.as_mut().filter(|it| it.event == at) {
                     deepest.reader = deepest.reader.or(reader);
                 }
@@ -374,20 +379,20 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
                 self.candidates.push((must, next));
             }
         }
-        self.others(must)?;
-        // The list is taken from its end.
+        self.add_other_candidates(must)?;
+        // Candidates are popped from the end of the list.
         self.candidates[start..].reverse();
         self.frames.push(Frame { at, done, trail, candidates: start, next: self.candidates.len() });
         Ok(())
     }
 
-    fn others(&mut self, must: u32) -> Result<(), (Broken, u32)> {
+    fn add_other_candidates(&mut self, must: u32) -> Result<(), (SpecError, u32)> {
         let mut slots = std::mem::take(&mut self.scratch);
         slots.clear();
         self.open.difference(&self.done, &mut slots);
         slots.iter_mut().for_each(|slot| *slot = self.holder[*slot as usize]);
         if !self.cells.is_empty() {
-            self.keep_bound_to(must, &mut slots);
+            self.retain_conflicting(must, &mut slots);
         }
         slots.retain(|op| !self.line.observes[*op as usize] && *op != must);
         slots.sort_unstable_by_key(|op| (self.line.deadline[*op as usize], *op));
@@ -399,9 +404,11 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
             if std::mem::replace(&mut self.stamps[signature], self.stamp) == self.stamp {
                 continue;
             }
-            if let Some(next) = self.ask(self.state, *op)?.filter(|next| !self.is_hopeless(*next, *op)) {
+            if let Some(next) =
+                self.step_object(self.state, *op)?.filter(|next| !self.is_dead_end(*next, *op))
+            {
                 self.candidates.push((*op, next));
-                if self.line.observes[must as usize] && self.ask(next, must)?.is_some() {
+                if self.line.observes[must as usize] && self.step_object(next, must)?.is_some() {
                     let last = self.candidates.len();
                     self.candidates[helpful..last].rotate_right(1);
                     helpful += 1;
@@ -412,18 +419,18 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         Ok(())
     }
 
-    /// Keeps of some operations, `must` among them, those that cannot change places with it, or with others that
-    /// are kept. O(operations squared).
-    fn keep_bound_to(&self, must: u32, ops: &mut Vec<u32>) {
+    /// Keeps only `must` and those of `ops` that conflict with it, directly or transitively. Takes quadratic
+    /// time.
+    fn retain_conflicting(&self, must: u32, ops: &mut Vec<u32>) {
         let (mut seen, mut kept) = (0, ops.len().min(1));
-        if let Some(place) = ops.iter().position(|op| *op == must) {
-            ops.swap(0, place);
+        if let Some(position) = ops.iter().position(|op| *op == must) {
+            ops.swap(0, position);
         }
         while seen < kept {
             let rest = kept..ops.len();
-            for place in rest {
-                if self.is_bound(ops[seen], ops[place]) {
-                    ops.swap(kept, place);
+            for position in rest {
+                if self.conflicts(ops[seen], ops[position]) {
+                    ops.swap(kept, position);
                     kept += 1;
                 }
             }
@@ -432,15 +439,16 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         ops.truncate(kept);
     }
 
-    /// Whether two operations cannot change places.
-    fn is_bound(&self, one: u32, other: u32) -> bool {
+    /// Returns `true` if two operations may not commute: they share a cell, and at least one is an update.
+    fn conflicts(&self, one: u32, other: u32) -> bool {
         let (one, other) = (one as usize, other as usize);
         let (left, right) = (&self.cells[one], &self.cells[other]);
-        let apart = left.end <= right.start || right.end <= left.start;
-        !(apart || self.line.observes[one] && self.line.observes[other])
+        let disjoint = left.end <= right.start || right.end <= left.start;
+        !(disjoint || self.line.observes[one] && self.line.observes[other])
     }
 
-    /// The next thing to try, with everything as it was when it was listed.
+    /// Backtracks to the next untried candidate and restores the configuration of its frame. Returns the
+    /// operation and the resulting state.
     fn next_candidate(&mut self) -> Option<(u32, u32)> {
         while let Some(frame) = self.frames.last_mut() {
             if frame.next == frame.candidates {
@@ -458,7 +466,7 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         None
     }
 
-    fn take_effect(&mut self, op: u32, state: u32) -> Result<(), (Broken, u32)> {
+    fn linearize(&mut self, op: u32, state: u32) -> Result<(), (SpecError, u32)> {
         let now = 2 * self.at as u32;
         self.state = state;
         self.done.insert(self.line.slot[op as usize]);
@@ -468,7 +476,7 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         self.open.difference(&self.done, &mut slots);
         for slot in &slots {
             let other = self.holder[*slot as usize];
-            if self.line.observes[other as usize] && self.ask(state, other)?.is_some() {
+            if self.line.observes[other as usize] && self.step_object(state, other)?.is_some() {
                 self.done.insert(*slot);
                 self.trail.push((other, now));
             }

@@ -1,12 +1,13 @@
-//! The fast judges against one that tries all orders.
+//! Differential tests of the linearizability checkers against a brute-force search over all orders.
 use super::super::arbitrary::{Chance, Shape, registers};
 use super::super::spec::naive;
 use super::*;
 
-/// Holds a history against `spec` and against the definition; says whether it is linearizable.
+/// Asserts that the checker agrees with the brute-force search. Returns `true` if the history is
+/// linearizable.
 fn agree(history: &History, spec: &Spec, seed: u64) -> bool {
     let before = |one: usize, other: usize| history.precedes(one, other);
-    let verdict = check(history, spec, &Budget::default()).expect("the operations are possible");
+    let verdict = check(history, spec, &Budget::default()).expect("the history is valid");
     let words = || (0..history.len()).map(|row| history.describe(row)).collect::<Vec<_>>().join("\n");
     let want = naive::exists_order(history, spec, &before);
     assert_eq!(verdict.ok, Some(want), "seed {seed}, {spec:?}\n{}\n{verdict:?}\n{history:?}", words());
@@ -30,7 +31,7 @@ fn shape(chance: &mut Chance) -> Shape {
         operations: 3 + chance.below(4) as usize + usize::from(chance.percent(10)),
         keys: 1 + chance.below(2),
         values: chance.below(4),
-        lies: [0, 10, 30][chance.below(3) as usize],
+        bad_reads: [0, 10, 30][chance.below(3) as usize],
         unknown: [0, 30][chance.below(2) as usize],
     }
 }
@@ -68,33 +69,34 @@ fn operations_that_touch_are_concurrent() {
         let history = registers(&mut chance, shape).coarser(2 + chance.below(5) as u32);
         held += u32::from(agree(&history, &Spec::Register, seed));
         coarse += u32::from(history.is_coarse());
-        let quick = by_intervals(&history, &Spec::Register, &Budget::default()).expect("they are possible");
-        let verdict = check(&history, &Spec::Register, &Budget::default()).expect("they are possible");
+        let quick =
+            by_intervals(&history, &Spec::Register, &Budget::default()).expect("the history is valid");
+        let verdict = check(&history, &Spec::Register, &Budget::default()).expect("the history is valid");
         exact += u32::from(quick.ok != verdict.ok);
         let slow = sequential::in_real_time(&history, &Spec::Register, &Budget::default());
-        assert_eq!(slow.expect("they are possible").ok, verdict.ok, "seed {seed}: {history:?}");
+        assert_eq!(slow.expect("the history is valid").ok, verdict.ok, "seed {seed}: {history:?}");
     }
     assert!((10_000..29_000).contains(&held), "{held}");
     assert!(coarse > 2_000 && exact > 10, "{coarse} {exact}");
 }
 
-fn different_elements_need_no_search(spec: &Spec, kinds: [Kind; 3], algorithm: &str, least: u64) {
+fn assert_unique_elements_need_no_search(spec: &Spec, kinds: [Kind; 3], algorithm: &str, min_count: u64) {
     let (mut held, mut quick, runs) = (0, 0, 15_000);
     for seed in 0..runs {
         let mut chance = Chance::new(seed);
         let shape = Shape { values: 0, keys: 1, ..shape(&mut chance) };
         let history = naive::random(&mut chance, spec, &kinds[..2 + seed as usize % 2], shape);
         held += u64::from(agree(&history, spec, seed));
-        let verdict = check(&history, spec, &Budget::default()).expect("they are possible");
+        let verdict = check(&history, spec, &Budget::default()).expect("the history is valid");
         quick += u64::from(verdict.algorithm == algorithm);
     }
     assert!(held > runs / 5 && held < runs * 9 / 10, "{held}");
-    assert!(quick > least, "{quick}");
+    assert!(quick > min_count, "{quick}");
 }
 
 #[test]
 fn queues_of_different_elements_need_no_search() {
-    different_elements_need_no_search(
+    assert_unique_elements_need_no_search(
         &Spec::Queue,
         [Kind::ENQUEUE, Kind::DEQUEUE, Kind::DEQUEUE],
         QUEUE,
@@ -104,7 +106,7 @@ fn queues_of_different_elements_need_no_search() {
 
 #[test]
 fn stacks_of_different_elements_need_no_search() {
-    different_elements_need_no_search(&Spec::Stack, [Kind::PUSH, Kind::POP, Kind::PUSH], STACK, 8_000);
+    assert_unique_elements_need_no_search(&Spec::Stack, [Kind::PUSH, Kind::POP, Kind::PUSH], STACK, 8_000);
 }
 
 #[test]

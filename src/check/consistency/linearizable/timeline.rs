@@ -1,34 +1,35 @@
-//! The operations on one object as a sequence of invocations and returns, each in a slot while it is open.
+//! The operations on one object as a sequence of invocations and returns. Each pending operation occupies a
+//! slot of a bit set.
 use crate::consistency::history::{History, NEVER};
 use crate::consistency::spec::Object;
 
-/// What a search goes through.
+/// The sequence of events that a search processes.
 pub struct Timeline {
-    /// Twice the number of an operation, and one more if it returns.
+    /// The events in order, encoded as twice the index of the operation, plus one for a return.
     pub events: Vec<u32>,
-    /// Of each operation: its slot. No two open operations share one.
+    /// The slot of each operation. Concurrent operations have different slots.
     pub slot: Vec<u32>,
-    /// Of each operation: the event of its invocation.
+    /// For each operation, the index of its invocation in `events`.
     pub invoked: Vec<u32>,
-    /// Of each operation: the place of its return in the history.
+    /// For each operation, the position of its return in the history.
     pub deadline: Vec<u32>,
-    /// Whether the operation changes nothing, whatever the state.
+    /// For each operation, whether it is read-only in every state.
     pub observes: Vec<bool>,
-    /// How many slots there are.
+    /// The number of slots.
     pub width: usize,
     /// The slots of operations that never return.
-    pub endless: Vec<u32>,
+    pub indeterminate: Vec<u32>,
 }
 
 impl Timeline {
-    /// The timeline of some rows, which are in the order of their invocation. O(n log n).
+    /// Builds the timeline of `rows`, which must be in order of invocation. Takes O(n log n).
     pub fn new(history: &History, rows: &[u32], object: &impl Object) -> Self {
         let deadline: Vec<u32> = rows.iter().map(|row| history.completed[*row as usize]).collect();
         let observes: Vec<bool> = (0..rows.len() as u32).map(|op| object.observes(op)).collect();
         let mut returns: Vec<(u32, u32)> = vec![];
-        for (op, place) in deadline.iter().enumerate() {
-            if *place != NEVER {
-                returns.push((*place, op as u32));
+        for (op, position) in deadline.iter().enumerate() {
+            if *position != NEVER {
+                returns.push((*position, op as u32));
             }
         }
         returns.sort_unstable();
@@ -39,27 +40,27 @@ impl Timeline {
             deadline,
             observes,
             width: 0,
-            endless: vec![],
+            indeterminate: vec![],
         };
         let mut free = vec![];
         let mut returns = returns.into_iter().peekable();
         for (op, row) in rows.iter().enumerate() {
             let invoked = history.invoked[*row as usize];
-            while let Some((_, done)) = returns.next_if(|(place, _)| *place < invoked) {
+            while let Some((_, done)) = returns.next_if(|(position, _)| *position < invoked) {
                 line.events.push(2 * done + 1);
                 free.push(line.slot[done as usize]);
             }
-            let endless = line.deadline[op] == NEVER;
-            if endless && (line.observes[op] || !object.matters(op as u32)) {
+            let indeterminate = line.deadline[op] == NEVER;
+            if indeterminate && (line.observes[op] || !object.is_relevant(op as u32)) {
                 continue;
             }
-            // What never returns never gives its slot back, and takes none that another one had.
-            let used = if endless { None } else { free.pop() };
+            // An operation that never returns gets a slot that no other operation ever uses.
+            let used = if indeterminate { None } else { free.pop() };
             let slot = used.unwrap_or(line.width as u32);
             line.width = line.width.max(slot as usize + 1);
             line.slot[op] = slot;
-            if endless {
-                line.endless.push(slot);
+            if indeterminate {
+                line.indeterminate.push(slot);
             }
             line.invoked[op] = line.events.len() as u32;
             line.events.push(2 * op as u32);

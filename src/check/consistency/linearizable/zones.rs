@@ -1,11 +1,13 @@
-//! Registers whose written values all differ (Gibbons and Korach 1997), in O(n log n).
+//! Checks linearizability of registers with unique written values in O(n log n) (Gibbons and Korach 1997).
 //!
-//! A write and the reads that return its value form a cluster; nothing can come between them. From the first
-//! completion among them (`first`) to the last invocation (`last`) lies its zone. If `first < last`, the value
-//! must be there all that time (a forward zone); otherwise any moment between `last` and `first` will do for all
-//! of the cluster (a backward zone). So the history is linearizable if and only if nothing is read before it is
-//! written, no two forward zones overlap, and no backward zone lies within a forward one. The initial value is
-//! written before everything.
+//! A write and the reads of its value form a *cluster*, which must be contiguous in any linearization. The
+//! *zone* of a cluster lies between its earliest completion (`first`) and its latest invocation (`last`). If
+//! `first < last`, the register must hold the value throughout that interval: a forward zone. Otherwise the
+//! whole cluster can be linearized at any one point between `last` and `first`: a backward zone.
+//!
+//! The history is linearizable if and only if no value is read before it is written, no two forward zones
+//! overlap, and no backward zone lies within a forward zone. The initial value counts as written before all
+//! operations.
 use distlab_sim::Outcome;
 
 use super::explain::{unwritten, with_process};
@@ -13,12 +15,12 @@ use crate::consistency::history::{History, Kind, NEVER, NULL};
 use crate::consistency::spec::Parts;
 use crate::consistency::verdict::Flaw;
 
-/// An operation, with all that counts of it side by side.
+/// The relevant columns of one operation, stored together for cache locality.
 #[derive(Clone, Copy, Default)]
 pub struct Cell {
     row: u32,
     access: Access,
-    /// What is written or read; [`NULL`] for whatever means the initial value.
+    /// The value written or read, with the initial value normalized to [`NULL`].
     value: u32,
     invoked: u32,
     completed: u32,
@@ -32,15 +34,16 @@ enum Access {
     Other,
 }
 
-/// The operations of all parts, part after part: columns are read once, in order. O(n).
+/// Gathers the operations of all partitions, grouped by partition. Reads each column once, sequentially, in
+/// O(n).
 pub fn cells(history: &History, parts: &Parts) -> Vec<Cell> {
-    let mut places = vec![NOBODY; history.len()];
-    for (place, row) in parts.all_rows().iter().enumerate() {
-        places[*row as usize] = place as u32;
+    let mut positions = vec![NONE; history.len()];
+    for (position, row) in parts.all_rows().iter().enumerate() {
+        positions[*row as usize] = position as u32;
     }
     let mut cells = vec![Cell::default(); parts.all_rows().len()];
-    for (row, place) in places.into_iter().enumerate() {
-        let Some(cell) = cells.get_mut(place as usize) else { continue };
+    for (row, position) in positions.into_iter().enumerate() {
+        let Some(cell) = cells.get_mut(position as usize) else { continue };
         let (access, value) = match history.kind[row] {
             Kind::READ => (Access::Read, history.result[row]),
             Kind::WRITE => (Access::Write, history.argument[row]),
@@ -56,53 +59,53 @@ pub fn cells(history: &History, parts: &Parts) -> Vec<Cell> {
 /// A write and its reads.
 #[derive(Clone, Copy)]
 struct Cluster {
-    /// None: nobody wrote the initial value.
+    /// The row of the write, or [`NONE`] for the initial value.
     write: u32,
-    /// The least completion; 0 for the initial value.
+    /// The earliest completion, or 0 for the initial value.
     first: u32,
-    /// The greatest invocation.
+    /// The latest invocation.
     last: u32,
-    /// Some read.
+    /// The row of any one read, or [`NONE`] if there is none.
     read: u32,
-    /// The operation that is over first.
-    ender: u32,
-    /// The operation that begins last.
-    beginner: u32,
+    /// The row of the operation that completes first.
+    first_op: u32,
+    /// The row of the operation that is invoked last.
+    last_op: u32,
 }
 
-const NOBODY: u32 = u32::MAX;
+const NONE: u32 = u32::MAX;
 
-/// Which cluster a value belongs to, for one register after the other.
+/// Maps each value ID to its cluster. The table is reused for one register after another.
 pub struct Writers(Vec<u32>);
 
 impl Writers {
-    /// For a history with so many values.
+    /// Creates a table for a history with `values` distinct values.
     pub fn new(values: usize) -> Self {
-        Self(vec![NOBODY; values])
+        Self(vec![NONE; values])
     }
 }
 
-/// What the zones of one register show.
-pub enum Zoned {
-    /// An order, as (point, row), see [`super::order::merge`].
+/// The result of checking one register by its zones.
+pub enum ZoneResult {
+    /// A linearization, as (point, row). See [`super::order::merge`].
     Order(Vec<(u32, u32)>),
-    /// What contradicts any order.
+    /// A violation that rules out every linearization.
     Flaw(Box<Flaw>),
-    /// Two writes write the same value, or the initial one: zones do not help.
+    /// A value is written twice, or the initial value is written, so the algorithm does not apply.
     Repeated,
 }
 
-/// Whether zones apply: nothing but reads and writes.
+/// Returns `true` if all operations are plain reads and writes, as the algorithm requires.
 pub fn apply(cells: &[Cell]) -> bool {
     cells.iter().all(|cell| cell.access != Access::Other)
 }
 
-/// Judges one register, to which the zones [`apply`]. `writers` are left as they were found.
-pub fn judge(history: &History, cells: &[Cell], writers: &mut Writers) -> Zoned {
+/// Checks one register, whose operations must satisfy [`apply`]. Resets `writers` before it returns.
+pub fn check(history: &History, cells: &[Cell], writers: &mut Writers) -> ZoneResult {
     let zones = Zones { history, cells, clusters: Vec::new(), of: Vec::new() };
-    let zoned = zones.judge(writers);
+    let zoned = zones.check(writers);
     for cell in cells.iter().filter(|cell| cell.access == Access::Write) {
-        writers.0[cell.value as usize] = NOBODY;
+        writers.0[cell.value as usize] = NONE;
     }
     zoned
 }
@@ -111,50 +114,50 @@ struct Zones<'a> {
     history: &'a History,
     cells: &'a [Cell],
     clusters: Vec<Cluster>,
-    /// Of each operation: its cluster, if it is in the order.
+    /// For each operation, its cluster, or [`NONE`] if the linearization omits it.
     of: Vec<u32>,
 }
 
 impl Zones<'_> {
-    fn judge(mut self, writers: &mut Writers) -> Zoned {
+    fn check(mut self, writers: &mut Writers) -> ZoneResult {
         if !self.find_writes(writers) {
-            return Zoned::Repeated;
+            return ZoneResult::Repeated;
         }
         if let Err(flaw) = self.find_reads(writers) {
-            return Zoned::Flaw(flaw);
+            return ZoneResult::Flaw(flaw);
         }
         let forward = match self.forward() {
             Ok(forward) => forward,
-            Err(flaw) => return Zoned::Flaw(flaw),
+            Err(flaw) => return ZoneResult::Flaw(flaw),
         };
         match self.points(&forward) {
-            Ok(order) => Zoned::Order(order),
-            Err(flaw) => Zoned::Flaw(flaw),
+            Ok(order) => ZoneResult::Order(order),
+            Err(flaw) => ZoneResult::Flaw(flaw),
         }
     }
 
-    /// Opens a cluster for each write, after one for the initial value. False: a value is written twice.
+    /// Creates a cluster for the initial value and one for each write. Returns `false` if a value is not
+    /// unique.
     fn find_writes(&mut self, writers: &mut Writers) -> bool {
-        let nobody = NOBODY;
+        let none = NONE;
         self.clusters = Vec::with_capacity(self.cells.len() / 2 + 1);
-        let first =
-            Cluster { write: nobody, first: 0, last: 0, read: nobody, ender: nobody, beginner: nobody };
+        let first = Cluster { write: none, first: 0, last: 0, read: none, first_op: none, last_op: none };
         self.clusters.push(first);
         for cell in self.cells.iter().filter(|cell| cell.access == Access::Write) {
             let writer = &mut writers.0[cell.value as usize];
-            if cell.value == NULL || *writer != NOBODY {
+            if cell.value == NULL || *writer != NONE {
                 return false;
             }
             *writer = self.clusters.len() as u32;
             let (first, last, write) = (cell.completed, cell.invoked, cell.row);
-            self.clusters.push(Cluster { write, first, last, read: nobody, ender: write, beginner: write });
+            self.clusters.push(Cluster { write, first, last, read: none, first_op: write, last_op: write });
         }
         true
     }
 
     fn find_reads(&mut self, writers: &Writers) -> Result<(), Box<Flaw>> {
         let history = self.history;
-        self.of = vec![NOBODY; self.cells.len()];
+        self.of = vec![NONE; self.cells.len()];
         let mut writes = 0;
         for (index, cell) in self.cells.iter().enumerate() {
             if cell.access == Access::Write {
@@ -168,37 +171,37 @@ impl Zones<'_> {
             };
             self.of[index] = number;
             if cell.completed < cluster.first {
-                (cluster.first, cluster.ender) = (cell.completed, cell.row);
+                (cluster.first, cluster.first_op) = (cell.completed, cell.row);
             }
             if cell.invoked > cluster.last {
-                (cluster.last, cluster.beginner) = (cell.invoked, cell.row);
+                (cluster.last, cluster.last_op) = (cell.invoked, cell.row);
             }
-            if cluster.read == NOBODY {
+            if cluster.read == NONE {
                 cluster.read = cell.row;
             }
         }
         for (index, cell) in self.cells.iter().enumerate() {
             let cluster = &self.clusters[self.of[index] as usize];
             if cell.access == Access::Read {
-                // A read that returned first ends its cluster: only then can it have been too early.
-                if cluster.ender == cell.row && cluster.write != NOBODY {
-                    self.is_in_time(cell.row, cluster.write)?;
+                // If any read returned before its write was invoked, then so did the one that returned first.
+                if cluster.first_op == cell.row && cluster.write != NONE {
+                    self.check_read_after_write(cell.row, cluster.write)?;
                 }
-            } else if cell.completed == NEVER && cluster.read == NOBODY {
-                self.of[index] = NOBODY;
+            } else if cell.completed == NEVER && cluster.read == NONE {
+                self.of[index] = NONE;
             }
         }
         Ok(())
     }
 
-    fn is_in_time(&self, read: u32, write: u32) -> Result<(), Box<Flaw>> {
+    fn check_read_after_write(&self, read: u32, write: u32) -> Result<(), Box<Flaw>> {
         match self.history.completed[read as usize] < self.history.invoked[write as usize] {
-            true => Err(Box::new(early(self.history, read, write))),
+            true => Err(Box::new(read_from_future(self.history, read, write))),
             false => Ok(()),
         }
     }
 
-    /// Clusters with a forward zone, in its order.
+    /// Returns the clusters with a forward zone in time order, or a violation if two of the zones overlap.
     fn forward(&self) -> Result<Vec<u32>, Box<Flaw>> {
         let is_forward = |it: &Cluster| it.first < it.last;
         let mut forward: Vec<(u32, u32)> = Vec::with_capacity(self.clusters.len() / 2);
@@ -217,8 +220,9 @@ impl Zones<'_> {
         Ok(forward.into_iter().map(|it| it.1).collect())
     }
 
-    /// A point for each operation. Those of a forward zone take effect when it begins or they do, the write
-    /// first; those of a backward zone together, when it begins or the forward zone ends in which it begins.
+    /// Assigns a linearization point to each operation. In a forward zone, that is the start of the zone or
+    /// the operation's invocation, whichever is later, with the write first. The operations of a backward
+    /// zone share one point: the start of the zone, or the end of the forward zone in which it starts.
     fn points(&self, forward: &[u32]) -> Result<Vec<(u32, u32)>, Box<Flaw>> {
         let mut moment = vec![0u32; self.clusters.len()];
         let ends: Vec<u32> = forward.iter().map(|it| self.clusters[*it as usize].last).collect();
@@ -229,7 +233,7 @@ impl Zones<'_> {
             let after = ends.partition_point(|end| *end < cluster.last);
             moment[number] = 2 * cluster.last + 1;
             let Some(around) = forward.get(after).map(|it| &self.clusters[*it as usize]) else { continue };
-            if around.write == NOBODY || around.first < cluster.last {
+            if around.write == NONE || around.first < cluster.last {
                 if cluster.first < around.last {
                     return Err(Box::new(self.conflict(around, cluster)));
                 }
@@ -242,7 +246,8 @@ impl Zones<'_> {
             let Some(cluster) = self.clusters.get(number as usize) else { continue };
             let is_read = u64::from(cell.access == Access::Read);
             let invoked = cell.invoked;
-            // At one point, what a forward zone holds comes first, then one backward cluster after the other.
+            // At the same point, the operations of a forward zone come first, followed by one backward
+            // cluster after another.
             let (point, rank) = match moment[number as usize] {
                 0 if invoked < cluster.first => (2 * cluster.first, 0),
                 0 => (2 * invoked + 1, 0),
@@ -254,31 +259,31 @@ impl Zones<'_> {
         Ok(keyed.into_iter().map(|(key, row)| ((key >> 32) as u32, row)).collect())
     }
 
-    /// The flaw of a forward zone and another zone that get in each other's way.
+    /// Builds the violation for a forward zone that conflicts with another zone.
     fn conflict(&self, one: &Cluster, other: &Cluster) -> Flaw {
         let history = self.history;
         let mut culprits = vec![];
-        for row in [one.beginner, one.ender, one.write, other.beginner, other.ender, other.write] {
-            if row != NOBODY && !culprits.contains(&row) {
+        for row in [one.last_op, one.first_op, one.write, other.last_op, other.first_op, other.write] {
+            if row != NONE && !culprits.contains(&row) {
                 culprits.push(row);
             }
         }
         let name = |cluster: &Cluster| match cluster.write {
-            NOBODY => history.show(history.initial),
+            NONE => history.show(history.initial),
             write => history.show(history.argument[write as usize]),
         };
         let key = history.key[culprits[0] as usize];
-        let thing = if key == NULL { String::from("the register") } else { history.show(key) };
-        let since = match one.ender {
-            NOBODY => String::from("from the start"),
-            ender => format!("from when {} returned", with_process(history, ender)),
+        let register = if key == NULL { String::from("the register") } else { history.show(key) };
+        let since = match one.first_op {
+            NONE => String::from("from the start"),
+            first_op => format!("from when {} returned", with_process(history, first_op)),
         };
-        let (last, first) = (with_process(history, one.beginner), name(one));
+        let (last, first) = (with_process(history, one.last_op), name(one));
         let second = if other.first < other.last {
-            let (ender, beginner) =
-                (with_process(history, other.ender), with_process(history, other.beginner));
+            let (first_op, last_op) =
+                (with_process(history, other.first_op), with_process(history, other.last_op));
             format!(
-                "but {} from when {ender} returned until {beginner} began, and these overlap",
+                "but also {} from when {first_op} returned until {last_op} began, and these intervals overlap",
                 name(other)
             )
         } else {
@@ -290,15 +295,15 @@ impl Zones<'_> {
         };
         Flaw {
             anomaly: String::from("stale read"),
-            reason: format!("{thing} must have been {first} {since} until {last} began, {second}."),
+            reason: format!("{register} must have been {first} {since} until {last} began, {second}."),
             culprits,
             ..Flaw::default()
         }
     }
 }
 
-/// The flaw of a read that returned before the write of its value began.
-fn early(history: &History, read: u32, write: u32) -> Flaw {
+/// Builds the violation for a read that returned before the write of its value was invoked.
+fn read_from_future(history: &History, read: u32, write: u32) -> Flaw {
     let (read_text, write_text) = (with_process(history, read), with_process(history, write));
     Flaw {
         anomaly: String::from("read from the future"),
@@ -308,7 +313,7 @@ fn early(history: &History, read: u32, write: u32) -> Flaw {
     }
 }
 
-/// A failed write of what a read returned.
+/// Returns the row of a failed write of the value that `read` returned.
 fn failed_write(history: &History, read: u32) -> Option<u32> {
     let (key, value) = (history.key[read as usize], history.result[read as usize]);
     let failed = |row: &usize| {

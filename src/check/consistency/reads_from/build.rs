@@ -1,43 +1,44 @@
-//! From a history to a run: sessions, keys, and the writes behind every read.
+//! Builds a run from a history: numbers its sessions and keys, and matches reads with writes.
 use distlab_sim::Outcome;
 
 use super::super::history::{Kind, NULL};
 use super::super::{Error, Flaw, History, Model};
 use super::run::{INITIAL, NONE, Run, UNKNOWN, WRITE};
 
-/// A run, and what is open in it.
+/// A run together with its ambiguous reads.
 pub(crate) struct Reads<'h> {
     pub run: Run<'h>,
-    pub behind: Behind,
+    pub ambiguities: Ambiguities,
 }
 
-/// The reads that may have read from several writes, in their order of time.
+/// The reads that have several candidate writes, in time order.
 #[derive(Default)]
-pub(crate) struct Behind {
+pub(crate) struct Ambiguities {
     pub reads: Vec<Ambiguous>,
-    /// Lists of operations: writes of one value to one key; [`INITIAL`] first, if that is possible too.
+    /// The candidate lists. Each has the writes of one value to one key, preceded by [`INITIAL`] if that
+    /// value is also the initial one.
     pub writes: Vec<Vec<u32>>,
 }
 
-/// A read that may have read from several writes.
+/// A read that has several candidate writes.
 #[derive(Clone, Copy)]
 pub(crate) struct Ambiguous {
     pub op: u32,
-    /// Which of the lists.
+    /// The index of its candidate list in `writes`.
     pub list: u32,
 }
 
-impl Behind {
-    /// What an ambiguous read may read from, the likeliest first: the youngest write that began before the read
-    /// ended, then older ones, then the initial value, then writes that came later.
+impl Ambiguities {
+    /// Returns the candidates of an ambiguous read, most likely first: the writes that were invoked before
+    /// the read completed (latest first), then the initial value, then later writes.
     pub fn guesses(&self, run: &Run<'_>, read: Ambiguous) -> Vec<u32> {
         let mut guesses = self.writes[read.list as usize].clone();
-        let end = run.place[read.op as usize];
+        let end = run.position[read.op as usize];
         guesses.sort_by_key(|guess| match *guess {
             INITIAL => (1, 0),
             write => {
-                let place = run.place[write as usize];
-                if place < end { (0, end - place) } else { (2, place) }
+                let position = run.position[write as usize];
+                if position < end { (0, end - position) } else { (2, position) }
             }
         });
         guesses
@@ -45,8 +46,8 @@ impl Behind {
 }
 
 impl<'h> Reads<'h> {
-    /// Numbers the operations and finds the write behind every read. The inner error is a read that no write
-    /// explains. O(n log n).
+    /// Numbers the operations and matches reads with writes, in O(n log n). The inner error reports a read
+    /// that matches no write.
     pub fn of(history: &'h History, model: Model) -> Result<Result<Self, Flaw>, Error> {
         if let Some(row) = (0..history.len()).find(|row| !is_register(history.kind[*row])) {
             return Err(Error::UnknownKind {
@@ -58,11 +59,11 @@ impl<'h> Reads<'h> {
             });
         }
         let mut run = number(history, |row| counts(history, row));
-        let behind = match sources(&mut run) {
-            Ok(behind) => behind,
+        let ambiguities = match sources(&mut run) {
+            Ok(ambiguities) => ambiguities,
             Err(read) => return Ok(Err(out_of_thin_air(history, run.rows[read as usize]))),
         };
-        Ok(Ok(Self { run, behind }))
+        Ok(Ok(Self { run, ambiguities }))
     }
 }
 
@@ -70,7 +71,7 @@ fn is_register(kind: Kind) -> bool {
     matches!(kind, Kind::READ | Kind::WRITE)
 }
 
-/// Whether a model looks at it: it took effect, or it is a write that may have.
+/// Returns `true` if the operation belongs in a run: it succeeded, or it is an indeterminate write.
 fn counts(history: &History, row: usize) -> bool {
     match history.status[row] {
         Outcome::Ok => true,
@@ -79,7 +80,8 @@ fn counts(history: &History, row: usize) -> bool {
     }
 }
 
-/// Small numbers for large ones, in the order of the large ones: (of each element, how many there are).
+/// Replaces each element by its rank among the distinct elements. Returns the ranks and the number of
+/// distinct elements.
 fn compress(column: &[u32]) -> (Vec<u32>, usize) {
     let largest = column.iter().max().map_or(0, |it| *it as usize);
     if largest > 4 * column.len() {
@@ -99,7 +101,8 @@ fn compress(column: &[u32]) -> (Vec<u32>, usize) {
     (column.iter().map(|it| number[*it as usize]).collect(), count as usize)
 }
 
-/// The indices of a column of small numbers by number, and where those of each number begin. Stable.
+/// Stable counting sort of a column whose values are below `count`. Returns the indices sorted by value, and
+/// the start offset of each value followed by the total length.
 pub(crate) fn group(column: &[u32], count: usize) -> (Vec<u32>, Vec<u32>) {
     let mut starts = vec![0; count + 1];
     column.iter().for_each(|it| starts[*it as usize + 1] += 1);
@@ -113,7 +116,8 @@ pub(crate) fn group(column: &[u32], count: usize) -> (Vec<u32>, Vec<u32>) {
     (order, starts)
 }
 
-/// The run of the rows that count; sources are not known yet.
+/// Builds the run of the rows for which `counts` returns `true`. The sources of its reads are still
+/// [`UNKNOWN`].
 pub(crate) fn number(history: &History, counts: impl Fn(usize) -> bool) -> Run<'_> {
     let rows: Vec<u32> = (0..history.len() as u32).filter(|row| counts(*row as usize)).collect();
     let process: Vec<u32> = rows.iter().map(|row| history.process[*row as usize]).collect();
@@ -131,21 +135,21 @@ pub(crate) fn number(history: &History, counts: impl Fn(usize) -> bool) -> Run<'
     let (key, keys) = compress(&keys);
     let is_write = |row: &u32| history.kind[*row as usize] == Kind::WRITE;
     let source = rows.iter().map(|row| if is_write(row) { WRITE } else { UNKNOWN }).collect();
-    let place = places(history, &rows);
-    let mut run = Run { history, rows, starts, session, key, source, slot: vec![], slots: vec![], place };
+    let position = positions(history, &rows);
+    let mut run = Run { history, rows, starts, session, key, source, slot: vec![], slots: vec![], position };
     fill_slots(&mut run, keys);
     run
 }
 
-fn places(history: &History, rows: &[u32]) -> Vec<u32> {
+fn positions(history: &History, rows: &[u32]) -> Vec<u32> {
     let moment = |row: u32| match history.kind[row as usize] {
         Kind::READ | Kind::ACQUIRE => history.completed[row as usize],
         _ => history.invoked[row as usize],
     };
     let moments: Vec<u32> = rows.iter().map(|row| moment(*row)).collect();
-    let (mut places, _) = compress(&moments);
-    places.iter_mut().for_each(|place| *place += 1);
-    places
+    let (mut positions, _) = compress(&moments);
+    positions.iter_mut().for_each(|position| *position += 1);
+    positions
 }
 
 fn fill_slots(run: &mut Run<'_>, keys: usize) {
@@ -170,10 +174,11 @@ fn fill_slots(run: &mut Run<'_>, keys: usize) {
 
 const READ: u64 = 1 << 31;
 
-/// Fills in the sources of all reads that have one candidate; the error is a read that has none.
-pub(crate) fn sources(run: &mut Run<'_>) -> Result<Behind, u32> {
+/// Fills in the source of each read that has exactly one candidate, and returns the ambiguous reads. The
+/// error is the earliest read that has no candidate.
+pub(crate) fn sources(run: &mut Run<'_>) -> Result<Ambiguities, u32> {
     let (order, starts) = group(&run.key, run.slots.len() - 1);
-    let mut behind = Behind::default();
+    let mut ambiguities = Ambiguities::default();
     let mut orphan: Option<u32> = None;
     let mut entries: Vec<u64> = Vec::new();
     for key in starts.windows(2) {
@@ -185,22 +190,23 @@ pub(crate) fn sources(run: &mut Run<'_>) -> Result<Behind, u32> {
             let reads = same.partition_point(|it| it & READ == 0);
             let (writes, reads) = same.split_at(reads);
             let initial = same[0] >> 32 == u64::from(NULL);
-            explain(run, &mut behind, writes, reads, initial);
+            assign_sources(run, &mut ambiguities, writes, reads, initial);
             if writes.is_empty() && !initial {
                 let first = reads.iter().map(|it| (it & (READ - 1)) as u32);
-                orphan = first.chain(orphan).min_by_key(|op| run.place[*op as usize]);
+                orphan = first.chain(orphan).min_by_key(|op| run.position[*op as usize]);
             }
         }
     }
-    behind.reads.sort_unstable_by_key(|read| run.place[read.op as usize]);
-    orphan.map_or(Ok(behind), Err)
+    ambiguities.reads.sort_unstable_by_key(|read| run.position[read.op as usize]);
+    orphan.map_or(Ok(ambiguities), Err)
 }
 
 fn kind(run: &Run<'_>, op: u32) -> Kind {
     run.history.kind[run.rows[op as usize] as usize]
 }
 
-/// Value, whether it is a read, and which operation, in one number. Null and the initial value are one.
+/// Packs an operation into a sort key: its value, a read flag, and its index. The initial value is normalized
+/// to null.
 fn entry(run: &Run<'_>, op: u32) -> u64 {
     let history = run.history;
     let row = run.rows[op as usize] as usize;
@@ -211,17 +217,23 @@ fn entry(run: &Run<'_>, op: u32) -> u64 {
     u64::from(value) << 32 | is_read | u64::from(op)
 }
 
-fn explain(run: &mut Run<'_>, behind: &mut Behind, writes: &[u64], reads: &[u64], initial: bool) {
+fn assign_sources(
+    run: &mut Run<'_>,
+    ambiguities: &mut Ambiguities,
+    writes: &[u64],
+    reads: &[u64],
+    initial: bool,
+) {
     let only = match (writes, initial) {
         (_, _) if reads.is_empty() => return,
         ([], true) => INITIAL,
         ([write], false) => *write as u32,
         ([], false) => return,
         _ => {
-            let list = behind.writes.len() as u32;
+            let list = ambiguities.writes.len() as u32;
             let first = initial.then_some(INITIAL);
-            behind.writes.push(first.into_iter().chain(writes.iter().map(|it| *it as u32)).collect());
-            behind.reads.extend(reads.iter().map(|it| Ambiguous { op: (it & (READ - 1)) as u32, list }));
+            ambiguities.writes.push(first.into_iter().chain(writes.iter().map(|it| *it as u32)).collect());
+            ambiguities.reads.extend(reads.iter().map(|it| Ambiguous { op: (it & (READ - 1)) as u32, list }));
             return;
         }
     };
@@ -230,11 +242,11 @@ fn explain(run: &mut Run<'_>, behind: &mut Behind, writes: &[u64], reads: &[u64]
     }
 }
 
-/// The flaw of a read of a value that no write (that did not fail) wrote to its key.
+/// Builds the violation for a read of a value that was never written to its key, or only by a failed write.
 pub(crate) fn out_of_thin_air(history: &History, read: u32) -> Flaw {
     let (row, key) = (read as usize, history.key[read as usize]);
     let value = history.result[row];
-    let who = &history.names.processes[history.process[row] as usize];
+    let process_name = &history.names.processes[history.process[row] as usize];
     let (key_name, value_name) = (history.show(key), history.show(value));
     let failed = (0..history.len()).find(|other| {
         history.kind[*other] == Kind::WRITE && history.key[*other] == key && history.argument[*other] == value
@@ -243,7 +255,7 @@ pub(crate) fn out_of_thin_air(history: &History, read: u32) -> Flaw {
         Some(write) => Flaw {
             anomaly: "aborted read".to_owned(),
             reason: format!(
-                "{who} reads {value_name} from {key_name}, which only the failed {} wrote.",
+                "{process_name} reads {value_name} from {key_name}, which was written only by the failed {}.",
                 history.describe(write).trim_end_matches(" failed")
             ),
             culprits: vec![read, write as u32],
@@ -251,7 +263,7 @@ pub(crate) fn out_of_thin_air(history: &History, read: u32) -> Flaw {
         },
         None => Flaw {
             anomaly: "thin-air read".to_owned(),
-            reason: format!("{who} reads {value_name} from {key_name}, which nobody wrote."),
+            reason: format!("{process_name} reads {value_name} from {key_name}, which was never written."),
             culprits: vec![read],
             ..Flaw::default()
         },

@@ -1,126 +1,139 @@
-//! Reads of values that were overwritten in the past of the reader.
+//! Finds reads of values that were overwritten in the reader's causal past.
 //!
-//! A read is hidden from a write w if its past holds another write to the same key that has w in its own past.
-//! Of every session only the last write to the key within the past counts. A read is settled at once if no other
-//! write stands between the write and the read in an order that causality keeps. The others are looked into one
-//! by one as long as that is cheap, or by two walks over the history for their process: the first one collects
-//! the pairs in doubt, the second one, as the process of the later write, decides them.
+//! A write w is *hidden* from a read if the read's past contains another write to the same key that has w in
+//! its own past. Only the last such write of each session needs to be considered.
+//!
+//! A read is cleared at once if no other write to its key lies between it and its source in a total order
+//! that extends the causal order. The remaining reads are examined by a local search while that is cheap, and
+//! otherwise by two passes over the history per process. The first pass collects pairs of writes in which one
+//! may hide the other. The second, run for the process of the later write, decides each pair.
 use rayon::prelude::*;
 
 use super::super::Budget;
 use super::for_each_session;
-use super::near::Near;
+use super::local_search::LocalSearch;
 use super::past::{Past, Pushes, Reasons};
-use super::points::Following;
+use super::points::NextWrites;
 use super::run::{INITIAL, NONE, Run};
 
-/// What comes before what.
+/// The happens-before relation of a run, with a total order that extends it.
 #[derive(Clone, Copy)]
 pub(crate) struct Order<'r> {
     pub run: &'r Run<'r>,
-    /// What else each operation depends on, see [`super::past`].
+    /// The extra dependency of each operation, besides session order. See [`super::past`].
     pub links: &'r [u32],
-    /// An order of all operations that keeps sessions and links.
-    pub place: &'r [u32],
+    /// The position of each operation in a total order that respects sessions and links.
+    pub position: &'r [u32],
     pub pushes: Option<&'r Pushes>,
-    /// Which writes follow each other in the order of the places.
-    pub following: &'r Following,
+    /// The successor of each write in that total order.
+    pub next_writes: &'r NextWrites,
 }
 
-/// The tools of one thread.
-type Tools<'r> = (Past<'r>, Near<'r>);
+/// The scratch state of one worker.
+type Scratch<'r> = (Past<'r>, LocalSearch<'r>);
 
-/// A read, a write that it may have read from, and a write to the same key in its past that may hide that one.
+/// A possible overwrite: `read` may have read from `hidden`, and another write to the key in its past, at
+/// position `over`, may hide that write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Doubt {
+pub(crate) struct PossibleOverwrite {
     pub over: u32,
     pub hidden: u32,
     pub read: u32,
 }
 
-/// A proof that a read cannot return what a write wrote.
+/// Evidence that a write is hidden from a read.
 pub(crate) struct Proof {
-    /// The write that hides the other one.
+    /// The overwriting write.
     pub over: u32,
-    /// From that write to the read.
+    /// A causal path from `over` to the read.
     pub to_read: Vec<u32>,
-    /// From the hidden write to that one; empty if the initial value is hidden.
+    /// A causal path from the hidden write to `over`. Empty if the initial value is hidden.
     pub to_over: Vec<u32>,
 }
 
 impl<'r> Order<'r> {
-    /// Looks for a read all of whose candidates are hidden. The error is the first one by time. Otherwise: those
-    /// pairs in doubt in which the write in the past turned out to be unordered. Nothing if the budget ran out.
+    /// Searches for a read whose candidate writes are all hidden, and returns the earliest one as the error.
+    /// If there is none, returns the possible overwrites that were examined. Returns `None` if the budget
+    /// runs out.
     ///
-    /// O(n · processes) steps in the worst case.
-    pub fn hidden<'c, C>(&self, candidates: C, budget: &Budget<'_>) -> Option<Result<Vec<Doubt>, u32>>
+    /// Takes O(n · processes) steps in the worst case.
+    pub fn hidden<'c, C>(
+        &self,
+        candidates: C,
+        budget: &Budget<'_>,
+    ) -> Option<Result<Vec<PossibleOverwrite>, u32>>
     where
         C: Fn(u32) -> &'c [u32] + Sync,
     {
         let open = |op: u32| !candidates(op).is_empty() && !self.settled(op, candidates(op));
         let reads = |session: &usize| self.run.of_session(*session).any(open);
         let readers: Vec<usize> = (0..self.run.sessions()).filter(reads).collect();
-        let looked = for_each_session(
+        let scanned = for_each_session(
             self.run,
             &readers,
             || self.tools(),
             |tools, session| {
-                self.look_near(&mut tools.1, session, &candidates)
+                self.scan_near(&mut tools.1, session, &candidates)
                     .map(Some)
                     .unwrap_or_else(|| self.scan(&mut tools.0, session, &candidates, budget))
             },
         );
-        let place = |read: &u32| self.run.place[*read as usize];
-        let mut doubts = Vec::new();
+        let position = |read: &u32| self.run.position[*read as usize];
+        let mut overwrites = Vec::new();
         let mut flaw: Option<u32> = None;
-        for session in looked {
+        for session in scanned {
             let (found, violated) = session?;
-            flaw = flaw.into_iter().chain(violated).min_by_key(place);
-            doubts.extend(found);
-            if doubts.len() as u64 * size_of::<Doubt>() as u64 > budget.memory_bytes {
+            flaw = flaw.into_iter().chain(violated).min_by_key(position);
+            overwrites.extend(found);
+            if overwrites.len() as u64 * size_of::<PossibleOverwrite>() as u64 > budget.memory_bytes {
                 return None;
             }
         }
         if let Some(read) = flaw {
             return Some(Err(read));
         }
-        doubts.par_sort_unstable();
-        let sure = self.decide(&doubts, budget)?;
-        if sure.contains(&true) {
-            let all =
-                doubts.iter().zip(&sure).map(|(doubt, sure)| (doubt.read, doubt.hidden, *sure)).collect();
-            if let Some(read) = without_candidate(all).into_iter().min_by_key(place) {
+        overwrites.par_sort_unstable();
+        let confirmed = self.decide(&overwrites, budget)?;
+        if confirmed.contains(&true) {
+            let all = overwrites
+                .iter()
+                .zip(&confirmed)
+                .map(|(overwrite, confirmed)| (overwrite.read, overwrite.hidden, *confirmed))
+                .collect();
+            if let Some(read) = without_candidate(all).into_iter().min_by_key(position) {
                 return Some(Err(read));
             }
         }
-        Some(Ok(doubts))
+        Some(Ok(overwrites))
     }
 
     fn past(&self) -> Past<'r> {
-        Past::new(self.run, self.links, self.place, self.pushes)
+        Past::new(self.run, self.links, self.position, self.pushes)
     }
 
-    fn tools(&self) -> Tools<'r> {
-        (self.past(), Near::new(self.run, self.links, self.place))
+    fn tools(&self) -> Scratch<'r> {
+        (self.past(), LocalSearch::new(self.run, self.links, self.position))
     }
 
-    /// Whether no write to the key stands between one of the candidates and the read.
+    /// Returns `true` if, for some candidate, no write to the key lies between it and the read in the total
+    /// order.
     fn settled(&self, read: u32, candidates: &[u32]) -> bool {
-        let place = self.place[read as usize];
-        candidates.iter().any(|write| place < self.following.after(self.run, read, *write))
+        let position = self.position[read as usize];
+        candidates.iter().any(|write| position < self.next_writes.after(self.run, read, *write))
     }
 
-    /// The same as [`Order::scan`], read by read. Nothing if that is no cheaper.
-    fn look_near<'c, C>(
+    /// Computes the same result as [`Order::scan`] with a local search from each read. Returns `None` if that
+    /// would not be cheaper.
+    fn scan_near<'c, C>(
         &self,
-        near: &mut Near<'_>,
+        near: &mut LocalSearch<'_>,
         session: usize,
         candidates: &C,
-    ) -> Option<(Vec<Doubt>, Option<u32>)>
+    ) -> Option<(Vec<PossibleOverwrite>, Option<u32>)>
     where
         C: Fn(u32) -> &'c [u32],
     {
-        let mut doubts = Vec::new();
+        let mut overwrites = Vec::new();
         if self.pushes.is_some() {
             return None;
         }
@@ -129,64 +142,70 @@ impl<'r> Order<'r> {
             let writes = candidates(read);
             if !writes.is_empty()
                 && !self.settled(read, writes)
-                && !self.allows_near(near, read, writes, &mut doubts)?
+                && !self.allows_near(near, read, writes, &mut overwrites)?
             {
-                return Some((doubts, Some(read)));
+                return Some((overwrites, Some(read)));
             }
         }
-        Some((doubts, None))
+        Some((overwrites, None))
     }
 
-    /// The same as [`Order::allows`], by a search. Nothing if it takes too long.
+    /// Computes the same result as [`Order::allows`] with a local search. Returns `None` if the search
+    /// exceeds its limit.
     fn allows_near(
         &self,
-        near: &mut Near<'_>,
+        near: &mut LocalSearch<'_>,
         read: u32,
         candidates: &[u32],
-        doubts: &mut Vec<Doubt>,
+        overwrites: &mut Vec<PossibleOverwrite>,
     ) -> Option<bool> {
         let run = self.run;
-        let start = doubts.len();
+        let start = overwrites.len();
         for write in candidates.iter().copied() {
-            let first = self.following.after(run, read, write);
+            let first = self.next_writes.after(run, read, write);
             let slot = if write == INITIAL { NONE } else { run.slot[write as usize] };
-            let (mut safe, mut hidden, before) = (true, false, doubts.len());
+            let (mut safe, mut hidden, before) = (true, false, overwrites.len());
             let cheap = near.each(read, first - 1, |op| {
                 if run.is_write(op) && run.key[op as usize] == run.key[read as usize] {
                     safe = false;
                     hidden |= slot == NONE || run.slot[op as usize] == slot;
-                    doubts.push(Doubt { over: self.place[op as usize], hidden: write, read });
+                    overwrites.push(PossibleOverwrite {
+                        over: self.position[op as usize],
+                        hidden: write,
+                        read,
+                    });
                 }
             });
             if !cheap {
                 return None;
             }
             if safe {
-                doubts.truncate(start);
+                overwrites.truncate(start);
                 return Some(true);
             }
             if hidden {
-                doubts.truncate(before);
+                overwrites.truncate(before);
             }
         }
-        Some(doubts.len() > start)
+        Some(overwrites.len() > start)
     }
 
-    /// The same as [`Order::decide_in`], pair by pair. Nothing if that is no cheaper.
-    fn decide_near(&self, near: &mut Near<'_>, group: &[(u32, u32, usize)]) -> Option<Vec<usize>> {
-        let mut sure = Vec::new();
+    /// Computes the same result as [`Order::decide_in`] with a local search for each pair. Returns `None` if
+    /// that would not be cheaper.
+    fn decide_near(&self, near: &mut LocalSearch<'_>, group: &[(u32, u32, usize)]) -> Option<Vec<usize>> {
+        let mut confirmed = Vec::new();
         if self.pushes.is_some() {
             return None;
         }
         near.left = self.run.len() / 2;
         for (over, hidden, index) in group {
             let mut found = false;
-            if !near.each(*over, self.place[*hidden as usize] - 1, |op| found |= op == *hidden) {
+            if !near.each(*over, self.position[*hidden as usize] - 1, |op| found |= op == *hidden) {
                 return None;
             }
-            sure.extend(found.then_some(*index));
+            confirmed.extend(found.then_some(*index));
         }
-        Some(sure)
+        Some(confirmed)
     }
 
     fn scan<'c, C>(
@@ -195,11 +214,11 @@ impl<'r> Order<'r> {
         session: usize,
         candidates: &C,
         budget: &Budget<'_>,
-    ) -> Option<(Vec<Doubt>, Option<u32>)>
+    ) -> Option<(Vec<PossibleOverwrite>, Option<u32>)>
     where
         C: Fn(u32) -> &'c [u32],
     {
-        let mut doubts = Vec::new();
+        let mut overwrites = Vec::new();
         let ops = self.run.of_session(session);
         past.begin(session);
         for op in ops {
@@ -207,39 +226,56 @@ impl<'r> Order<'r> {
                 return None;
             }
             past.step(op, self.run.source_of(op), 0, &mut ());
-            if !self.allows(past, op, candidates(op), &mut doubts) {
-                return Some((doubts, Some(op)));
+            if !self.allows(past, op, candidates(op), &mut overwrites) {
+                return Some((overwrites, Some(op)));
             }
         }
-        Some((doubts, None))
+        Some((overwrites, None))
     }
 
-    /// Whether a read may return one of the candidates, if what is in doubt turns out well.
-    fn allows(&self, past: &Past<'_>, read: u32, candidates: &[u32], doubts: &mut Vec<Doubt>) -> bool {
-        let start = doubts.len();
+    /// Returns `false` if every candidate is certainly hidden from the read. Otherwise adds to `overwrites` the
+    /// possible overwrites that remain to be decided.
+    fn allows(
+        &self,
+        past: &Past<'_>,
+        read: u32,
+        candidates: &[u32],
+        overwrites: &mut Vec<PossibleOverwrite>,
+    ) -> bool {
+        let start = overwrites.len();
         let slots = self.run.slots_of(read);
         for write in candidates {
-            let floor = if *write == INITIAL { 0 } else { u64::from(self.place[*write as usize]) };
+            let floor = if *write == INITIAL { 0 } else { u64::from(self.position[*write as usize]) };
             if past.last[slots.clone()].iter().all(|last| *last <= floor) {
-                doubts.truncate(start);
+                overwrites.truncate(start);
                 return true;
             }
             if *write == INITIAL || past.last[self.run.slot[*write as usize] as usize] > floor {
                 continue;
             }
             let later = past.last[slots.clone()].iter().filter(|last| **last > floor);
-            doubts.extend(later.map(|last| Doubt { over: *last as u32, hidden: *write, read }));
+            overwrites.extend(later.map(|last| PossibleOverwrite {
+                over: *last as u32,
+                hidden: *write,
+                read,
+            }));
         }
-        candidates.is_empty() || doubts.len() > start
+        candidates.is_empty() || overwrites.len() > start
     }
 
-    /// Of each pair in doubt (sorted), whether the hidden write is in the past of the other one.
-    fn decide(&self, doubts: &[Doubt], budget: &Budget<'_>) -> Option<Vec<bool>> {
-        let order = if doubts.is_empty() { vec![] } else { self.run.by_place(self.place) };
-        let session = |doubt: &Doubt| self.run.session[order[doubt.over as usize - 1] as usize];
+    /// Returns for each possible overwrite whether the `hidden` write is in the past of the other write.
+    /// `overwrites` must be sorted.
+    fn decide(&self, overwrites: &[PossibleOverwrite], budget: &Budget<'_>) -> Option<Vec<bool>> {
+        let order = if overwrites.is_empty() { vec![] } else { self.run.by_position(self.position) };
+        let session =
+            |overwrite: &PossibleOverwrite| self.run.session[order[overwrite.over as usize - 1] as usize];
         let mut groups: Vec<Vec<(u32, u32, usize)>> = vec![Vec::new(); self.run.sessions()];
-        for (index, doubt) in doubts.iter().enumerate() {
-            groups[session(doubt) as usize].push((order[doubt.over as usize - 1], doubt.hidden, index));
+        for (index, overwrite) in overwrites.iter().enumerate() {
+            groups[session(overwrite) as usize].push((
+                order[overwrite.over as usize - 1],
+                overwrite.hidden,
+                index,
+            ));
         }
         let concerned: Vec<usize> = (0..groups.len()).filter(|it| !groups[*it].is_empty()).collect();
         let decided = for_each_session(
@@ -252,11 +288,11 @@ impl<'r> Order<'r> {
                     .or_else(|| self.decide_in(&mut tools.0, session, group, budget))
             },
         );
-        let mut sure = vec![false; doubts.len()];
+        let mut confirmed = vec![false; overwrites.len()];
         for group in decided {
-            group?.into_iter().for_each(|index| sure[index] = true);
+            group?.into_iter().for_each(|index| confirmed[index] = true);
         }
-        Some(sure)
+        Some(confirmed)
     }
 
     fn decide_in(
@@ -266,7 +302,7 @@ impl<'r> Order<'r> {
         group: &[(u32, u32, usize)],
         budget: &Budget<'_>,
     ) -> Option<Vec<usize>> {
-        let mut sure = Vec::new();
+        let mut confirmed = Vec::new();
         let mut rest = group.iter().peekable();
         past.begin(session);
         for op in self.run.of_session(session) {
@@ -279,18 +315,19 @@ impl<'r> Order<'r> {
             past.step(op, self.run.source_of(op), 0, &mut ());
             while let Some((_, hidden, index)) = rest.next_if(|it| it.0 == op) {
                 if *hidden < past.frontier[self.run.session[*hidden as usize] as usize] {
-                    sure.push(*index);
+                    confirmed.push(*index);
                 }
             }
         }
-        Some(sure)
+        Some(confirmed)
     }
 
-    /// Why a read cannot return what this candidate wrote. Nothing if it can. O(n · writers of the key).
+    /// Returns evidence that `candidate` is hidden from `read`, or `None` if it is not. Takes O(n · writers
+    /// of the key).
     pub fn prove(&self, read: u32, candidate: u32) -> Option<Proof> {
         let (past, reasons) = self.past_of(read);
-        let order = self.run.by_place(self.place);
-        let floor = if candidate == INITIAL { 0 } else { u64::from(self.place[candidate as usize]) };
+        let order = self.run.by_position(self.position);
+        let floor = if candidate == INITIAL { 0 } else { u64::from(self.position[candidate as usize]) };
         for last in &past.last[self.run.slots_of(read)] {
             if *last <= floor {
                 continue;
@@ -319,7 +356,7 @@ impl<'r> Order<'r> {
     }
 }
 
-/// The reads all of whose candidates are surely hidden.
+/// Returns the reads whose candidates are all hidden. The input is (read, candidate, is hidden).
 fn without_candidate(mut all: Vec<(u32, u32, bool)>) -> Vec<u32> {
     all.sort_unstable();
     let hidden = |candidate: &[(u32, u32, bool)]| candidate.iter().any(|it| it.2);

@@ -1,18 +1,19 @@
-//! Which write each read reads from: what all models of plain reads and writes are judged by.
+//! The reads-from relation, on which the checkers for histories of plain reads and writes are built.
 //!
-//! [`Run`] is a history without what no model looks at (failed operations, reads without an answer), session by
-//! session, so that the order of a session is the order of numbers. Where a value was written once, the write
-//! behind a read is known; where it was written several times, [`judge`] tries all of them, depth first.
+//! A [`Run`] is a history without the operations that no model constrains (failed operations and reads
+//! without a response). Its operations are numbered session by session, so that session order is numeric
+//! order. If a value was written once, the write that a read returned is known. If it was written several
+//! times, [`check_run`] tries all candidates depth first.
 use rayon::prelude::*;
 
-use self::build::Behind;
+use self::build::Ambiguities;
 pub(crate) use self::build::Reads;
 pub(crate) use self::run::{INITIAL, NONE, Run, UNKNOWN};
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 
 pub(crate) mod build;
 pub(crate) mod hidden;
-pub(crate) mod near;
+pub(crate) mod local_search;
 pub(crate) mod order;
 pub(crate) mod past;
 pub(crate) mod points;
@@ -20,46 +21,47 @@ mod run;
 #[cfg(test)]
 pub(crate) mod testing;
 
-/// What a model says about a run: its proof, or the flaw; nothing if it was told to stop.
+/// The result of checking a run: a witness or a violation, or `None` if the budget ran out.
 pub(crate) type Finding = Option<Result<Witness, Box<Flaw>>>;
 
-/// Judges a history of reads and writes by a model that is told which write each read reads from.
+/// Checks a history of reads and writes with `check`, a checker that needs the reads-from relation.
 ///
-/// O(n log n) and one call of `check` if no value that is read was written twice to its key. Otherwise `check`
-/// sees runs in which some reads are [`UNKNOWN`] (it must ignore them, and may only find more flaws the more
-/// reads are known); the number of calls can be exponential in the number of ambiguous reads.
-pub(crate) fn judge(
+/// If every value that is read was written at most once to its key, this takes O(n log n) plus one call of
+/// `check`. Otherwise `check` also receives runs in which some reads have the source [`UNKNOWN`]. It must
+/// ignore those reads, and must be monotonic: resolving a read never removes a violation. The number of calls
+/// can be exponential in the number of ambiguous reads.
+pub(crate) fn check_run(
     history: &History,
     model: Model,
     algorithm: &str,
     budget: &Budget<'_>,
     check: impl Fn(&Run<'_>) -> Finding,
 ) -> Result<Verdict, Error> {
-    let Reads { mut run, behind } = match Reads::of(history, model)? {
+    let Reads { mut run, ambiguities } = match Reads::of(history, model)? {
         Ok(reads) => reads,
         Err(flaw) => return Ok(Verdict::fails(model, algorithm, flaw).after(1)),
     };
-    let mut search = Search { behind: &behind, budget, check: &check, model, algorithm, states: 0 };
+    let mut search = Search { ambiguities: &ambiguities, budget, check: &check, model, algorithm, states: 0 };
     Ok(search.run(&mut run))
 }
 
-/// Does something for each of some sessions, each with tools of its own, on all processors if the run is long.
-/// The results are in the order of the sessions.
+/// Calls `task` for each of `sessions`, in parallel if the run is long. `tools` creates the scratch state of
+/// a worker. Returns the results in the order of `sessions`.
 pub(crate) fn for_each_session<S, T: Send>(
     run: &Run<'_>,
     sessions: &[usize],
     tools: impl Fn() -> S + Sync + Send,
-    what: impl Fn(&mut S, usize) -> T + Sync + Send,
+    task: impl Fn(&mut S, usize) -> T + Sync + Send,
 ) -> Vec<T> {
     if run.len() < 1 << 13 {
         let mut tools = tools();
-        return sessions.iter().map(|session| what(&mut tools, *session)).collect();
+        return sessions.iter().map(|session| task(&mut tools, *session)).collect();
     }
-    sessions.par_iter().map_init(tools, |tools, session| what(tools, *session)).collect()
+    sessions.par_iter().map_init(tools, |tools, session| task(tools, *session)).collect()
 }
 
 struct Search<'a, C> {
-    behind: &'a Behind,
+    ambiguities: &'a Ambiguities,
     budget: &'a Budget<'a>,
     check: &'a C,
     model: Model,
@@ -69,32 +71,33 @@ struct Search<'a, C> {
 
 impl<C: Fn(&Run<'_>) -> Finding> Search<'_, C> {
     fn run(&mut self, run: &mut Run<'_>) -> Verdict {
-        let known = self.look(run);
+        let known = self.check_once(run);
         let Some(Ok(witness)) = known else { return self.verdict(known) };
-        if self.behind.reads.is_empty() {
+        if self.ambiguities.reads.is_empty() {
             return self.verdict(Some(Ok(witness)));
         }
         let guesses: Vec<Vec<u32>> =
-            self.behind.reads.iter().map(|read| self.behind.guesses(run, *read)).collect();
-        for (read, guesses) in self.behind.reads.iter().zip(&guesses) {
+            self.ambiguities.reads.iter().map(|read| self.ambiguities.guesses(run, *read)).collect();
+        for (read, guesses) in self.ambiguities.reads.iter().zip(&guesses) {
             run.source[read.op as usize] = guesses[0];
         }
-        let likely = self.look(run);
+        let likely = self.check_once(run);
         if !matches!(likely, Some(Err(_))) {
             return self.verdict(likely);
         }
-        for read in &self.behind.reads {
+        for read in &self.ambiguities.reads {
             run.source[read.op as usize] = UNKNOWN;
         }
         let finding = self.descend(run, &guesses);
         self.verdict(finding)
     }
 
-    /// Depth first through the ambiguous reads in their order of time; gives a branch up at its first flaw.
+    /// Assigns sources to the ambiguous reads depth first, in time order. Backtracks as soon as a partial
+    /// assignment has a violation.
     fn descend(&mut self, run: &mut Run<'_>, guesses: &[Vec<u32>]) -> Finding {
-        let reads = &self.behind.reads;
+        let reads = &self.ambiguities.reads;
         let mut tried = vec![0];
-        let mut blame: Option<Box<Flaw>> = None;
+        let mut first_flaw: Option<Box<Flaw>> = None;
         let mut culprits: Vec<u32> = Vec::new();
         while let Some(next) = tried.last_mut() {
             let depth_index = *next;
@@ -108,30 +111,30 @@ impl<C: Fn(&Run<'_>) -> Finding> Search<'_, C> {
                 continue;
             };
             run.source[op] = *guess;
-            match self.look(run)? {
+            match self.check_once(run)? {
                 Ok(witness) if tried.len() == reads.len() => return Some(Ok(witness)),
                 Ok(_) => tried.push(0),
                 Err(flaw) => {
                     culprits.extend(&flaw.culprits);
-                    blame.get_or_insert(flaw);
+                    first_flaw.get_or_insert(flaw);
                 }
             }
         }
-        let mut flaw = blame?;
+        let mut flaw = first_flaw?;
         culprits.extend(&flaw.culprits);
         culprits.sort_unstable();
         culprits.dedup();
         culprits.retain(|row| !flaw.culprits.contains(row));
         flaw.culprits.extend(culprits);
         flaw.reason = format!(
-            "Some values were written more than once, and every choice of the writes behind them has a flaw. \
-             For one: {}",
+            "Some values were written more than once, and every way to match reads with writes violates the \
+             model. For example: {}",
             flaw.reason
         );
         Some(Err(flaw))
     }
 
-    fn look(&mut self, run: &Run<'_>) -> Finding {
+    fn check_once(&mut self, run: &Run<'_>) -> Finding {
         if self.states >= self.budget.states || (self.states > 0 && (self.budget.stop)()) {
             return None;
         }

@@ -1,19 +1,20 @@
-//! What must come before the operations of one process: its past, which grows from operation to operation.
+//! Incrementally computes the causal past of the operations of one process.
 //!
-//! A past holds a prefix of every session, so it is one number for each session. It grows by whole stretches:
-//! who takes an operation in takes in all before it in its session, and what those depend on. All operations of
-//! one process together cost one walk over the history, so all processes O(n · processes) small steps, without
-//! a table of vector clocks.
+//! A causal past contains a prefix of every session, so it is represented by one index per session. Adding an
+//! operation adds all its predecessors in its session, and their dependencies. All operations of one process
+//! together take one pass over the history, so all processes take O(n · processes) cheap steps, without a
+//! table of vector clocks.
 use super::run::{NONE, Run};
 
-/// What an operation means for a past: the slot of a write, [`FLAG`] and an operation that must come before it,
-/// or [`NONE`].
+/// For each operation, its effect on a causal past: the slot of a write, or [`FLAG`] combined with an
+/// operation that it depends on, or [`NONE`].
 pub(crate) type Links = Vec<u32>;
 
-/// Marks a link as one to an operation.
+/// The bit that marks a link as a dependency on an operation rather than a slot.
 pub(crate) const FLAG: u32 = 1 << 31;
 
-/// The links of causality: reads come after what they read from.
+/// Returns the links of the causal order, in which a read depends on the write that it reads from. Links that
+/// session order already implies are omitted.
 pub(crate) fn causal_links(run: &Run<'_>) -> Links {
     let mut links = run.slot.clone();
     let mut known = vec![(NONE, 0); run.sessions()];
@@ -21,8 +22,8 @@ pub(crate) fn causal_links(run: &Run<'_>) -> Links {
         let Some(source) = run.source_of(op as u32) else { continue };
         let (session, writer) = (run.session[op], run.session[source as usize]);
         let known = &mut known[writer as usize];
-        let news = known.0 != session || known.1 < source;
-        if session != writer && news {
+        let is_new = known.0 != session || known.1 < source;
+        if session != writer && is_new {
             *link = FLAG | source;
             *known = (session, source);
         }
@@ -30,53 +31,55 @@ pub(crate) fn causal_links(run: &Run<'_>) -> Links {
     links
 }
 
-/// What each process is told of at once by all others: lists of operations that are pushed to everybody.
+/// Operations that become visible to all processes when they complete, such as eager lock releases.
 pub(crate) struct Pushes {
-    /// The operations, in the order in which they are pushed.
+    /// The operations in order of completion.
     pub order: Vec<u32>,
-    /// Of each operation, how many of them were pushed before it began.
+    /// For each operation of the run, how many entries of `order` completed before it was invoked.
     pub seen: Vec<u32>,
 }
 
-/// Is told of all that enters a past.
-pub(crate) trait Watch {
-    /// An operation enters. What is put onto the stack, as (operation, this one), has to enter with it.
-    fn enters(&mut self, _op: u32, _segment: u32, _stack: &mut Vec<(u32, u32)>) {}
-    /// All up to `target` enter, for the sake of another operation.
-    fn because(&mut self, _target: u32, _parent: u32) {}
+/// Callbacks for the operations that are added to a causal past.
+pub(crate) trait Observer {
+    /// Called when `op` is added. Further dependencies can be pushed onto `stack`, as (dependency, `op`).
+    fn on_add(&mut self, _op: u32, _segment: u32, _stack: &mut Vec<(u32, u32)>) {}
+    /// Called when `parent` causes the session of `target` to be added up to and including `target`.
+    fn on_dependency(&mut self, _target: u32, _parent: u32) {}
 }
 
-impl Watch for () {}
+impl Observer for () {}
 
-/// The past of one process at a time.
+/// The causal past of one process. It can be reused for one process after another.
 pub(crate) struct Past<'r> {
     run: &'r Run<'r>,
     links: &'r [u32],
-    place: &'r [u32],
+    position: &'r [u32],
     pushes: Option<&'r Pushes>,
     pushed: u32,
-    /// Of each session, the first operation that is not in the past.
+    /// For each session, the first operation that is not in the past.
     pub frontier: Vec<u32>,
-    /// Of each slot, its last write in the past: when it entered and its place, as [`stamp`]; 0 for none.
+    /// For each slot, the [`stamp`] of its last write in the past, or 0 if there is none.
     pub last: Vec<u64>,
-    /// Set when an operation that this process has yet to do turns out to be in its past, and why.
+    /// Set if a future operation of this process turns out to be in its past, as (that operation, the
+    /// operation that depends on it).
     pub from_the_future: Option<(u32, u32)>,
     own: usize,
     stack: Vec<(u32, u32)>,
 }
 
-/// When an operation entered a past, and its place: who has the smaller one comes first.
-pub(crate) fn stamp(segment: u32, place: u32) -> u64 {
-    u64::from(segment) << 32 | u64::from(place)
+/// Returns an ordering key for a write: first by the segment in which it was added to the past, then by its
+/// position.
+pub(crate) fn stamp(segment: u32, position: u32) -> u64 {
+    u64::from(segment) << 32 | u64::from(position)
 }
 
 impl<'r> Past<'r> {
-    /// An empty past. The places must be an order that keeps the sessions and the links.
-    pub fn new(run: &'r Run<'r>, links: &'r [u32], place: &'r [u32], pushes: Option<&'r Pushes>) -> Self {
+    /// Creates an empty past. `position` must be a total order that respects the sessions and the links.
+    pub fn new(run: &'r Run<'r>, links: &'r [u32], position: &'r [u32], pushes: Option<&'r Pushes>) -> Self {
         Self {
             run,
             links,
-            place,
+            position,
             pushes,
             pushed: 0,
             frontier: vec![],
@@ -87,12 +90,12 @@ impl<'r> Past<'r> {
         }
     }
 
-    /// What each operation depends on.
+    /// Returns the links of all operations.
     pub fn links(&self) -> &'r [u32] {
         self.links
     }
 
-    /// Begins again, for this session.
+    /// Resets the past to empty, for the given session.
     pub fn begin(&mut self, session: usize) {
         self.frontier.clear();
         self.frontier.extend_from_slice(&self.run.starts[..self.run.sessions()]);
@@ -103,25 +106,26 @@ impl<'r> Past<'r> {
         self.from_the_future = None;
     }
 
-    /// Takes in the next operation of the process itself, after what it depends on: its link, or `source`.
-    pub fn step<W: Watch>(&mut self, op: u32, source: Option<u32>, segment: u32, watch: &mut W) {
+    /// Adds the next operation of the process itself, after adding its dependency: `source` if given,
+    /// otherwise its link.
+    pub fn step<W: Observer>(&mut self, op: u32, source: Option<u32>, segment: u32, observer: &mut W) {
         debug_assert_eq!(self.frontier[self.own], op);
         let link = self.links[op as usize];
         let linked = (link != NONE && link & FLAG != 0).then_some(link & !FLAG);
         if let Some(source) = source.or(linked) {
             self.stack.push((source, op));
         }
-        self.push_news(op);
-        self.include(segment, watch);
+        self.include_pushes(op);
+        self.include(segment, observer);
         self.frontier[self.own] = op + 1;
         if self.run.is_write(op) {
-            self.last[self.run.slot[op as usize] as usize] = stamp(segment, self.place[op as usize]);
+            self.last[self.run.slot[op as usize] as usize] = stamp(segment, self.position[op as usize]);
         }
-        watch.enters(op, segment, &mut self.stack);
-        self.include(segment, watch);
+        observer.on_add(op, segment, &mut self.stack);
+        self.include(segment, observer);
     }
 
-    fn push_news(&mut self, op: u32) {
+    fn include_pushes(&mut self, op: u32) {
         let Some(pushes) = self.pushes else { return };
         let seen = pushes.seen[op as usize];
         while self.pushed < seen {
@@ -130,14 +134,14 @@ impl<'r> Past<'r> {
         }
     }
 
-    fn include<W: Watch>(&mut self, segment: u32, watch: &mut W) {
+    fn include<W: Observer>(&mut self, segment: u32, observer: &mut W) {
         while let Some((target, parent)) = self.stack.pop() {
             let session = self.run.session[target as usize] as usize;
             let from = self.frontier[session];
             if target < from {
                 continue;
             }
-            watch.because(target, parent);
+            observer.on_dependency(target, parent);
             if session == self.own {
                 self.from_the_future.get_or_insert((target, parent));
                 continue;
@@ -146,20 +150,20 @@ impl<'r> Past<'r> {
             for op in from..=target {
                 let link = self.links[op as usize];
                 if link & FLAG == 0 {
-                    self.last[link as usize] = stamp(segment, self.place[op as usize]);
+                    self.last[link as usize] = stamp(segment, self.position[op as usize]);
                 } else if link != NONE {
                     self.stack.push((link & !FLAG, op));
                 }
-                watch.enters(op, segment, &mut self.stack);
+                observer.on_add(op, segment, &mut self.stack);
             }
-            self.push_news(target);
+            self.include_pushes(target);
         }
     }
 }
 
-/// Remembers why operations entered a past.
+/// Records why each operation was added to a past, so that causal paths can be reconstructed.
 pub(crate) struct Reasons {
-    /// Of each operation for the sake of which others entered, the operation that asked for it.
+    /// For each operation that was the target of a dependency, the first operation that depended on it.
     parent: Vec<u32>,
 }
 
@@ -168,7 +172,8 @@ impl Reasons {
         Self { parent: vec![NONE; run.len()] }
     }
 
-    /// From an operation in the past of a process to one of its own: the ends of the steps within sessions.
+    /// Returns a causal path from `op` to the session of `own`, listing only the endpoints of each stretch
+    /// within a session.
     pub fn chain(&self, run: &Run<'_>, op: u32, own: u32) -> Vec<u32> {
         let mut chain = vec![op];
         let mut op = op;
@@ -187,8 +192,8 @@ impl Reasons {
     }
 }
 
-impl Watch for Reasons {
-    fn because(&mut self, target: u32, parent: u32) {
+impl Observer for Reasons {
+    fn on_dependency(&mut self, target: u32, parent: u32) {
         if self.parent[target as usize] == NONE {
             self.parent[target as usize] = parent;
         }

@@ -1,20 +1,21 @@
-//! A good guess of the order in which everything took effect, and what it settles.
+//! A heuristic total order of all operations, which explains most reads without further work.
 //!
-//! The guess is that of Gibbons and Korach (*Testing shared memories*, 1997) for linearizability: the zone of a
-//! write lies between the first completion and the last invocation among the write and its reads. A zone that
-//! runs forward in time puts the write at its beginning; one that runs backward is a stretch in which all these
-//! operations are open, so the write may be anywhere in it, outside the forward zones. A linearizable history is
-//! then in the order in which every read returns the last write, and nothing is left to be done; in others, most
-//! reads are right in the guessed order.
+//! The heuristic is the linearizability test of Gibbons and Korach (*Testing shared memories*, 1997). The
+//! zone of a write lies between the earliest completion and the latest invocation among the write and its
+//! reads. If the zone runs forward in time, the write is placed at its start. If it runs backward, all these
+//! operations are pending throughout it, so the write is placed anywhere in it outside the forward zones. In
+//! a linearizable history, every read then returns the latest write, and the check is complete. In other
+//! histories, most reads do.
 use rayon::prelude::*;
 
 use super::super::history::NEVER;
 use super::build::group;
 use super::run::{INITIAL, NONE, Run};
 
-/// Of each operation, its place, from 1 on, in the guessed order. It keeps the sessions, and reads come after
-/// the writes that they read from. Nothing if somebody read what was written only later. O(n log n).
-pub(crate) fn places(run: &Run<'_>) -> Option<Vec<u32>> {
+/// Returns the position of each operation in the heuristic order, starting at 1. The order respects sessions,
+/// and each read follows its source. Returns `None` if a read completed before its source was invoked. Takes
+/// O(n log n).
+pub(crate) fn positions(run: &Run<'_>) -> Option<Vec<u32>> {
     let zones = Zones::of(run)?;
     let points = zones.points(run);
     let moment = |op: usize| -> (u32, u64) {
@@ -37,12 +38,12 @@ pub(crate) fn places(run: &Run<'_>) -> Option<Vec<u32>> {
     } else {
         keys.par_sort_unstable()
     }
-    let mut place = vec![0; run.len()];
-    keys.iter().zip(1..).for_each(|((_, _, op), at)| place[*op as usize] = at);
-    Some(place)
+    let mut position = vec![0; run.len()];
+    keys.iter().zip(1..).for_each(|((_, _, op), at)| position[*op as usize] = at);
+    Some(position)
 }
 
-/// Of each write, its zone.
+/// The zone of each write: the earliest completion and the latest invocation among the write and its reads.
 struct Zones {
     first_end: Vec<u32>,
     last_begin: Vec<u32>,
@@ -67,7 +68,7 @@ impl Zones {
         Some(Self { first_end, last_begin })
     }
 
-    /// Of each write, its point in time, and its rank (even) among those of one point.
+    /// Returns for each write its linearization point, and an even rank that breaks ties at the same point.
     fn points(&self, run: &Run<'_>) -> Vec<(u32, u64)> {
         let mut points = vec![(0, 0); run.len()];
         let (order, starts) = group(&run.key, run.slots.len() - 1);
@@ -99,20 +100,20 @@ impl Zones {
     }
 }
 
-/// Which writes follow each other in an order of all operations.
-pub(crate) struct Following {
-    /// Of each write, the place of the next write to its key; [`NONE`] for none.
+/// The order of the writes to each key within a total order of all operations.
+pub(crate) struct NextWrites {
+    /// For each write, the position of the next write to its key, or [`NONE`].
     next: Vec<u32>,
-    /// Of each key, the place of its first write.
+    /// For each key, the position of its first write.
     first: Vec<u32>,
 }
 
-impl Following {
-    /// In the order of these places.
-    pub fn of(run: &Run<'_>, by_place: &[u32]) -> Self {
+impl NextWrites {
+    /// Builds the table from the operations in total order.
+    pub fn of(run: &Run<'_>, by_position: &[u32]) -> Self {
         let mut next = vec![NONE; run.len()];
         let mut first = vec![NONE; run.slots.len()];
-        for (index, op) in by_place.iter().enumerate().rev() {
+        for (index, op) in by_position.iter().enumerate().rev() {
             if !run.is_write(*op) {
                 continue;
             }
@@ -123,7 +124,7 @@ impl Following {
         Self { next, first }
     }
 
-    /// The place of the first write to the key of a read after the write that it may have read from.
+    /// Returns the position of the first write to the key of `read` after `source`, or [`NONE`].
     pub fn after(&self, run: &Run<'_>, read: u32, source: u32) -> u32 {
         if source == INITIAL {
             self.first[run.key[read as usize] as usize]
@@ -132,24 +133,25 @@ impl Following {
         }
     }
 
-    /// Whether every read returns the last write before it.
-    pub fn explains_all(&self, run: &Run<'_>, place: &[u32]) -> bool {
+    /// Returns `true` if every read returns the latest write before it in the total order.
+    pub fn explains_all(&self, run: &Run<'_>, position: &[u32]) -> bool {
         (0..run.len() as u32)
             .filter(|op| run.is_known_read(*op))
-            .all(|read| place[read as usize] < self.after(run, read, run.source[read as usize]))
+            .all(|read| position[read as usize] < self.after(run, read, run.source[read as usize]))
     }
 
-    /// Whether the reads of a session can be put between the writes, each as early as those before it allow.
-    pub fn explains(&self, run: &Run<'_>, place: &[u32], session: usize) -> bool {
+    /// Returns `true` if the reads of a session can be legally inserted into the order of the writes, each as
+    /// early as session order allows.
+    pub fn explains(&self, run: &Run<'_>, position: &[u32], session: usize) -> bool {
         let mut now = 0;
         run.of_session(session).all(|op| {
             if run.is_write(op) {
-                let early = now >= place[op as usize];
-                now = place[op as usize].max(now);
+                let early = now >= position[op as usize];
+                now = position[op as usize].max(now);
                 return !early;
             } else if run.is_known_read(op) {
                 let source = run.source[op as usize];
-                let write = if source == INITIAL { 0 } else { place[source as usize] };
+                let write = if source == INITIAL { 0 } else { position[source as usize] };
                 now = write.max(now);
                 return now < self.after(run, op, source);
             }
@@ -157,17 +159,18 @@ impl Following {
         })
     }
 
-    /// All writes in their order with the reads of a session, which [`Following::explains`] put between them.
-    pub fn view(&self, run: &Run<'_>, place: &[u32], by_place: &[u32], session: usize) -> Vec<u32> {
+    /// Returns the view of a session: all writes in order, with its reads inserted as in
+    /// [`NextWrites::explains`].
+    pub fn view(&self, run: &Run<'_>, position: &[u32], by_position: &[u32], session: usize) -> Vec<u32> {
         let mut now = 0;
         let mut reads: Vec<(u32, u32)> = Vec::new();
         for op in run.of_session(session) {
             let from = if run.is_write(op) { Some(op) } else { run.source_of(op) };
-            now = from.map_or(0, |write| place[write as usize]).max(now);
+            now = from.map_or(0, |write| position[write as usize]).max(now);
             reads.extend((!run.is_write(op)).then_some((now, op)));
         }
-        let writes = by_place.iter().copied().filter(|op| run.is_write(*op));
-        let mut view: Vec<(u32, u32)> = writes.map(|op| (place[op as usize], op)).chain(reads).collect();
+        let writes = by_position.iter().copied().filter(|op| run.is_write(*op));
+        let mut view: Vec<(u32, u32)> = writes.map(|op| (position[op as usize], op)).chain(reads).collect();
         view.sort_by_key(|it| it.0);
         view.into_iter().map(|(_, op)| op).collect()
     }

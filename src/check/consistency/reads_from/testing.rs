@@ -1,13 +1,15 @@
-//! For the tests of the weak models: a notation for small histories, and the models straight from their
-//! definitions, by trying all orders.
+//! Test support for the weak models: a notation for small histories, and brute-force implementations of the
+//! definitions.
 use distlab_sim::Outcome;
 
 use super::super::arbitrary::{Chance, Shape, registers};
 use super::super::history::{Builder, History, Kind};
 
-/// A history from words: sessions divided by `|`, operations by blanks. `wx1` writes, `rx1` reads (0 is the
-/// initial value), `Lm` takes a lock, `Um` gives it back; `@3-5` says when, otherwise the n-th operations of all
-/// sessions overlap and are over before the next ones begin. `@3-` never ends, `!` at the end means failed.
+/// Parses a history whose sessions are separated by `|` and operations by spaces.
+///
+/// `wx1` is a write and `rx1` a read (0 is the initial value). `Lm` acquires a lock and `Um` releases it.
+/// `@3-5` gives the interval; by default the n-th operations of all sessions overlap, and complete before the
+/// next ones begin. `@3-` never completes, and a final `!` marks a failure.
 pub(crate) fn history(text: &str) -> History {
     let mut builder = Builder::default();
     builder.initial(0.into());
@@ -35,20 +37,21 @@ pub(crate) fn history(text: &str) -> History {
     builder.finish().expect("well formed")
 }
 
-/// Shapes of small histories: many and few values, honest and lying, with and without unknown outcomes.
+/// Returns random parameters for a small history: unique or repeated values, correct or incorrect reads, and
+/// known or indeterminate outcomes.
 pub(crate) fn shape(chance: &mut Chance) -> Shape {
     Shape {
         processes: 2 + chance.below(2),
         operations: 3 + chance.below(4) as usize + 2 * usize::from(chance.percent(5)),
         keys: 1 + chance.below(2),
         values: if chance.percent(70) { 0 } else { 1 + chance.below(3) },
-        lies: [0, 20, 40, 60][chance.below(4) as usize],
+        bad_reads: [0, 20, 40, 60][chance.below(4) as usize],
         unknown: if chance.percent(50) { 0 } else { 20 },
     }
 }
 
-/// A small history: half of them as an atomic register with lies makes them, half with reads of whatever was
-/// written to the key at any time.
+/// Generates a small history. Half are runs of an atomic register with some incorrect reads. In the other
+/// half, each read returns any value that is ever written to its key.
 pub(crate) fn arbitrary(chance: &mut Chance) -> History {
     if chance.percent(50) {
         let shape = shape(chance);
@@ -94,16 +97,17 @@ pub(crate) struct Op {
     pub completed: u32,
 }
 
-/// A small history as a list, with one choice of the writes that reads read from.
+/// A small history with one choice of the reads-from relation.
 #[derive(Clone, Debug)]
 pub(crate) struct Small {
     pub ops: Vec<Op>,
-    /// Of each operation, what it reads from; `None` for the initial value and for writes.
+    /// For each operation, the write that it reads from, or `None` for writes and for reads of the initial
+    /// value.
     pub source: Vec<Option<usize>>,
 }
 
 impl Small {
-    /// The history with every possible choice.
+    /// Returns one copy of the history for each possible reads-from relation.
     pub fn all(history: &History) -> Vec<Self> {
         let value = |value: u32| if history.is_initial(value) { 0 } else { value };
         let mut ops: Vec<Op> = (0..history.len())
@@ -144,7 +148,7 @@ impl Small {
         all
     }
 
-    /// Session order and reads-from, closed; nothing if cyclic.
+    /// Returns the transitive closure of session order and reads-from, or `None` if it is cyclic.
     pub fn causality(&self) -> Option<Vec<Vec<bool>>> {
         let n = self.ops.len();
         let mut before = vec![vec![false; n]; n];
@@ -157,8 +161,8 @@ impl Small {
         (0..n).all(|i| !before[i][i]).then_some(before)
     }
 
-    /// Whether the operations `within` have an order that keeps `before` in which all reads that `count` read
-    /// from their source.
+    /// Returns `true` if the operations selected by `within` have a total order that respects `before` and in
+    /// which each read selected by `count` returns the latest write.
     pub fn serializes(
         &self,
         before: &[Vec<bool>],
@@ -196,7 +200,7 @@ impl Small {
     }
 }
 
-/// Closes a relation transitively.
+/// Replaces a relation by its transitive closure.
 pub(crate) fn close(before: &mut [Vec<bool>]) {
     for via in 0..before.len() {
         let onward = before[via].clone();
@@ -206,7 +210,7 @@ pub(crate) fn close(before: &mut [Vec<bool>]) {
     }
 }
 
-/// Plain causal consistency: each read is right in some order of its causal past.
+/// Checks plain causal consistency: each read is legal in some order of its causal past.
 pub(crate) fn causal(small: &Small) -> bool {
     let Some(before) = small.causality() else { return false };
     (0..small.ops.len())
@@ -214,7 +218,7 @@ pub(crate) fn causal(small: &Small) -> bool {
         .all(|read| small.serializes(&before, &|op| op == read || before[op][read], &|op| op == read))
 }
 
-/// Causal memory: each process has an order of its causal past in which all its reads are right.
+/// Checks causal memory: each process has an order of its causal past in which all its reads are legal.
 pub(crate) fn memory(small: &Small) -> bool {
     let Some(before) = small.causality() else { return false };
     (0..small.ops.len()).all(|last| {
@@ -223,7 +227,8 @@ pub(crate) fn memory(small: &Small) -> bool {
     })
 }
 
-/// Causal convergence: one order of all writes in which each read returns the last one of its causal past.
+/// Checks causal convergence: in some total order of all writes, each read returns the last write of its
+/// causal past.
 pub(crate) fn convergence(small: &Small) -> bool {
     let Some(before) = small.causality() else { return false };
     let writes: Vec<usize> = (0..small.ops.len()).filter(|op| small.ops[*op].write).collect();
@@ -256,7 +261,7 @@ fn some_order(
     })
 }
 
-/// PRAM: each process has an order of all writes and its own reads that keeps the sessions.
+/// Checks PRAM: each process has a legal order of all writes and its own reads that respects session order.
 pub(crate) fn pram(small: &Small) -> bool {
     let n = small.ops.len();
     let ops = &small.ops;
@@ -268,7 +273,7 @@ pub(crate) fn pram(small: &Small) -> bool {
     })
 }
 
-/// Sequential consistency.
+/// Checks sequential consistency.
 pub(crate) fn sequential(small: &Small) -> bool {
     let Some(before) = small.causality() else { return false };
     small.serializes(&before, &|_| true, &|_| true)

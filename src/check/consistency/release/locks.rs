@@ -1,35 +1,36 @@
-//! Who holds which lock when.
+//! Finds the critical sections of each lock and checks mutual exclusion.
 use super::super::history::Kind;
 use super::super::reads_from::{NONE, Run};
 use super::Flaw;
 
-/// From taking a lock to giving it back.
+/// A critical section, from an acquire to the matching release.
 #[derive(Clone, Copy, Debug)]
 struct Section {
     lock: u32,
-    /// From when on it is surely held: the completion of the acquire.
+    /// The position from which the lock is certainly held: the completion of the acquire.
     from: u32,
-    /// Until when it is surely held: the invocation of the release; for ever without one.
+    /// The position until which the lock is certainly held: the invocation of the release, or `u32::MAX`
+    /// without one.
     to: u32,
     acquire: u32,
-    /// [`NONE`] if it was never given back.
+    /// The release, or [`NONE`] if the lock is never released.
     release: u32,
 }
 
-/// The critical sections of all locks, by lock, in their order of time.
+/// The critical sections of all locks, sorted by lock and then by time.
 pub(super) struct Sections(Vec<Section>);
 
-/// How a lock was not held as locks are.
-pub(super) enum Wrong {
-    /// Given back by a process that does not hold it.
+/// A violation of the locking rules.
+pub(super) enum LockError {
+    /// A release by a process that does not hold the lock.
     NotHeld(u32),
-    /// Taken by the second before the first one gave it back; each as (acquire, release or [`NONE`]).
+    /// The second section began before the first one ended. Each is (acquire, release or [`NONE`]).
     Twice((u32, u32), (u32, u32)),
 }
 
 impl Sections {
-    /// The sections, or the first wrong that is found. O(n log n).
-    pub fn of(run: &Run<'_>) -> Result<Self, Wrong> {
+    /// Returns the critical sections, or the first violation found. Takes O(n log n).
+    pub fn of(run: &Run<'_>) -> Result<Self, LockError> {
         let mut sections: Vec<Section> = Vec::new();
         let mut held = vec![NONE; run.slots.len()];
         for session in 0..run.sessions() {
@@ -41,14 +42,14 @@ impl Sections {
                     Kind::ACQUIRE => {
                         let from = run.history.completed[row];
                         if let Some(open) = sections.get(*index as usize) {
-                            return Err(Wrong::Twice((open.acquire, NONE), (op, NONE)));
+                            return Err(LockError::Twice((open.acquire, NONE), (op, NONE)));
                         }
                         *index = sections.len() as u32;
                         sections.push(Section { lock, from, to: u32::MAX, acquire: op, release: NONE });
                     }
                     Kind::RELEASE => {
                         let Some(open) = sections.get_mut(*index as usize) else {
-                            return Err(Wrong::NotHeld(op));
+                            return Err(LockError::NotHeld(op));
                         };
                         (open.release, open.to) = (op, run.history.invoked[row]);
                         *index = NONE;
@@ -63,30 +64,34 @@ impl Sections {
             sections.windows(2).find(|pair| pair[0].lock == pair[1].lock && pair[0].to > pair[1].from);
         match overlap {
             Some(pair) => {
-                Err(Wrong::Twice((pair[0].acquire, pair[0].release), (pair[1].acquire, pair[1].release)))
+                Err(LockError::Twice((pair[0].acquire, pair[0].release), (pair[1].acquire, pair[1].release)))
             }
             None => Ok(Self(sections)),
         }
     }
 
-    /// The locks handed on, as (release, the next acquire).
+    /// Returns the handovers of the locks, as (release, next acquire).
     pub fn transfers(&self) -> impl Iterator<Item = (u32, u32)> + '_ {
         let handed = |pair: &&[Section]| pair[0].lock == pair[1].lock && pair[0].release != NONE;
         self.0.windows(2).filter(handed).map(|pair| (pair[0].release, pair[1].acquire))
     }
 }
 
-/// The flaw of a lock that was not held as locks are.
-pub(super) fn held_wrongly(run: &Run<'_>, wrong: &Wrong) -> Flaw {
-    let (anomaly, reason, ops) = match wrong {
-        Wrong::NotHeld(release) => (
+/// Builds the report for a violation of the locking rules.
+pub(super) fn lock_flaw(run: &Run<'_>, error: &LockError) -> Flaw {
+    let (anomaly, reason, ops) = match error {
+        LockError::NotHeld(release) => (
             "lock not held",
-            format!("{} gives a lock back that its process does not hold.", run.say(*release)),
+            format!("{} releases a lock that its process does not hold.", run.describe(*release)),
             vec![*release],
         ),
-        Wrong::Twice(first, second) => (
+        LockError::Twice(first, second) => (
             "lock held twice",
-            format!("{} takes a lock that {} has not given back yet.", run.say(second.0), run.say(first.0)),
+            format!(
+                "{} acquires a lock that is still held after {}.",
+                run.describe(second.0),
+                run.describe(first.0)
+            ),
             vec![second.0, first.0, first.1, second.1],
         ),
     };

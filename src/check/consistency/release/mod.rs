@@ -1,30 +1,32 @@
-//! Release and lazy release consistency: reads and writes between locks (notes 2.5.3).
+//! Checks eager and lazy release consistency of reads and writes that are synchronized by locks (notes
+//! 2.5.3).
 //!
-//! Sources: Gharachorloo et al. 1990 (release consistency), Keleher, Cox, Zwaenepoel 1992 (lazy release
-//! consistency). What a process does comes in its order. A lock goes from who gives it back to who takes it next;
-//! the order of the critical sections of a lock is that of real time. An operation *happens before* another one
-//! - lazily: through the order of a process and the locks that it hands on;
-//! - eagerly: also if a lock was given back after it and that had completed when the other one was invoked, for
-//!   then everybody has been told.
+//! Sources: Gharachorloo et al. 1990 (release consistency); Keleher, Cox and Zwaenepoel 1992 (lazy release
+//! consistency). The critical sections of each lock are ordered by real time. The models differ in their
+//! *happens-before* relation:
+//! - Lazy: program order, and an edge from each release to the next acquire of the same lock.
+//! - Eager: in addition, an edge from each release to every operation that was invoked after the release
+//!   completed, because a release propagates its writes to all processes.
 //!
-//! A read may return what a write wrote that did not begin after the read was over, unless another write to the
-//! key lies between the two (happens after the write and before the read). The initial value counts as written
-//! before everything. So a read that no lock orders may return old and new values, and also what has not been
-//! released yet; but none that is hidden. As lazily ordered pairs are eagerly ordered too, release consistency
-//! implies lazy release consistency. What a read returns orders nothing, so that values may be written twice.
+//! A read may return the value of any write that was invoked before the read completed, unless that write is
+//! *hidden*: another write to the key happens after it and before the read. The initial value counts as
+//! written before all operations. So an unsynchronized read may return old, new and even unreleased values,
+//! but no hidden one. The eager relation contains the lazy one, so release consistency implies lazy release
+//! consistency. The results of reads add no edges, so written values need not be unique.
 //!
-//! Locks: those who hold one at the same time, who takes one that it holds, and who gives one back that it does
-//! not hold, break both models. An acquire of which it is unknown whether it took effect is left out; such a
-//! release counts if somebody takes the lock later.
-//! Cost: O(n · processes) small steps, see `reads_from/past.rs`.
+//! Both models are violated if two processes hold a lock at the same time, or if a process acquires a lock
+//! that it holds or releases one that it does not hold. An indeterminate acquire is ignored. An indeterminate
+//! release takes effect if the lock is acquired later.
+//!
+//! The check takes O(n · processes) cheap steps: see `reads_from/past.rs`.
 use distlab_sim::Outcome;
 
-use self::locks::{Sections, held_wrongly};
+use self::locks::{Sections, lock_flaw};
 use super::history::Kind;
 use super::reads_from::build::{number, out_of_thin_air, sources};
 use super::reads_from::hidden::{Order, Proof};
 use super::reads_from::past::{FLAG, Pushes};
-use super::reads_from::points::Following;
+use super::reads_from::points::NextWrites;
 use super::reads_from::{INITIAL, NONE, Run, UNKNOWN};
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 
@@ -35,10 +37,11 @@ mod tests;
 const LAZY: &str = "happens-before of locks (Keleher et al. 1992)";
 const EAGER: &str = "happens-before of locks, pushed at each release (Gharachorloo et al. 1990)";
 
-/// Judges a history of reads, writes, acquires and releases by [`Model::Release`] or [`Model::LazyRelease`].
+/// Checks a history of reads, writes, acquires and releases against [`Model::Release`] or
+/// [`Model::LazyRelease`].
 ///
 /// # Errors
-/// [`Error::UnknownKind`] for other operations, [`Error::NotDefined`] for other models.
+/// Returns [`Error::UnknownKind`] for other operations, and [`Error::NotDefined`] for other models.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
     let algorithm = match model {
         Model::Release => EAGER,
@@ -46,8 +49,8 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
         _ => {
             return Err(Error::NotDefined {
                 model,
-                what: "the checker of locks".to_owned(),
-                hint: "it knows release and lazy-release".to_owned(),
+                what: "the release consistency checker".to_owned(),
+                hint: "it supports release and lazy-release".to_owned(),
             });
         }
     };
@@ -68,7 +71,7 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
         Outcome::Fail => false,
     });
     let states = run.len() as u64;
-    Ok(match judge(&mut run, model, budget) {
+    Ok(match find_violation(&mut run, model, budget) {
         Some(Ok(())) => Verdict::holds(model, algorithm, Witness::Absence),
         Some(Err(flaw)) => Verdict::fails(model, algorithm, flaw),
         None => Verdict::unknown(model, algorithm),
@@ -76,10 +79,10 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
     .after(states))
 }
 
-fn judge(run: &mut Run<'_>, model: Model, budget: &Budget<'_>) -> Option<Result<(), Flaw>> {
+fn find_violation(run: &mut Run<'_>, model: Model, budget: &Budget<'_>) -> Option<Result<(), Flaw>> {
     let sections = match Sections::of(run) {
         Ok(sections) => sections,
-        Err(wrong) => return Some(Err(held_wrongly(run, &wrong))),
+        Err(error) => return Some(Err(lock_flaw(run, &error))),
     };
     let candidates = match Candidates::of(run) {
         Ok(candidates) => candidates,
@@ -90,16 +93,16 @@ fn judge(run: &mut Run<'_>, model: Model, budget: &Budget<'_>) -> Option<Result<
         links[acquire as usize] = FLAG | release;
     }
     let pushes = (model == Model::Release).then(|| pushes(run));
-    let following = Following::of(run, &run.by_place(&run.place));
-    let (place, pushes) = (&run.place, pushes.as_ref());
-    let order = Order { run, links: &links, place, pushes, following: &following };
+    let next_writes = NextWrites::of(run, &run.by_position(&run.position));
+    let (position, pushes) = (&run.position, pushes.as_ref());
+    let order = Order { run, links: &links, position, pushes, next_writes: &next_writes };
     Some(match order.hidden(|op| candidates.of_read(op), budget)? {
         Ok(_) => Ok(()),
         Err(read) => Err(hidden(&order, read, candidates.of_read(read))),
     })
 }
 
-/// What is told to everybody: the releases, as they complete.
+/// Returns the successful releases in order of completion, when they become visible to all processes.
 fn pushes(run: &Run<'_>) -> Pushes {
     let row = |op: u32| run.rows[op as usize] as usize;
     let releases = (0..run.len() as u32).filter(|op| {
@@ -113,7 +116,7 @@ fn pushes(run: &Run<'_>) -> Pushes {
     Pushes { order, seen }
 }
 
-/// Of each read, the writes whose value it returned and that had begun before it was over.
+/// For each read, the writes of its value that were invoked before it completed.
 struct Candidates {
     starts: Vec<u32>,
     writes: Vec<u32>,
@@ -121,23 +124,23 @@ struct Candidates {
 
 impl Candidates {
     fn of(run: &mut Run<'_>) -> Result<Self, Box<Flaw>> {
-        let behind = match sources(run) {
-            Ok(behind) => behind,
+        let ambiguities = match sources(run) {
+            Ok(ambiguities) => ambiguities,
             Err(read) => return Err(Box::new(out_of_thin_air(run.history, run.rows[read as usize]))),
         };
         let mut lists = vec![NONE; run.len()];
-        behind.reads.iter().for_each(|read| lists[read.op as usize] = read.list);
+        ambiguities.reads.iter().for_each(|read| lists[read.op as usize] = read.list);
         let mut candidates = Self { starts: vec![0], writes: vec![] };
         let mut early: Option<u32> = None;
         for (op, list) in lists.iter().copied().enumerate() {
-            let begun = |write: &u32| *write == INITIAL || run.place[*write as usize] < run.place[op];
+            let begun = |write: &u32| *write == INITIAL || run.position[*write as usize] < run.position[op];
             let single = std::slice::from_ref(&run.source[op]);
-            let writes = behind.writes.get(list as usize).map_or(single, Vec::as_slice);
+            let writes = ambiguities.writes.get(list as usize).map_or(single, Vec::as_slice);
             if run.is_known_read(op as u32) || list != NONE {
                 let count = candidates.writes.len();
                 candidates.writes.extend(writes.iter().copied().filter(begun));
                 if candidates.writes.len() == count {
-                    early = early.into_iter().chain([op as u32]).min_by_key(|it| run.place[*it as usize]);
+                    early = early.into_iter().chain([op as u32]).min_by_key(|it| run.position[*it as usize]);
                 }
             }
             candidates.starts.push(candidates.writes.len() as u32);
@@ -162,43 +165,47 @@ fn from_the_future(run: &Run<'_>, read: u32) -> Flaw {
             && run.key[*op as usize] == run.key[read as usize]
             && history.argument[row(*op)] == history.result[row(read)]
     });
-    let write = later.map_or_else(String::new, |op| format!(" ({})", run.say(op)));
+    let write = later.map_or_else(String::new, |op| format!(" ({})", run.describe(op)));
     Flaw {
         anomaly: "read from the future".to_owned(),
-        reason: format!("{} returns what was written only after it was over{write}.", run.say(read)),
+        reason: format!(
+            "{} returns a value that was written only after it completed{write}.",
+            run.describe(read)
+        ),
         culprits: [Some(read), later].into_iter().flatten().map(|op| run.rows[op as usize]).collect(),
         ..Flaw::default()
     }
 }
 
-/// The flaw of a read all of whose candidates are hidden, told of the youngest.
+/// Builds the violation for a read whose candidates are all hidden. The explanation names the latest
+/// candidate.
 fn hidden(order: &Order<'_>, read: u32, candidates: &[u32]) -> Flaw {
     let run = order.run;
-    let place = |op: &u32| if *op == INITIAL { 0 } else { run.place[*op as usize] };
-    let Some(candidate) = candidates.iter().copied().max_by_key(place) else { return Flaw::default() };
+    let position = |op: &u32| if *op == INITIAL { 0 } else { run.position[*op as usize] };
+    let Some(candidate) = candidates.iter().copied().max_by_key(position) else { return Flaw::default() };
     let Some(Proof { over, to_read, to_over }) = order.prove(read, candidate) else { return Flaw::default() };
     let mut ops = vec![read, over];
     ops.extend((candidate != INITIAL).then_some(candidate));
     ops.extend(to_over.iter().chain(&to_read));
-    with_sections(run, &mut ops);
+    complete_sections(run, &mut ops);
     let mut culprits: Vec<u32> = Vec::with_capacity(ops.len());
     for op in ops {
         if !culprits.contains(&run.rows[op as usize]) {
             culprits.push(run.rows[op as usize]);
         }
     }
-    let words = |path: &[u32]| path.iter().map(|op| run.say(*op)).collect::<Vec<_>>().join("; ");
+    let words = |path: &[u32]| path.iter().map(|op| run.describe(*op)).collect::<Vec<_>>().join("; ");
     let what = match candidate {
         INITIAL => "the initial value".to_owned(),
-        write => format!("what {} wrote", run.say(write)),
+        write => format!("the value of {}", run.describe(write)),
     };
     let after = if to_over.is_empty() { String::new() } else { format!(" ({})", words(&to_over)) };
     Flaw {
         anomaly: "stale read".to_owned(),
         reason: format!(
             "{} returns {what}, but {} overwrote that{after} and happens before the read: {}.",
-            run.say(read),
-            run.say_short(over),
+            run.describe(read),
+            run.describe_short(over),
             words(&to_read)
         ),
         culprits,
@@ -206,9 +213,9 @@ fn hidden(order: &Order<'_>, read: u32, candidates: &[u32]) -> Flaw {
     }
 }
 
-/// Adds what gives a lock back or takes it, for each that is named without its other half, so that the locks
-/// among the operations are held as they were.
-fn with_sections(run: &Run<'_>, ops: &mut Vec<u32>) {
+/// Adds to `ops` the matching release of each acquire and the matching acquire of each release, so that their
+/// critical sections are complete.
+fn complete_sections(run: &Run<'_>, ops: &mut Vec<u32>) {
     let kind = |op: u32| run.history.kind[run.rows[op as usize] as usize];
     let mut others = Vec::new();
     for op in ops.iter().copied() {

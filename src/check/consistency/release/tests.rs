@@ -1,4 +1,5 @@
-//! Release and lazy release: figures, traps, and their definitions by closing happens-before.
+//! Tests of eager and lazy release consistency: known examples, edge cases, and comparison with a naive
+//! definition.
 use distlab_sim::Outcome;
 
 use super::super::arbitrary::Chance;
@@ -8,25 +9,25 @@ use super::super::{Budget, Error, History, Model, Verdict};
 
 const MODELS: [Model; 2] = [Model::LazyRelease, Model::Release];
 
-fn judge(history: &History, model: Model) -> Verdict {
+fn verdict_of(history: &History, model: Model) -> Verdict {
     super::check(history, model, &Budget::default()).expect("reads, writes and locks")
 }
 
 #[track_caller]
 fn expect(text: &str, expected: [bool; 2]) {
     let history = history(text);
-    let got = MODELS.map(|model| judge(&history, model).ok == Some(true));
+    let got = MODELS.map(|model| verdict_of(&history, model).ok == Some(true));
     assert_eq!(got, expected, "{text}: lazy, eager");
 }
 
 #[test]
-fn figure_2_25_is_lazy_and_not_eager() {
+fn stale_read_without_the_lock_violates_only_eager_release() {
     expect("Lm wx1 Um Lm wx3 Um | | rx1@61-62", [true, false]);
     expect("Lm wx1 wx3 Um | | rx1@61-62", [true, false]);
     expect("Lm wx1 wx3 Um | Lm@41-42 rx3@43-44 Um@45-46 | rx1@61-62", [true, false]);
     expect("Lm wx1 wx3 Um | Lm@41-42 rx1@43-44 Um@45-46", [false, false]);
     expect("Lm wx1 wx3 Um | Lm@41-42 rx0@43-44 Um@45-46", [false, false]);
-    let flaw = judge(&history("Lm wx1 wx3 Um | | rx1@61-62"), Model::Release).flaw.expect("it fails");
+    let flaw = verdict_of(&history("Lm wx1 wx3 Um | | rx1@61-62"), Model::Release).flaw.expect("it fails");
     assert!(flaw.reason.contains("write(x, 3) overwrote that"), "{}", flaw.reason);
 }
 
@@ -46,7 +47,7 @@ fn racy_and_unreleased_writes_may_be_seen_or_not() {
 }
 
 #[test]
-fn locks_are_held_by_one_at_a_time() {
+fn locks_are_mutually_exclusive() {
     expect("Lm@0-1 Um@8-9 | Lm@2-3 Um@10-11", [false, false]);
     expect("Lm@0-1 Um@4-9 | Lm@2-6 Um@10-11", [true, true]);
     expect("Lm Lm", [false, false]);
@@ -65,7 +66,8 @@ fn other_operations_are_refused() {
     assert!(matches!(error, Error::UnknownKind { row: 0, .. }));
 }
 
-/// Straight from the words at the head of the module.
+/// Implements the definition in the module header directly, by computing the transitive closure of
+/// happens-before.
 fn definition(history: &History, model: Model) -> bool {
     let counts = |row: &usize| match history.status[*row] {
         Outcome::Ok => true,
@@ -125,7 +127,7 @@ fn definition(history: &History, model: Model) -> bool {
     })
 }
 
-/// Sections and single operations, one after the other with some overlap.
+/// Generates a sequence of critical sections and unsynchronized operations that sometimes overlap.
 fn arbitrary(chance: &mut Chance) -> History {
     let sessions = 2 + chance.below(2) as usize;
     let mut words = vec![Vec::new(); sessions];
@@ -174,12 +176,12 @@ fn verdicts_agree_with_the_definitions() {
         assert!(expected[0] || !expected[1], "seed {seed}: release implies lazy release");
         apart += usize::from(expected[0] != expected[1]);
         for (i, model) in MODELS.into_iter().enumerate() {
-            let verdict = judge(&history, model);
+            let verdict = verdict_of(&history, model);
             assert_eq!(verdict.ok, Some(expected[i]), "seed {seed}, {model}: {verdict:?}");
             counts[i][usize::from(expected[i])] += 1;
             if let Some(flaw) = &verdict.flaw {
                 assert!(!flaw.reason.is_empty(), "seed {seed}: {flaw:?}");
-                let part = judge(&history.select(&flaw.culprits), model);
+                let part = verdict_of(&history.select(&flaw.culprits), model);
                 assert_eq!(part.ok, Some(false), "seed {seed}, {model}: {flaw:?}");
             }
         }

@@ -1,9 +1,10 @@
-//! Sequential consistency (Lamport 1979): one order of all operations that is right for the objects and keeps
-//! the order of each process. Unlike linearizability, this cannot be judged object by object.
+//! Checks sequential consistency (Lamport 1979): some total order of all operations must be legal for the
+//! objects and respect the program order of each process. Unlike linearizability, this cannot be checked one
+//! object at a time.
 //!
-//! What is linearizable is sequentially consistent, which is often quick to see. Otherwise, where written values
-//! differ, it is found out first what must come before what; then comes a search. Operations of which nobody
-//! knows whether they took effect are the last of their processes; they happen as late as that, or not at all.
+//! A linearizable history is sequentially consistent, and that is often quick to check. Otherwise, if written
+//! values are unique, saturation first derives the orderings that are forced; then a search follows. An
+//! indeterminate operation is the last one of its process, and takes effect at any later point or not at all.
 mod explain;
 mod saturate;
 mod search;
@@ -21,69 +22,71 @@ use super::error::Error;
 use super::history::History;
 use super::linearizable;
 use super::model::Model;
-use super::spec::{Custom, Keeps, Machine, Object, Parts, Spec, Subject, custom_parts, parts};
-use super::turns::Turns;
+use super::rounds::Rounds;
+use super::spec::{Constraint, Custom, Machine, Object, Parts, Spec, Subject, custom_parts, parts};
 use super::verdict::{Verdict, Witness};
 
 const SEARCH: &str = "memoized search over the positions of the processes";
 const SATURATION: &str = "saturation of forced orders";
 const BOTH: &str = "saturation of forced orders, memoized search over the positions of the processes";
 
-/// Whether a history is sequentially consistent with a built-in specification.
+/// Checks whether a history is sequentially consistent with respect to a built-in specification.
 ///
-/// NP-complete even for registers (Gibbons and Korach 1997): at worst exponential in the number of processes,
-/// O(n^processes) configurations. Saturation takes O(n x processes) a round. What is not sequentially consistent on
-/// one object alone is not so as a whole; so if the search takes long, it takes turns with searches of each
-/// object. Fails if the specification does not have an operation, or cannot begin as the history says.
+/// The problem is NP-complete even for registers (Gibbons and Korach 1997). The search visits O(n^processes)
+/// configurations in the worst case, and saturation takes O(n × processes) per round. A violation on a single
+/// object is also a violation of the whole history, so a long search alternates with searches on the
+/// individual objects. Returns an error if the specification does not support an operation or the initial
+/// value.
 pub fn check(history: &History, spec: &Spec, budget: &Budget) -> Result<Verdict, Error> {
     let quick = Budget { states: budget.states.min(8 * history.len() as u64 + 1_000), ..*budget };
     let linearizable = linearizable::by_intervals(history, spec, &quick)?;
     if linearizable.ok == Some(true) {
         return Ok(Verdict { model: Model::Sequential, ..linearizable });
     }
-    let subject = Subject::new(history, spec, Keeps::Sessions)?;
+    let subject = Subject::new(history, spec, Constraint::Sessions)?;
     let parts = parts(&subject)?;
     let spent = linearizable.states;
     let object = |part| Ok(subject.object(parts.rows(part))?.boxed());
-    judge(history, Model::Sequential, &parts, &object, budget).map(|verdict| {
+    search_order(history, Model::Sequential, &parts, &object, budget).map(|verdict| {
         let states = verdict.states + spent;
         verdict.after(states)
     })
 }
 
-/// Whether a history is linearizable with a built-in specification, whatever the real-time order of its operations.
+/// Checks linearizability with respect to a built-in specification, for any real-time partial order.
 ///
-/// Judges that go through the events of one object need that to be an order of intervals. It costs as much as
-/// [`check`], but real time leaves few positions open.
+/// The checkers that process the events of one object in sequence require an interval order; this one does
+/// not. Its worst case is that of [`check`], but real-time order leaves few configurations to visit.
 pub fn in_real_time(history: &History, spec: &Spec, budget: &Budget) -> Result<Verdict, Error> {
-    // Objects would rule out by places what comes too early or too late.
-    let subject = Subject::new(history, spec, Keeps::Sessions)?;
+    // With `RealTime`, objects would prune by event positions, which are not reliable here.
+    let subject = Subject::new(history, spec, Constraint::Sessions)?;
     let parts = parts(&subject)?;
     let object = |part| Ok(subject.object(parts.rows(part))?.boxed());
-    judge(history, Model::Linearizable, &parts, &object, budget)
+    search_order(history, Model::Linearizable, &parts, &object, budget)
 }
 
-/// The same with a user's own specification.
+/// Like [`in_real_time`], but with a user-defined specification.
 pub fn machine_in_real_time(
     history: &History,
     machine: &mut dyn Machine,
     budget: &Budget,
 ) -> Result<Verdict, Error> {
-    judge_machine(history, Model::Linearizable, machine, budget)
+    search_machine(history, Model::Linearizable, machine, budget)
 }
 
-/// Whether a history is sequentially consistent with a user's own specification. See [`check`].
+/// Checks whether a history is sequentially consistent with respect to a user-defined specification. See
+/// [`check`].
 ///
-/// The machine is asked for one group at a time, though the groups are judged together.
+/// The machine has a separate state for each of its partitions, but all partitions are checked together.
 pub fn check_machine(
     history: &History,
     machine: &mut dyn Machine,
     budget: &Budget,
 ) -> Result<Verdict, Error> {
-    judge_machine(history, Model::Sequential, machine, budget)
+    search_machine(history, Model::Sequential, machine, budget)
 }
 
-fn judge_machine(
+fn search_machine(
     history: &History,
     model: Model,
     machine: &mut dyn Machine,
@@ -93,11 +96,11 @@ fn judge_machine(
     let parts = custom_parts(history, machine).map_err(broken)?;
     let shared = RefCell::new(machine);
     let object = |part| Ok(Custom::new(&shared, history, parts.group(part), parts.rows(part)));
-    judge(history, model, &parts, &object, budget)
+    search_order(history, model, &parts, &object, budget)
 }
 
-/// Judges by one of the two models that ask for one order of all operations.
-fn judge<O: Object>(
+/// Searches for one total order of all operations. `model` is sequential consistency or linearizability.
+fn search_order<O: Object>(
     history: &History,
     model: Model,
     parts: &Parts,
@@ -109,38 +112,39 @@ fn judge<O: Object>(
         Ok(task) => task,
         Err(verdict) => return Ok(*verdict),
     };
-    let mut turns = Turns::new(all.iter().map(|part| (*part, parts.rows(*part).len())));
+    let mut rounds = Rounds::new(all.iter().map(|part| (*part, parts.rows(*part).len())));
     let mut search = whole.search(history);
     let mut spent = 0;
     loop {
-        // A single object alone is the whole.
-        let others = parts.len() > 1 && !turns.waiting().is_empty();
-        let states = if others { budget.states.min(turns.allowance(history.len())) } else { budget.states };
+        // With a single object, a separate search on it would repeat the main search.
+        let others = parts.len() > 1 && !rounds.waiting().is_empty();
+        let states = if others { budget.states.min(rounds.allowance(history.len())) } else { budget.states };
         let found = search.run(&Budget { states, ..*budget });
-        let looked_at = search.looked_at;
+        let visited = search.visited;
         if !(others && matches!(found, Found::Exhausted)) || (budget.stop)() {
             let verdict = conclude(history, model, found, whole.algorithm)?;
-            return Ok(verdict.after(whole.steps + looked_at + spent));
+            return Ok(verdict.after(whole.steps + visited + spent));
         }
-        if let Some(verdict) = take_turn(history, model, parts, object, &mut turns, &mut spent, budget)? {
-            return Ok(verdict.after(whole.steps + looked_at + spent));
+        if let Some(verdict) = run_round(history, model, parts, object, &mut rounds, &mut spent, budget)? {
+            return Ok(verdict.after(whole.steps + visited + spent));
         }
     }
 }
 
-/// Has each object judged alone that still waits; a verdict if one of them fails.
-fn take_turn<O: Object>(
+/// Runs one round of searches on the individual objects that are still undecided. Returns a verdict if one of
+/// them has a violation.
+fn run_round<O: Object>(
     history: &History,
     model: Model,
     parts: &Parts,
     object: &dyn Fn(usize) -> Result<O, Error>,
-    turns: &mut Turns,
+    rounds: &mut Rounds,
     spent: &mut u64,
     budget: &Budget,
 ) -> Result<Option<Verdict>, Error> {
     let mut unfinished = vec![false; parts.len()];
-    for part in turns.waiting() {
-        let states = budget.states.min(turns.allowance(parts.rows(*part).len()));
+    for part in rounds.waiting() {
+        let states = budget.states.min(rounds.allowance(parts.rows(*part).len()));
         let allowed = Budget { states, ..*budget };
         let mut alone = match Task::new(history, model, parts, &[*part], object, &allowed)? {
             Ok(task) => task,
@@ -148,18 +152,18 @@ fn take_turn<O: Object>(
         };
         let mut search = alone.search(history);
         let found = search.run(&allowed);
-        *spent += search.looked_at;
+        *spent += search.visited;
         unfinished[*part] = matches!(found, Found::Exhausted) && states < budget.states;
         let verdict = conclude(history, model, found, alone.algorithm)?;
         if verdict.ok == Some(false) {
             return Ok(Some(verdict));
         }
     }
-    turns.next(|part| unfinished[part]);
+    rounds.next(|part| unfinished[part]);
     Ok(None)
 }
 
-/// Some objects that are judged together.
+/// The input of a search over a set of objects.
 struct Task<O> {
     sessions: Sessions,
     clocks: Vec<u32>,
@@ -169,7 +173,7 @@ struct Task<O> {
 }
 
 impl<O: Object> Task<O> {
-    /// What there is to search, or the verdict if that can be told without a search.
+    /// Prepares the search. The inner error is a verdict that was reached without searching.
     fn new(
         history: &History,
         model: Model,
@@ -201,8 +205,8 @@ impl<O: Object> Task<O> {
                 let flaw = explain::cycle(history, &sessions, &cycle);
                 return Ok(Err(Box::new(Verdict::fails(model, SATURATION, flaw).after(steps))));
             }
-            Saturated::Nowhere(op) => {
-                let flaw = explain::nowhere(history, sessions.ops[op as usize].row);
+            Saturated::Unwritten(op) => {
+                let flaw = explain::unwritten_read(history, sessions.ops[op as usize].row);
                 return Ok(Err(Box::new(Verdict::fails(model, SATURATION, flaw).after(steps))));
             }
         };
@@ -221,6 +225,6 @@ fn conclude(history: &History, model: Model, found: Found, algorithm: &str) -> R
             Verdict::fails(model, algorithm, explain::stuck(history, model, &longest, &blocked))
         }
         Found::Exhausted => Verdict::unknown(model, algorithm),
-        Found::Broken(row) => return Err(Error::Specification { row: row as usize }),
+        Found::SpecError(row) => return Err(Error::Specification { row: row as usize }),
     })
 }

@@ -1,36 +1,38 @@
-//! What must come before what, where every written value is another one.
+//! Derives the forced orderings of a register history whose written values are unique.
 //!
-//! A read comes after its write, and no other write of that register comes between them: one that must precede
-//! the read must precede its write, and one that must follow the write must follow the read. This is applied
-//! until nothing new follows (Gibbons and Korach 1997; Biswas and Enea 2019 call it saturation). A cycle refutes
-//! sequential consistency; without one, what was found guides the search.
+//! A read follows the write that it reads from, and no other write to that register lies between them. So a
+//! write that precedes the read must also precede its source, and a write that follows the source must also
+//! follow the read. These rules are applied until a fixed point is reached (Gibbons and Korach 1997; Biswas
+//! and Enea 2019 call this saturation). A cycle refutes sequential consistency. Otherwise the derived
+//! orderings prune the search.
 use super::sessions::{NONE, Op, Sessions};
 use crate::consistency::budget::Budget;
 
-/// Why an operation comes before another one.
+/// The reason for an edge from a first operation to a second one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
-    /// They are of one process.
+pub enum Reason {
+    /// Program order.
     Session,
-    /// The first was answered before the second was asked.
+    /// The first completed before the second was invoked.
     RealTime,
-    /// The second reads what the first wrote.
+    /// The second reads from the first.
     Reads,
-    /// Both write, and this read of what the second wrote comes after the first.
+    /// Both are writes, and the first precedes this read of the second.
     BeforeReadOf(u32),
-    /// The second writes after this write, whose value the first reads.
+    /// The first reads from this write, and the second is a later write.
     AfterWrite(u32),
 }
 
-/// What follows from a history.
+/// The result of saturation.
 pub enum Saturated {
-    /// Of each operation and process: how many of its operations must come before.
+    /// A vector clock for each operation: for each process, the number of its operations that must come
+    /// first.
     Clocks(Vec<u32>),
-    /// A cycle, as (from, to, why).
-    Cycle(Vec<(u32, u32, Why)>),
-    /// This operation reads what nobody wrote.
-    Nowhere(u32),
-    /// The same value is written twice, or there are other operations than reads and writes.
+    /// A cycle, as (from, to, reason).
+    Cycle(Vec<(u32, u32, Reason)>),
+    /// This read returned a value that was never written.
+    Unwritten(u32),
+    /// A value is written twice, or some operations are not plain reads and writes.
     NotApplicable,
     /// The budget ran out.
     Exhausted,
@@ -39,19 +41,21 @@ pub enum Saturated {
 struct Graph<'a> {
     sessions: &'a Sessions,
     owner: Vec<u32>,
-    /// Of each operation: what must come before, and why; not what its process did before.
-    before: Vec<Vec<(u32, Why)>>,
+    /// For each operation, its direct predecessors with the reason for each edge, excluding program order.
+    before: Vec<Vec<(u32, Reason)>>,
     clocks: Vec<u32>,
-    /// Of each read: its write; [`NONE`] if it reads the initial value.
+    /// For each read, its source, or [`NONE`] if it reads the initial value.
     source: Vec<u32>,
-    /// Of each object: its writes, process by process.
+    /// For each object, its writes grouped by process.
     writes: Vec<Vec<(u32, Vec<u32>)>>,
     states: u64,
 }
 
-/// Finds out what must come before what. `initial` are the states of the objects before everything, `known` the clocks
-/// that are given, if any are. Also says how many times the orders of a read with a process's writes were looked at:
-/// O(rounds x reads x processes).
+/// Derives the forced orderings. `initial` has the initial state of each object, and `known` the vector
+/// clocks of any given order, or is empty.
+///
+/// Also returns the number of steps, each of which compares a read with the writes of one process. There are
+/// O(rounds × reads × processes) steps.
 pub fn saturate(sessions: &Sessions, initial: &[u32], known: &[u32], budget: &Budget) -> (Saturated, u64) {
     if sessions.clock_bytes() > budget.memory_bytes {
         return (Saturated::Exhausted, 0);
@@ -74,24 +78,24 @@ pub fn saturate(sessions: &Sessions, initial: &[u32], known: &[u32], budget: &Bu
     for op in 0..sessions.ops.len() {
         let source = graph.source[op];
         if source != NONE {
-            graph.before[op].push((source, Why::Reads));
+            graph.before[op].push((source, Reason::Reads));
         }
     }
     let found = graph.run(budget);
     (found, graph.states)
 }
 
-/// The write that each read reads.
+/// Returns the source of each read, or as the error the reason why saturation cannot proceed.
 fn sources(sessions: &Sessions, initial: &[u32]) -> Result<Vec<u32>, Saturated> {
-    let mut maker = vec![NONE; sessions.values.len()];
-    let is_write = |op: &Op| !op.observes && op.makes != NONE && op.needs == NONE;
-    let is_read = |op: &Op| op.observes && op.makes == NONE && op.needs != NONE;
+    let mut writer = vec![NONE; sessions.values.len()];
+    let is_write = |op: &Op| !op.observes && op.produces != NONE && op.requires == NONE;
+    let is_read = |op: &Op| op.observes && op.produces == NONE && op.requires != NONE;
     for (index, op) in sessions.ops.iter().enumerate() {
         if is_write(op) {
-            if maker[op.makes as usize] != NONE {
+            if writer[op.produces as usize] != NONE {
                 return Err(Saturated::NotApplicable);
             }
-            maker[op.makes as usize] = index as u32;
+            writer[op.produces as usize] = index as u32;
         } else if !is_read(op) {
             return Err(Saturated::NotApplicable);
         }
@@ -100,23 +104,23 @@ fn sources(sessions: &Sessions, initial: &[u32]) -> Result<Vec<u32>, Saturated> 
     for (object, state) in initial.iter().enumerate() {
         if let Some(value) = sessions.values.get(&(object as u32, *state)) {
             first[*value as usize] = true;
-            if maker[*value as usize] != NONE {
+            if writer[*value as usize] != NONE {
                 return Err(Saturated::NotApplicable);
             }
         }
     }
     let mut source = vec![NONE; sessions.ops.len()];
     for (index, op) in sessions.ops.iter().enumerate().filter(|(_, op)| op.observes) {
-        source[index] = maker[op.needs as usize];
-        if source[index] == NONE && !first[op.needs as usize] {
-            return Err(Saturated::Nowhere(index as u32));
+        source[index] = writer[op.requires as usize];
+        if source[index] == NONE && !first[op.requires as usize] {
+            return Err(Saturated::Unwritten(index as u32));
         }
     }
     Ok(source)
 }
 
 impl Graph<'_> {
-    /// Adds what is known from the start, without what follows along the sessions.
+    /// Adds the edges of the given vector clocks, except those that program order implies.
     fn add_known(&mut self, known: &[u32]) {
         let width = self.sessions.len();
         for (op, clock) in known.chunks_exact(width.max(1)).enumerate() {
@@ -124,7 +128,7 @@ impl Graph<'_> {
             for (process, count) in clock.iter().enumerate() {
                 let before = if begins { 0 } else { known[(op - 1) * width + process] };
                 if *count > before {
-                    self.before[op].push((self.sessions.starts[process] + count - 1, Why::RealTime));
+                    self.before[op].push((self.sessions.starts[process] + count - 1, Reason::RealTime));
                 }
             }
         }
@@ -143,7 +147,7 @@ impl Graph<'_> {
         }
     }
 
-    /// How many operations of its process come before an operation.
+    /// Returns the index of `op` within its process.
     fn position(&self, op: u32) -> u32 {
         op - self.sessions.starts[self.owner[op as usize] as usize]
     }
@@ -158,13 +162,13 @@ impl Graph<'_> {
 
     fn run(&mut self, budget: &Budget) -> Saturated {
         loop {
-            if let Err(cycle) = self.tick() {
+            if let Err(cycle) = self.compute_clocks() {
                 return Saturated::Cycle(cycle);
             }
             let mut grew = false;
             for read in 0..self.source.len() as u32 {
                 if self.sessions.ops[read as usize].observes {
-                    grew |= self.separate(read);
+                    grew |= self.add_forced_edges(read);
                 }
             }
             if !grew {
@@ -176,8 +180,9 @@ impl Graph<'_> {
         }
     }
 
-    /// Keeps all other writes from coming between a read and its write.
-    fn separate(&mut self, read: u32) -> bool {
+    /// Adds the edges that keep other writes from lying between a read and its source. Returns `true` if it
+    /// added any.
+    fn add_forced_edges(&mut self, read: u32) -> bool {
         let source = self.source[read as usize];
         let lists = std::mem::take(&mut self.writes[self.sessions.ops[read as usize].object as usize]);
         let mut grew = false;
@@ -191,7 +196,7 @@ impl Graph<'_> {
                 && write != source
                 && !self.precedes(write, source)
             {
-                self.before[source as usize].push((write, Why::BeforeReadOf(read)));
+                self.before[source as usize].push((write, Reason::BeforeReadOf(read)));
                 grew = true;
             }
             let later = match source {
@@ -201,7 +206,7 @@ impl Graph<'_> {
             if let Some(write) = list.get(later)
                 && !self.precedes(read, *write)
             {
-                self.before[*write as usize].push((read, Why::AfterWrite(source)));
+                self.before[*write as usize].push((read, Reason::AfterWrite(source)));
                 grew = true;
             }
         }
@@ -209,17 +214,17 @@ impl Graph<'_> {
         grew
     }
 
-    /// Computes the clocks anew; fails with a cycle if there is one.
-    fn tick(&mut self) -> Result<(), Vec<(u32, u32, Why)>> {
+    /// Recomputes the vector clocks in topological order. Returns a cycle as the error.
+    fn compute_clocks(&mut self) -> Result<(), Vec<(u32, u32, Reason)>> {
         let (count, width) = (self.sessions.ops.len(), self.sessions.len());
-        let mut waits: Vec<u32> = (0..count as u32).map(|op| u32::from(self.position(op) > 0)).collect();
+        let mut in_degree: Vec<u32> = (0..count as u32).map(|op| u32::from(self.position(op) > 0)).collect();
         let mut after = vec![vec![]; count];
         for (op, before) in self.before.iter().enumerate() {
-            waits[op] += before.len() as u32;
+            in_degree[op] += before.len() as u32;
             before.iter().for_each(|(other, _)| after[*other as usize].push(op as u32));
         }
         let mut clocks = vec![0; count * width];
-        let mut ready: Vec<u32> = (0..count as u32).filter(|op| waits[*op as usize] == 0).collect();
+        let mut ready: Vec<u32> = (0..count as u32).filter(|op| in_degree[*op as usize] == 0).collect();
         let mut done = 0;
         while let Some(op) = ready.pop() {
             done += 1;
@@ -227,36 +232,36 @@ impl Graph<'_> {
             let owner = self.owner[at] as usize;
             let session = (self.position(op) > 0).then(|| op - 1);
             for before in self.before[at].iter().map(|it| it.0).chain(session) {
-                let (place, other) = (self.position(before), self.owner[before as usize] as usize);
+                let (index_before, other) = (self.position(before), self.owner[before as usize] as usize);
                 for process in 0..width {
                     let least = clocks[before as usize * width + process];
                     let clock = &mut clocks[at * width + process];
-                    *clock = (*clock).max(if process == other { place + 1 } else { least });
+                    *clock = (*clock).max(if process == other { index_before + 1 } else { least });
                 }
             }
             clocks[at * width + owner] = self.position(op);
             let next = (op + 1 < self.sessions.starts[owner + 1]).then_some(op + 1);
             for later in after[at].iter().copied().chain(next) {
-                waits[later as usize] -= 1;
-                if waits[later as usize] == 0 {
+                in_degree[later as usize] -= 1;
+                if in_degree[later as usize] == 0 {
                     ready.push(later);
                 }
             }
         }
         self.clocks = clocks;
-        if done == count { Ok(()) } else { Err(self.cycle(&waits)) }
+        if done == count { Ok(()) } else { Err(self.cycle(&in_degree)) }
     }
 
-    /// A cycle among the operations that still wait for something.
-    fn cycle(&self, waits: &[u32]) -> Vec<(u32, u32, Why)> {
-        let Some(first) = waits.iter().position(|it| *it > 0) else { return vec![] };
-        let mut path: Vec<(u32, u32, Why)> = vec![];
-        let mut met = vec![NONE; waits.len()];
+    /// Finds a cycle among the operations that still have unprocessed predecessors.
+    fn cycle(&self, in_degree: &[u32]) -> Vec<(u32, u32, Reason)> {
+        let Some(first) = in_degree.iter().position(|it| *it > 0) else { return vec![] };
+        let mut path: Vec<(u32, u32, Reason)> = vec![];
+        let mut met = vec![NONE; in_degree.len()];
         let mut op = first as u32;
         while met[op as usize] == NONE {
             met[op as usize] = path.len() as u32;
-            let session = (self.position(op) > 0).then(|| (op - 1, Why::Session));
-            let waiting = |it: &(u32, Why)| waits[it.0 as usize] > 0;
+            let session = (self.position(op) > 0).then(|| (op - 1, Reason::Session));
+            let waiting = |it: &(u32, Reason)| in_degree[it.0 as usize] > 0;
             let Some((before, why)) = self.before[op as usize].iter().copied().chain(session).find(waiting)
             else {
                 return vec![];

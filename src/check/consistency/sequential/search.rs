@@ -1,26 +1,28 @@
-//! A search for one order of all operations that keeps the order of each process.
+//! Depth-first search for a legal total order that respects the program order of each process.
 //!
-//! A configuration is how far each process has come and what the objects hold; none is looked at twice. What
-//! changes nothing goes first; a value that somebody still has to read, and nobody will put in again, is not
-//! overwritten; nothing goes before what was found to precede it.
+//! A configuration consists of the next operation of each process and the state of each object. Visited
+//! configurations are cached. Three rules prune the search: read-only operations are applied as soon as they
+//! are legal; a value is not overwritten while a remaining read needs it and no remaining operation can write
+//! it again; and the orderings derived by saturation are respected.
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
 use super::sessions::{NONE, Op, Sessions};
 use crate::consistency::budget::Budget;
 use crate::consistency::history::History;
-use crate::consistency::spec::{Arrays, Broken, Object};
+use crate::consistency::spec::{Arrays, Object, SpecError};
 
-/// What a search found.
+/// The result of a search.
 pub enum Found {
-    /// The rows in order.
+    /// A legal order, as rows.
     Order(Vec<u32>),
-    /// There is no order; the longest that was found (by row), and what could not follow it.
+    /// No order exists. Holds the rows of the longest legal prefix found, and those of the operations that
+    /// could not extend it.
     Stuck(Vec<u32>, Vec<u32>),
     /// The budget ran out.
     Exhausted,
-    /// The user's specification failed at a row.
-    Broken(u32),
+    /// The user-defined specification failed at this row.
+    SpecError(u32),
 }
 
 struct Frame {
@@ -29,63 +31,66 @@ struct Frame {
     next: usize,
 }
 
-/// A step that was taken, and how to take it back.
-struct Taken {
+/// An applied operation, with the information needed to undo it.
+struct Applied {
     process: u32,
     op: u32,
     state: u32,
-    places: u32,
+    interned_cursors: u32,
     states: u32,
 }
 
-/// A search.
+/// The state of a resumable search.
 pub struct Search<'a, O> {
     sessions: &'a Sessions,
-    /// Of each operation and process: how many of its operations must come before, if that is known.
+    /// For each operation and process, the number of that process's operations that must come first. Empty if
+    /// unknown.
     clocks: &'a [u32],
     objects: &'a mut [O],
     deadlines: Vec<u32>,
-    /// How far each process has come, what each object holds; the same as numbers.
-    place: Vec<u32>,
+    /// The next operation of each process. `state` has the state of each object, and the two fields after it
+    /// have the interned IDs of both arrays.
+    cursor: Vec<u32>,
     state: Vec<u32>,
-    places: (Arrays, u32),
+    interned_cursors: (Arrays, u32),
     states: (Arrays, u32),
-    /// Of each value: how many operations that need it, and that make it, are still to come.
+    /// For each value, the number of remaining operations that require it, and in `made` the number that
+    /// produce it.
     needed: Vec<u32>,
     made: Vec<u32>,
     required: usize,
-    trail: Vec<Taken>,
+    trail: Vec<Applied>,
     frames: Vec<Frame>,
     candidates: Vec<(u32, u32)>,
     seen: IndexSet<(u32, u32), FxBuildHasher>,
     longest: Vec<u32>,
     blocked: Vec<u32>,
     has_begun: bool,
-    /// How many configurations were looked at.
-    pub looked_at: u64,
+    /// Number of configurations visited.
+    pub visited: u64,
 }
 
-type Result<T> = std::result::Result<T, (Broken, u32)>;
+type Result<T> = std::result::Result<T, (SpecError, u32)>;
 
 impl<'a, O: Object> Search<'a, O> {
-    /// A search that has not begun.
+    /// Creates a search at the initial configuration.
     pub fn new(history: &History, sessions: &'a Sessions, clocks: &'a [u32], objects: &'a mut [O]) -> Self {
         let mut needed = vec![0; sessions.values.len()];
         let mut made = vec![0; sessions.values.len()];
         for op in &sessions.ops {
-            if op.needs != NONE && !op.optional {
-                needed[op.needs as usize] += 1;
+            if op.requires != NONE && !op.optional {
+                needed[op.requires as usize] += 1;
             }
-            if op.makes != NONE {
-                made[op.makes as usize] += 1;
+            if op.produces != NONE {
+                made[op.produces as usize] += 1;
             }
         }
         Self {
             clocks,
             deadlines: sessions.ops.iter().map(|op| history.completed[op.row as usize]).collect(),
-            place: sessions.starts[..sessions.len()].to_vec(),
+            cursor: sessions.starts[..sessions.len()].to_vec(),
             state: vec![0; objects.len()],
-            places: (Arrays::new(sessions.len()), 0),
+            interned_cursors: (Arrays::new(sessions.len()), 0),
             states: (Arrays::new(objects.len()), 0),
             needed,
             made,
@@ -97,15 +102,16 @@ impl<'a, O: Object> Search<'a, O> {
             longest: vec![],
             blocked: vec![],
             has_begun: false,
-            looked_at: 0,
+            visited: 0,
             sessions,
             objects,
         }
     }
 
-    /// Searches until there is an answer or the budget is spent; then it can go on with a larger one.
+    /// Runs until there is a result or the budget runs out. In the latter case, another call with a larger
+    /// budget resumes the search.
     pub fn run(&mut self, budget: &Budget) -> Found {
-        self.find(budget).unwrap_or_else(|(Broken, row)| Found::Broken(row))
+        self.find(budget).unwrap_or_else(|(SpecError, row)| Found::SpecError(row))
     }
 
     fn find(&mut self, budget: &Budget) -> Result<Found> {
@@ -116,15 +122,15 @@ impl<'a, O: Object> Search<'a, O> {
             self.states.1 = self.states.0.set(self.states.1, index, self.state[index]);
         }
         loop {
-            self.observe()?;
+            self.apply_reads()?;
             if self.required == 0 {
                 return Ok(Found::Order(self.rows()));
             }
-            self.looked_at += 1;
-            if self.is_spent(budget) {
+            self.visited += 1;
+            if self.is_exhausted(budget) {
                 return Ok(Found::Exhausted);
             }
-            if self.seen.insert((self.places.1, self.states.1)) {
+            if self.seen.insert((self.interned_cursors.1, self.states.1)) {
                 self.branch()?;
             }
             let Some((process, state)) = self.next_candidate() else {
@@ -133,57 +139,59 @@ impl<'a, O: Object> Search<'a, O> {
                     std::mem::take(&mut self.blocked),
                 ));
             };
-            self.take(process, state);
+            self.apply(process, state);
         }
     }
 
-    fn is_spent(&self, budget: &Budget) -> bool {
-        if self.looked_at > budget.states {
+    fn is_exhausted(&self, budget: &Budget) -> bool {
+        if self.visited > budget.states {
             return true;
         }
-        if !self.looked_at.is_multiple_of(4096) {
+        if !self.visited.is_multiple_of(4096) {
             return false;
         }
         let held: usize = self.objects.iter().map(Object::bytes).sum();
-        let bytes = 64 * self.seen.capacity() + self.places.0.bytes() + self.states.0.bytes() + held;
+        let bytes =
+            64 * self.seen.capacity() + self.interned_cursors.0.bytes() + self.states.0.bytes() + held;
         bytes as u64 > budget.memory_bytes || (budget.stop)()
     }
 
     fn rows(&self) -> Vec<u32> {
-        self.trail.iter().map(|taken| self.sessions.ops[taken.op as usize].row).collect()
+        self.trail.iter().map(|applied| self.sessions.ops[applied.op as usize].row).collect()
     }
 
-    /// The next operation of a process, if it has one that nothing else must precede.
+    /// Returns the next operation of a process, if there is one and all its forced predecessors have been
+    /// applied.
     fn head(&self, process: usize) -> Option<(u32, &'a Op)> {
-        let place = self.place[process];
+        let cursor = self.cursor[process];
         let sessions = self.sessions;
-        if place == sessions.starts[process + 1] {
+        if cursor == sessions.starts[process + 1] {
             return None;
         }
         let width = sessions.len();
         if !self.clocks.is_empty() {
-            let clock = &self.clocks[place as usize * width..][..width];
-            let late = |(other, count): (usize, &u32)| self.place[other] - sessions.starts[other] < *count;
+            let clock = &self.clocks[cursor as usize * width..][..width];
+            let late = |(other, count): (usize, &u32)| self.cursor[other] - sessions.starts[other] < *count;
             if clock.iter().enumerate().any(|it| it.0 != process && late(it)) {
                 return None;
             }
         }
-        Some((place, &sessions.ops[place as usize]))
+        Some((cursor, &sessions.ops[cursor as usize]))
     }
 
-    fn ask(&mut self, op: &Op) -> Result<Option<u32>> {
+    fn step_object(&mut self, op: &Op) -> Result<Option<u32>> {
         let object = op.object as usize;
         self.objects[object].step(self.state[object], op.inner).map_err(|it| (it, op.row))
     }
 
-    /// Takes everything that changes nothing and is possible.
-    fn observe(&mut self) -> Result<()> {
+    /// Applies all read-only operations that are legal in the current state.
+    fn apply_reads(&mut self) -> Result<()> {
         loop {
             let before = self.trail.len();
             for process in 0..self.sessions.len() {
                 while let Some((_, op)) = self.head(process).filter(|(_, op)| op.observes) {
-                    let Some(state) = self.ask(op)? else { break };
-                    self.take(process as u32, state);
+                    let Some(state) = self.step_object(op)? else { break };
+                    self.apply(process as u32, state);
                 }
             }
             if self.trail.len() == before {
@@ -198,9 +206,9 @@ impl<'a, O: Object> Search<'a, O> {
         let mut blocked = vec![];
         let mut found = vec![];
         for process in 0..self.sessions.len() {
-            let Some((place, op)) = self.head(process) else { continue };
-            match self.ask(op)?.filter(|next| self.may_leave(op, *next)) {
-                Some(next) => found.push((self.deadlines[place as usize], process as u32, next)),
+            let Some((cursor, op)) = self.head(process) else { continue };
+            match self.step_object(op)?.filter(|next| self.may_overwrite(op, *next)) {
+                Some(next) => found.push((self.deadlines[cursor as usize], process as u32, next)),
                 None => blocked.push(op.row),
             }
         }
@@ -214,14 +222,15 @@ impl<'a, O: Object> Search<'a, O> {
         Ok(())
     }
 
-    /// Whether nobody has to find the state that `op` would end.
-    fn may_leave(&self, op: &Op, next: u32) -> bool {
+    /// Returns `false` if `op` would overwrite a value that a remaining operation requires and none can
+    /// restore.
+    fn may_overwrite(&self, op: &Op, next: u32) -> bool {
         let object = op.object as usize;
         if next == self.state[object] || !self.sessions.plain[object] {
             return true;
         }
         let Some(value) = self.sessions.values.get(&(op.object, self.state[object])) else { return true };
-        let own = u32::from(op.needs == *value && !op.optional);
+        let own = u32::from(op.requires == *value && !op.optional);
         self.needed[*value as usize] == own || self.made[*value as usize] > 0
     }
 
@@ -234,7 +243,7 @@ impl<'a, O: Object> Search<'a, O> {
             frame.next -= 1;
             let (trail, next) = (frame.trail, frame.next);
             while self.trail.len() > trail {
-                self.take_back();
+                self.undo();
             }
             self.candidates.truncate(next + 1);
             return self.candidates.pop();
@@ -242,44 +251,45 @@ impl<'a, O: Object> Search<'a, O> {
         None
     }
 
-    fn take(&mut self, process: u32, state: u32) {
+    fn apply(&mut self, process: u32, state: u32) {
         let at = process as usize;
-        let place = self.place[at];
-        let op = &self.sessions.ops[place as usize];
+        let cursor = self.cursor[at];
+        let op = &self.sessions.ops[cursor as usize];
         let object = op.object as usize;
-        self.trail.push(Taken {
+        self.trail.push(Applied {
             process,
-            op: place,
+            op: cursor,
             state: self.state[object],
-            places: self.places.1,
+            interned_cursors: self.interned_cursors.1,
             states: self.states.1,
         });
-        self.place[at] += 1;
-        self.places.1 = self.places.0.set(self.places.1, at, place + 1 - self.sessions.starts[at]);
+        self.cursor[at] += 1;
+        self.interned_cursors.1 =
+            self.interned_cursors.0.set(self.interned_cursors.1, at, cursor + 1 - self.sessions.starts[at]);
         if state != self.state[object] {
             self.state[object] = state;
             self.states.1 = self.states.0.set(self.states.1, object, state);
         }
-        if op.needs != NONE && !op.optional {
-            self.needed[op.needs as usize] -= 1;
+        if op.requires != NONE && !op.optional {
+            self.needed[op.requires as usize] -= 1;
         }
-        if op.makes != NONE {
-            self.made[op.makes as usize] -= 1;
+        if op.produces != NONE {
+            self.made[op.produces as usize] -= 1;
         }
         self.required -= usize::from(!op.optional);
     }
 
-    fn take_back(&mut self) {
-        let Some(taken) = self.trail.pop() else { return };
-        let op = &self.sessions.ops[taken.op as usize];
-        self.place[taken.process as usize] = taken.op;
-        self.state[op.object as usize] = taken.state;
-        (self.places.1, self.states.1) = (taken.places, taken.states);
-        if op.needs != NONE && !op.optional {
-            self.needed[op.needs as usize] += 1;
+    fn undo(&mut self) {
+        let Some(applied) = self.trail.pop() else { return };
+        let op = &self.sessions.ops[applied.op as usize];
+        self.cursor[applied.process as usize] = applied.op;
+        self.state[op.object as usize] = applied.state;
+        (self.interned_cursors.1, self.states.1) = (applied.interned_cursors, applied.states);
+        if op.requires != NONE && !op.optional {
+            self.needed[op.requires as usize] += 1;
         }
-        if op.makes != NONE {
-            self.made[op.makes as usize] += 1;
+        if op.produces != NONE {
+            self.made[op.produces as usize] += 1;
         }
         self.required += usize::from(!op.optional);
     }

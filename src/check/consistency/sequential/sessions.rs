@@ -1,4 +1,4 @@
-//! The operations of each process, in its order, as a search for one order of all needs them.
+//! The operations of each process in program order, prepared for the search for a total order.
 use distlab_sim::Outcome;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
@@ -6,38 +6,38 @@ use rustc_hash::FxBuildHasher;
 use crate::consistency::history::History;
 use crate::consistency::spec::Object;
 
-/// No value, no operation.
+/// Marks the absence of a value or an operation.
 pub const NONE: u32 = u32::MAX;
 
-/// An operation.
+/// An operation, with the properties that the search needs.
 #[derive(Clone, Copy, Debug)]
 pub struct Op {
     pub row: u32,
-    /// Which object it is about, and its number there.
+    /// The index of its object. `inner` is its index among the operations on that object.
     pub object: u32,
     pub inner: u32,
     pub observes: bool,
-    /// Whether it need not happen.
+    /// Whether it is indeterminate, and so may be omitted from the order.
     pub optional: bool,
-    /// The number of the value without which it is impossible.
-    pub needs: u32,
-    /// The number of the value that it puts into its object.
-    pub makes: u32,
+    /// The ID of the value that its object must hold for it to be legal, or [`NONE`].
+    pub requires: u32,
+    /// The ID of the value that it stores in its object, or [`NONE`].
+    pub produces: u32,
 }
 
-/// All operations, process by process.
+/// All operations, grouped by process.
 pub struct Sessions {
     pub ops: Vec<Op>,
-    /// Where the operations of each process begin; one more at the end.
+    /// The first operation of each process, followed by the total number of operations.
     pub starts: Vec<u32>,
-    /// Of each object: whether its state is always the value that was put in last.
+    /// For each object, whether its state is always the last value written.
     pub plain: Vec<bool>,
-    /// (object, state) as a number.
+    /// Maps each (object, state) to a value ID.
     pub values: IndexMap<(u32, u32), u32, FxBuildHasher>,
 }
 
 impl Sessions {
-    /// The sessions of the rows that are about these objects. O(n log n).
+    /// Groups the operations by process. `rows[i]` are the rows of `objects[i]`. Takes O(n log n).
     pub fn new<O: Object>(history: &History, rows: &[&[u32]], objects: &[O]) -> Self {
         let mut found: Vec<(u64, Op)> = vec![];
         let mut values = IndexMap::with_hasher(FxBuildHasher);
@@ -47,16 +47,16 @@ impl Sessions {
                 let inner = inner as u32;
                 let observes = object.observes(inner);
                 let optional = history.status[*row as usize] == Outcome::Info;
-                if optional && (observes || !object.matters(inner)) {
+                if optional && (observes || !object.is_relevant(inner)) {
                     continue;
                 }
                 let mut number = |state: Option<u32>| {
                     let next = values.len() as u32;
                     state.map_or(NONE, |state| *values.entry((part as u32, state)).or_insert(next))
                 };
-                let (needs, makes) = (number(object.needs(inner)), number(object.makes(inner)));
-                plain[part] &= makes != NONE || observes;
-                let op = Op { row: *row, object: part as u32, inner, observes, optional, needs, makes };
+                let (requires, produces) = (number(object.requires(inner)), number(object.produces(inner)));
+                plain[part] &= produces != NONE || observes;
+                let op = Op { row: *row, object: part as u32, inner, observes, optional, requires, produces };
                 let (process, invoked) = (history.process[*row as usize], history.invoked[*row as usize]);
                 found.push((u64::from(process) << 32 | u64::from(invoked), op));
             }
@@ -69,8 +69,8 @@ impl Sessions {
         Self { ops: found.into_iter().map(|it| it.1).collect(), starts, plain, values }
     }
 
-    /// Of each operation and process: how many of its operations were answered before this one was asked.
-    /// O(n x processes).
+    /// Returns the vector clocks of real-time order: for each operation and process, the number of that
+    /// process's operations that completed before the operation was invoked. Takes O(n × processes).
     pub fn real_time(&self, history: &History) -> Vec<u32> {
         let precedes = |one: u32, other: u32| {
             let row = |op: u32| self.ops[op as usize].row as usize;
@@ -91,17 +91,17 @@ impl Sessions {
         clocks
     }
 
-    /// How much memory the clocks of all operations take.
+    /// Returns the size of the vector clocks of all operations, in bytes.
     pub fn clock_bytes(&self) -> u64 {
         (self.ops.len() * self.len() * size_of::<u32>()) as u64
     }
 
-    /// How many processes have operations.
+    /// Returns the number of processes that have operations.
     pub fn len(&self) -> usize {
         self.starts.len() - 1
     }
 
-    /// The process of each operation.
+    /// Returns the process of each operation.
     pub fn owners(&self) -> Vec<u32> {
         let mut owners = vec![0; self.ops.len()];
         for process in 0..self.len() {

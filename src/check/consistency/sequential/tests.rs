@@ -1,22 +1,23 @@
-//! The fast judge against one that tries all orders.
+//! Differential tests of the sequential consistency checker against a brute-force search over all orders.
 use super::super::arbitrary::{Chance, Shape, registers};
 use super::super::spec::naive;
 use super::*;
 use crate::consistency::history::Kind;
 
-/// Holds a history against `spec` and against the definition; says whether it is sequentially consistent.
+/// Asserts that the checker agrees with the brute-force search. Returns `true` if the history is sequentially
+/// consistent.
 fn agree(history: &History, spec: &Spec, seed: u64) -> bool {
     let before = |one: usize, other: usize| {
         history.process[one] == history.process[other] && history.invoked[one] < history.invoked[other]
     };
     let words = || (0..history.len()).map(|row| history.describe(row)).collect::<Vec<_>>().join("\n");
     let want = naive::exists_order(history, spec, &before);
-    let verdict = check(history, spec, &Budget::default()).expect("the operations are possible");
-    let subject = Subject::new(history, spec, Keeps::Sessions).expect("they can begin so");
-    let parts = parts(&subject).expect("the operations are possible");
+    let verdict = check(history, spec, &Budget::default()).expect("the history is valid");
+    let subject = Subject::new(history, spec, Constraint::Sessions).expect("the initial value is valid");
+    let parts = parts(&subject).expect("the history is valid");
     let object = |part| Ok(subject.object(parts.rows(part))?.boxed());
-    let slow =
-        judge(history, Model::Sequential, &parts, &object, &Budget::default()).expect("they are possible");
+    let slow = search_order(history, Model::Sequential, &parts, &object, &Budget::default())
+        .expect("the history is valid");
     for verdict in [verdict, slow] {
         assert_eq!(verdict.ok, Some(want), "seed {seed}, {spec:?}\n{}\n{verdict:?}\n{history:?}", words());
         match (&verdict.witness, &verdict.flaw) {
@@ -37,7 +38,7 @@ fn shape(chance: &mut Chance) -> Shape {
         operations: 3 + chance.below(4) as usize,
         keys: 1 + chance.below(2),
         values: chance.below(4),
-        lies: [0, 20, 50][chance.below(3) as usize],
+        bad_reads: [0, 20, 50][chance.below(3) as usize],
         unknown: [0, 30][chance.below(2) as usize],
     }
 }

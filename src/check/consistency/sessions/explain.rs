@@ -1,32 +1,34 @@
-//! Which guarantee was broken, in words.
+//! Explains violations of session guarantees.
 use super::super::reads_from::{INITIAL, Run};
 use super::super::{Flaw, Model};
 
-/// A write that a process had to know, and the operations it is known through.
-struct Known {
+/// A write that had to be visible, with the operations that made it so and a description of them.
+struct VisibleWrite {
     write: u32,
     through: Vec<u32>,
-    words: String,
+    explanation: String,
 }
 
-/// The flaw of a read.
+/// Builds the violation for a read that breaks the guarantee `model`.
 pub(super) fn explain(run: &Run<'_>, model: Model, read: u32) -> Flaw {
     let source = run.source[read as usize];
-    let older = |known: &Known| {
+    let older = |known: &VisibleWrite| {
         let same = source != INITIAL && run.slot[source as usize] == run.slot[known.write as usize];
         source == INITIAL || same && source < known.write
     };
     let earlier = run.starts[run.session[read as usize] as usize]..read;
     let found = match model {
-        Model::ReadYourWrites => own(run, read, earlier.rev()).find(older).or_else(|| replaced(run, read)),
-        Model::MonotonicReads => seen(run, read, earlier.rev()).find(older),
-        Model::MonotonicWrites => before(run, read, (earlier.start..=read).rev()).find(older),
-        _ => followed(run, read, (earlier.start..=read).rev()).find(older),
+        Model::ReadYourWrites => {
+            own_writes(run, read, earlier.rev()).find(older).or_else(|| replaced(run, read))
+        }
+        Model::MonotonicReads => writes_read(run, read, earlier.rev()).find(older),
+        Model::MonotonicWrites => preceding_writes(run, read, (earlier.start..=read).rev()).find(older),
+        _ => writes_read_by_writers(run, read, (earlier.start..=read).rev()).find(older),
     };
     let Some(known) = found else { return Flaw::default() };
     let returns = match source {
         INITIAL => "returns the initial value".to_owned(),
-        write => format!("returns the older {}", run.say(write)),
+        write => format!("returns the older {}", run.describe(write)),
     };
     let mut ops = vec![read, known.write];
     ops.extend((source != INITIAL).then_some(source));
@@ -39,7 +41,7 @@ pub(super) fn explain(run: &Run<'_>, model: Model, read: u32) -> Flaw {
     }
     Flaw {
         anomaly: format!("no {model}"),
-        reason: format!("{} {returns}, but {}.", run.say(read), known.words),
+        reason: format!("{} {returns}, but {}.", run.describe(read), known.explanation),
         culprits,
         ..Flaw::default()
     }
@@ -49,20 +51,21 @@ fn same_key(run: &Run<'_>, a: u32, b: u32) -> bool {
     run.key[a as usize] == run.key[b as usize]
 }
 
-fn own<'r>(
+fn own_writes<'r>(
     run: &'r Run<'_>,
     read: u32,
     ops: impl Iterator<Item = u32> + 'r,
-) -> impl Iterator<Item = Known> + 'r {
-    ops.filter(move |op| run.is_write(*op) && same_key(run, *op, read)).map(|write| Known {
+) -> impl Iterator<Item = VisibleWrite> + 'r {
+    ops.filter(move |op| run.is_write(*op) && same_key(run, *op, read)).map(|write| VisibleWrite {
         write,
         through: vec![],
-        words: format!("the process itself did {} before", run.say_short(write)),
+        explanation: format!("the same process had already executed {}", run.describe_short(write)),
     })
 }
 
-/// The process had read the source, or a later write of its session, before its own write.
-fn replaced(run: &Run<'_>, read: u32) -> Option<Known> {
+/// Explains a violation of read your writes in which the process, before its own write, had read the source
+/// of `read` or a later write of that session.
+fn replaced(run: &Run<'_>, read: u32) -> Option<VisibleWrite> {
     let source = run.source_of(read)?;
     if run.session[source as usize] == run.session[read as usize] {
         return None;
@@ -71,58 +74,65 @@ fn replaced(run: &Run<'_>, read: u32) -> Option<Known> {
     let write = (start..read).rev().find(|op| run.is_write(*op) && same_key(run, *op, read))?;
     let later = |seen: u32| run.session[seen as usize] == run.session[source as usize] && seen >= source;
     let knew = (start..write).find(|op| run.source_of(*op).is_some_and(later))?;
-    Some(Known {
+    Some(VisibleWrite {
         write,
         through: [Some(knew), run.source_of(knew)].into_iter().flatten().collect(),
-        words: format!(
-            "the process itself did {} before, and knew of the older one then: {}",
-            run.say_short(write),
-            run.say_short(knew)
+        explanation: format!(
+            "the same process had already executed {}, after the older write became visible to it through {}",
+            run.describe_short(write),
+            run.describe_short(knew)
         ),
     })
 }
 
-fn seen<'r>(
+fn writes_read<'r>(
     run: &'r Run<'_>,
     read: u32,
     ops: impl Iterator<Item = u32> + 'r,
-) -> impl Iterator<Item = Known> + 'r {
+) -> impl Iterator<Item = VisibleWrite> + 'r {
     ops.filter(move |op| same_key(run, *op, read)).filter_map(|op| {
         let write = run.source_of(op)?;
-        let words = format!("the process had read {} before", run.say(write));
-        Some(Known { write, through: vec![op], words })
+        let explanation = format!("the process had read {} before", run.describe(write));
+        Some(VisibleWrite { write, through: vec![op], explanation })
     })
 }
 
-fn before<'r>(
+fn preceding_writes<'r>(
     run: &'r Run<'_>,
     read: u32,
     ops: impl Iterator<Item = u32> + 'r,
-) -> impl Iterator<Item = Known> + 'r {
+) -> impl Iterator<Item = VisibleWrite> + 'r {
     ops.filter_map(|op| Some((op, run.source_of(op)?))).flat_map(move |(op, later)| {
         let start = run.starts[run.session[later as usize] as usize];
         let writes = (start..later).rev().filter(move |it| run.is_write(*it) && same_key(run, *it, read));
-        writes.map(move |write| Known {
+        writes.map(move |write| VisibleWrite {
             write,
             through: vec![op, later],
-            words: format!("it had read {}, before which came {}", run.say(later), run.say_short(write)),
+            explanation: format!(
+                "the process had read {}, which follows {} in its session",
+                run.describe(later),
+                run.describe_short(write)
+            ),
         })
     })
 }
 
-fn followed<'r>(
+fn writes_read_by_writers<'r>(
     run: &'r Run<'_>,
     read: u32,
     ops: impl Iterator<Item = u32> + 'r,
-) -> impl Iterator<Item = Known> + 'r {
+) -> impl Iterator<Item = VisibleWrite> + 'r {
     ops.filter_map(|op| Some((op, run.source_of(op)?))).flat_map(move |(op, later)| {
         let start = run.starts[run.session[later as usize] as usize];
         let reads = (start..later).rev().filter(move |it| same_key(run, *it, read));
         reads.filter_map(move |other| {
             let write = run.source_of(other)?;
-            let words =
-                format!("it had read {}, whose writer had read {} before", run.say(later), run.say(write));
-            Some(Known { write, through: vec![op, later, other], words })
+            let explanation = format!(
+                "the process had read {}, whose writer had read {} before",
+                run.describe(later),
+                run.describe(write)
+            );
+            Some(VisibleWrite { write, through: vec![op, later, other], explanation })
         })
     })
 }

@@ -1,33 +1,38 @@
-//! The four session guarantees: what a process has to know, and may therefore not read around.
+//! Checks the four session guarantees: read your writes, monotonic reads, monotonic writes and writes follow
+//! reads.
 //!
-//! Source: Terry et al., *Session guarantees for weakly consistent replicated data* (1994), stated for histories
-//! alone: a process p *knows* some writes, and the flaw is a read by p that returns the initial value of a key
-//! of which p knows a write, or a write that is *older* than one that p knows. A write is older than a later one
-//! to its key by the same session. What p knows, at a read r:
-//! - read-your-writes: its own earlier writes. Here a write w of another session is also older than p's own
-//!   write w1 if p had, before it issued w1, read w or a later write (of any key) by that session.
-//! - monotonic-reads: the writes that its earlier reads returned.
-//! - monotonic-writes: the writes that come, in their session, before one that p has read, at r or earlier.
-//! - writes-follow-reads: the writes that the writer of one that p has read, at r or earlier, had itself read
-//!   before it wrote that one.
+//! Source: Terry et al., *Session guarantees for weakly consistent replicated data* (1994), restated for
+//! black-box histories. Each guarantee requires certain writes to be *visible* to a read r of a process p. It
+//! is violated if r returns the initial value of a key with a visible write, or a write that is *older* than
+//! a visible one. A write is older than any later write to the same key in the same session. The visible
+//! writes are:
+//! - Read your writes: the earlier writes of p. For this guarantee, a write w of another session is also
+//!   older than p's own write w1 if, before w1, p had read w or a later write (to any key) of that session.
+//! - Monotonic reads: the writes that earlier reads of p returned.
+//! - Monotonic writes: the writes that precede, in their own session, a write that p has read, at r or
+//!   earlier.
+//! - Writes follow reads: for each write that p has read, at r or earlier, the writes that its session had
+//!   read before it.
 //!
-//! Two concurrent writes by different sessions have no older one, so that a process may read them to and fro:
-//! plain causal consistency allows that, and implies all four guarantees; PRAM implies the first three.
-//! Cost: O(n) for the first three (plus O(log n) for a read in read-your-writes and O(writers of the key) for a
-//! read of an initial value), O(n · processes) small steps for the last.
-use super::reads_from::{Finding, INITIAL, NONE, Run, for_each_session, judge};
+//! Concurrent writes of different sessions are unordered, so a process may alternate between their values.
+//! Plain causal consistency allows that too, and implies all four guarantees. PRAM implies the first three.
+//!
+//! The first three take O(n), plus O(log n) per read for read your writes, and O(writers of the key) per read
+//! of an initial value. Writes follow reads takes O(n · processes) cheap steps.
+use super::reads_from::{Finding, INITIAL, NONE, Run, check_run, for_each_session};
 use super::{Budget, Error, History, Model, Verdict, Witness};
 
 mod explain;
 #[cfg(test)]
 mod tests;
 
-/// Judges a history of reads and writes by a session guarantee.
+/// Checks a history of reads and writes against a session guarantee.
 ///
 /// # Errors
-/// [`Error::UnknownKind`] for other operations than reads and writes, [`Error::NotDefined`] for other models.
+/// Returns [`Error::UnknownKind`] for operations other than reads and writes, and [`Error::NotDefined`] for
+/// other models.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
-    let look: Look = match model {
+    let rule: Rule = match model {
         Model::ReadYourWrites => |it, op| it.read_your_writes(op),
         Model::MonotonicReads => |it, op| it.monotonic_reads(op),
         Model::MonotonicWrites => |it, op| it.monotonic_writes(op),
@@ -36,30 +41,32 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
             return Err(Error::NotDefined {
                 model,
                 what: "the checker of session guarantees".to_owned(),
-                hint: "it knows read-your-writes, monotonic-reads, monotonic-writes and writes-follow-reads"
-                    .to_owned(),
+                hint:
+                    "it supports read-your-writes, monotonic-reads, monotonic-writes and writes-follow-reads"
+                        .to_owned(),
             });
         }
     };
-    judge(history, model, "what each session must know (Terry et al. 1994)", budget, |run| {
-        guarantee(run, model, look, budget)
+    check_run(history, model, "visible writes of each session (Terry et al. 1994)", budget, |run| {
+        check_guarantee(run, model, rule, budget)
     })
 }
 
-/// Tells a knowledge of the next operation of its process; whether that is a read that must not be.
-type Look = fn(&mut Knowledge<'_>, u32) -> bool;
+/// Updates the visible writes with the next operation of the process. Returns `true` if that operation is a
+/// read that violates the guarantee.
+type Rule = fn(&mut Visibility<'_>, u32) -> bool;
 
-fn guarantee(run: &Run<'_>, model: Model, look: Look, budget: &Budget<'_>) -> Finding {
+fn check_guarantee(run: &Run<'_>, model: Model, rule: Rule, budget: &Budget<'_>) -> Finding {
     let writes = Writes::of(run);
     let sessions: Vec<usize> = (0..run.sessions()).collect();
-    let tools = || Knowledge::new(run, &writes);
-    let found = for_each_session(run, &sessions, tools, |knowledge, session| {
-        knowledge.forget();
+    let tools = || Visibility::new(run, &writes);
+    let found = for_each_session(run, &sessions, tools, |visibility, session| {
+        visibility.reset();
         for op in run.of_session(session) {
             if op & 0xfff == 0 && (budget.stop)() {
                 return None;
             }
-            if look(knowledge, op) {
+            if rule(visibility, op) {
                 return Some(Some(op));
             }
         }
@@ -69,18 +76,18 @@ fn guarantee(run: &Run<'_>, model: Model, look: Look, budget: &Budget<'_>) -> Fi
     for session in found {
         flaws.extend(session?);
     }
-    let first = flaws.into_iter().min_by_key(|read| run.place[*read as usize]);
+    let first = flaws.into_iter().min_by_key(|read| run.position[*read as usize]);
     Some(match first {
         None => Ok(Witness::Absence),
         Some(read) => Err(Box::new(explain::explain(run, model, read))),
     })
 }
 
-/// The writes of each slot.
+/// A linked list of the writes in each slot (pair of key and session).
 struct Writes {
-    /// Of each write, the next one of its session to its key, or [`NONE`].
+    /// For each write, the next write of its session to the same key, or [`NONE`].
     next: Vec<u32>,
-    /// Of each slot, its first write.
+    /// The first write of each slot.
     first: Vec<u32>,
 }
 
@@ -97,21 +104,22 @@ impl Writes {
     }
 }
 
-/// What one process knows.
-struct Knowledge<'r> {
+/// The writes that must be visible to one process.
+struct Visibility<'r> {
     run: &'r Run<'r>,
     writes: &'r Writes,
-    /// Of each slot, one more than the last write that is known; 0 for none.
+    /// For each slot, its last visible write plus one, or 0 if there is none.
     slots: Vec<u32>,
-    /// Of each key, whether a write to it is known, and, as one more than it, the process's own last one.
+    /// For each key, whether any write to it is visible, and the process's own last write to it plus one.
     keys: Vec<(bool, u32)>,
-    /// Of each session, how far it was read: (when, one more than the write), ascending.
+    /// For each session, how far the process has read its writes, as (read, write plus one) in ascending
+    /// order.
     read: Vec<Vec<(u32, u32)>>,
     touched: Vec<u32>,
     read_from: Vec<u32>,
 }
 
-impl<'r> Knowledge<'r> {
+impl<'r> Visibility<'r> {
     fn new(run: &'r Run<'r>, writes: &'r Writes) -> Self {
         Self {
             run,
@@ -124,7 +132,7 @@ impl<'r> Knowledge<'r> {
         }
     }
 
-    fn forget(&mut self) {
+    fn reset(&mut self) {
         for write in self.touched.drain(..) {
             self.slots[self.run.slot[write as usize] as usize] = 0;
             self.keys[self.run.key[write as usize] as usize] = (false, 0);
@@ -132,7 +140,7 @@ impl<'r> Knowledge<'r> {
         self.read_from.drain(..).for_each(|session| self.read[session as usize].clear());
     }
 
-    fn learn(&mut self, write: u32) {
+    fn make_visible(&mut self, write: u32) {
         let known = &mut self.slots[self.run.slot[write as usize] as usize];
         if *known <= write {
             *known = write + 1;
@@ -141,7 +149,7 @@ impl<'r> Knowledge<'r> {
         }
     }
 
-    /// Whether a read returns the initial value, or a write, though a younger one is known.
+    /// Returns `true` if `read` returned the initial value or a write although a newer write is visible.
     fn is_stale(&self, read: u32) -> bool {
         match self.run.source_of(read) {
             Some(source) => self.slots[self.run.slot[source as usize] as usize] > source + 1,
@@ -153,7 +161,8 @@ impl<'r> Knowledge<'r> {
         self.run.source[op as usize] == INITIAL
     }
 
-    /// How far the session of a write was read before; notes that it was read up to this write.
+    /// Records that `read` returned `source`. Returns the latest write of that session that was read before,
+    /// plus one, or 0.
     fn advance(&mut self, read: u32, source: u32) -> u32 {
         let session = self.run.session[source as usize];
         let reads = &mut self.read[session as usize];
@@ -171,7 +180,7 @@ impl<'r> Knowledge<'r> {
         let run = self.run;
         let key = run.key[op as usize] as usize;
         if run.is_write(op) {
-            self.learn(op);
+            self.make_visible(op);
             self.keys[key].1 = op + 1;
             return false;
         }
@@ -189,7 +198,7 @@ impl<'r> Knowledge<'r> {
     fn monotonic_reads(&mut self, op: u32) -> bool {
         let stale = self.is_stale(op);
         if let Some(source) = self.run.source_of(op) {
-            self.learn(source);
+            self.make_visible(source);
         }
         stale
     }
@@ -213,7 +222,7 @@ impl<'r> Knowledge<'r> {
             let from = self.advance(op, source).max(run.starts[session]);
             for other in from..source {
                 if let Some(known) = run.source_of(other) {
-                    self.learn(known);
+                    self.make_visible(known);
                 }
             }
         }

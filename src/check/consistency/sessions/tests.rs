@@ -1,4 +1,5 @@
-//! The session guarantees: figures, their definitions by naive loops, and what implies them.
+//! Tests of the session guarantees: known examples, comparison with naive definitions, and the models that
+//! imply them.
 use super::super::arbitrary::Chance;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Model, Verdict, causal, views};
@@ -6,19 +7,19 @@ use super::super::{Budget, History, Model, Verdict, causal, views};
 const GUARANTEES: [Model; 4] =
     [Model::ReadYourWrites, Model::MonotonicReads, Model::MonotonicWrites, Model::WritesFollowReads];
 
-fn judge(history: &History, model: Model) -> Verdict {
+fn verdict_of(history: &History, model: Model) -> Verdict {
     super::check(history, model, &Budget::default()).expect("reads and writes")
 }
 
 #[track_caller]
 fn expect(text: &str, expected: [bool; 4]) {
     let history = history(text);
-    let got = GUARANTEES.map(|model| judge(&history, model).ok == Some(true));
+    let got = GUARANTEES.map(|model| verdict_of(&history, model).ok == Some(true));
     assert_eq!(got, expected, "{text}: own writes, monotonic reads and writes, writes follow reads");
 }
 
 #[test]
-fn figures_and_examples() {
+fn examples_have_their_known_verdicts() {
     expect("wx4 rx0 rx4", [false, true, true, true]);
     expect("rx0 wx4 rx4", [true; 4]);
     expect("wx3 wx4 | rx4 rx3", [true, false, true, true]);
@@ -32,7 +33,7 @@ fn figures_and_examples() {
     expect("wx1 | wx2 rx1", [true; 4]);
 }
 
-/// The definitions at the head of the module, word by word.
+/// Implements the definitions in the module header directly.
 fn definition(small: &Small, model: Model) -> bool {
     let ops = &small.ops;
     let all = 0..ops.len();
@@ -80,7 +81,7 @@ fn verdicts_agree_with_the_definitions_and_are_implied() {
         let pram = views::check(&history, Model::Pram, &budget).unwrap().ok == Some(true);
         let causal = causal::check(&history, Model::Causal, &budget).unwrap().ok == Some(true);
         for (i, model) in GUARANTEES.into_iter().enumerate() {
-            let verdict = judge(&history, model);
+            let verdict = verdict_of(&history, model);
             let expected = all.iter().any(|it| definition(it, model));
             assert_eq!(verdict.ok, Some(expected), "seed {seed}, {model}: {verdict:?} {:?}", all.first());
             assert!(expected || !causal, "seed {seed}: causal, but not {model}");
@@ -88,7 +89,7 @@ fn verdicts_agree_with_the_definitions_and_are_implied() {
             counts[i][usize::from(expected)] += 1;
             if let Some(flaw) = &verdict.flaw {
                 assert!(!flaw.reason.is_empty(), "seed {seed}: {flaw:?}");
-                let part = judge(&history.select(&flaw.culprits), model);
+                let part = verdict_of(&history.select(&flaw.culprits), model);
                 assert_eq!(part.ok, Some(false), "seed {seed}, {model}: {flaw:?}");
             }
         }

@@ -1,27 +1,28 @@
-//! Parts of a history while they are being cut.
+//! The candidate sub-histories of the shrinker, and the dependencies of reads on writes.
 use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::super::history::{Access, Accesses, History, Kind, NULL};
 
-/// A value under a key.
+/// A key and a value, as IDs.
 type Cell = (u32, u32);
 type Cells = IndexSet<Cell, FxBuildHasher>;
 
-/// A part of a history: some of its atoms. An atom is an access of a transaction, or an operation that is none.
+/// A subset of the atoms of a history. An atom is one access of a transaction, or a whole non-transactional
+/// operation.
 #[derive(Clone)]
 pub(super) struct Cut<'a> {
     history: &'a History,
-    /// By number: its row and, of a transaction, the index of its access.
+    /// The row of each atom, and for a transaction the index of its access.
     atoms: std::rc::Rc<[(u32, Option<u32>)]>,
     kept: Vec<bool>,
-    /// Cells that somebody in the part at its largest wrote.
-    explicable: std::rc::Rc<Cells>,
+    /// The key-value pairs that the atoms produce before any of them is removed.
+    initially_produced: std::rc::Rc<Cells>,
 }
 
 impl<'a> Cut<'a> {
-    /// The part with all of these rows (ascending).
+    /// Creates the subset of all atoms in `rows`, which must be ascending.
     pub(super) fn of(history: &'a History, rows: Vec<u32>) -> Self {
         let mut atoms = Vec::new();
         for row in rows {
@@ -31,15 +32,15 @@ impl<'a> Cut<'a> {
                 atoms.push((row, None));
             }
         }
-        let mut explicable = Cells::default();
+        let mut initially_produced = Cells::default();
         for atom in &atoms {
-            explicable.extend(produced(history, *atom));
+            initially_produced.extend(produced(history, *atom));
         }
         let kept = vec![true; atoms.len()];
-        Self { history, atoms: atoms.into(), kept, explicable: explicable.into() }
+        Self { history, atoms: atoms.into(), kept, initially_produced: initially_produced.into() }
     }
 
-    /// The atoms of each operation.
+    /// Returns the atoms grouped by operation.
     pub(super) fn operations(&self) -> Vec<Vec<u32>> {
         let mut operations: Vec<Vec<u32>> = Vec::new();
         for (number, (row, _)) in self.atoms.iter().enumerate() {
@@ -51,7 +52,7 @@ impl<'a> Cut<'a> {
         operations
     }
 
-    /// The atoms that are in it.
+    /// Returns the atoms that have not been removed.
     pub(super) fn kept(&self) -> impl Iterator<Item = u32> + '_ {
         (0..self.atoms.len() as u32).filter(|atom| self.keeps(*atom))
     }
@@ -64,7 +65,7 @@ impl<'a> Cut<'a> {
         !self.kept.contains(&true)
     }
 
-    /// The part without these atoms and without the reads that nobody explains any more.
+    /// Returns a copy without `atoms`, and without the reads whose values are then no longer written.
     pub(super) fn without(&self, atoms: impl Iterator<Item = u32>) -> Self {
         let mut rest = self.clone();
         for atom in atoms {
@@ -72,7 +73,7 @@ impl<'a> Cut<'a> {
         }
         loop {
             let produced = rest.produced();
-            let lost = |cell: &Cell| rest.explicable.contains(cell) && !produced.contains(cell);
+            let lost = |cell: &Cell| rest.initially_produced.contains(cell) && !produced.contains(cell);
             let unexplained: Vec<u32> = rest
                 .kept()
                 .filter(|atom| observed(rest.history, rest.atoms[*atom as usize]).iter().any(lost))
@@ -90,14 +91,14 @@ impl<'a> Cut<'a> {
         self.kept().flat_map(|atom| produced(self.history, self.atoms[atom as usize])).collect()
     }
 
-    /// The rows that are in it.
+    /// Returns the rows that have a remaining atom.
     pub(super) fn rows(&self) -> Vec<u32> {
         let mut rows: Vec<u32> = self.kept().map(|atom| self.atoms[atom as usize].0).collect();
         rows.dedup();
         rows
     }
 
-    /// The part as a history.
+    /// Returns the remaining atoms as a history.
     pub(super) fn part(&self) -> History {
         let produced = self.produced();
         let wanted: IndexSet<u32, FxBuildHasher> =
@@ -107,8 +108,9 @@ impl<'a> Cut<'a> {
             wanted.contains(&(index as u32)).then(|| match all.access[index] {
                 Access::ReadList(list) => {
                     let key = all.key[index];
-                    let stays =
-                        |it: &u32| produced.contains(&(key, *it)) || !self.explicable.contains(&(key, *it));
+                    let stays = |it: &u32| {
+                        produced.contains(&(key, *it)) || !self.initially_produced.contains(&(key, *it))
+                    };
                     Access::ReadList(into.add_list(all.list(list).iter().copied().filter(stays)))
                 }
                 other => other,
@@ -117,20 +119,20 @@ impl<'a> Cut<'a> {
     }
 }
 
-/// These rows and all that explain what they read, and what those read, and so on; ascending.
-pub(super) fn explained(history: &History, rows: &[u32]) -> Vec<u32> {
+/// Returns `rows` together with all operations that they transitively read from, in ascending order.
+pub(super) fn with_dependencies(history: &History, rows: &[u32]) -> Vec<u32> {
     let mut found: IndexSet<u32, FxBuildHasher> = rows.iter().copied().collect();
     let mut wanted = Cells::default();
-    let mut looked_at = 0;
-    while looked_at < found.len() {
+    let mut processed = 0;
+    while processed < found.len() {
         let before = wanted.len();
-        for row in found.iter().skip(looked_at) {
+        for row in found.iter().skip(processed) {
             for atom in atoms_of(history, *row) {
                 wanted.extend(observed(history, atom));
                 wanted.extend(elements(history, atom));
             }
         }
-        looked_at = found.len();
+        processed = found.len();
         if wanted.len() > before {
             let explains = |row: &u32| {
                 atoms_of(history, *row)
@@ -143,8 +145,8 @@ pub(super) fn explained(history: &History, rows: &[u32]) -> Vec<u32> {
     found.into_iter().collect()
 }
 
-/// These rows without the reads of what only other rows wrote.
-pub(super) fn explained_rows(history: &History, rows: Vec<u32>) -> Vec<u32> {
+/// Returns `rows` without the reads of values that only other rows wrote.
+pub(super) fn without_dangling_reads(history: &History, rows: Vec<u32>) -> Vec<u32> {
     let mut writers: IndexMap<Cell, bool, FxBuildHasher> = IndexMap::default();
     let mut inside = vec![false; history.len()];
     for row in &rows {
@@ -155,12 +157,12 @@ pub(super) fn explained_rows(history: &History, rows: Vec<u32>) -> Vec<u32> {
             *writers.entry(cell).or_default() |= inside[row as usize];
         }
     }
-    let explained = |row: &u32| {
+    let with_dependencies = |row: &u32| {
         atoms_of(history, *row)
             .flat_map(|atom| observed(history, atom))
             .all(|cell| writers.get(&cell).is_none_or(|inside| *inside))
     };
-    rows.into_iter().filter(explained).collect()
+    rows.into_iter().filter(with_dependencies).collect()
 }
 
 fn atoms_of(history: &History, row: u32) -> impl Iterator<Item = (u32, Option<u32>)> {
@@ -169,7 +171,7 @@ fn atoms_of(history: &History, row: u32) -> impl Iterator<Item = (u32, Option<u3
     plain.then_some((row, None)).into_iter().chain(accesses)
 }
 
-/// What an atom may have put where others can read it.
+/// Returns the key-value pairs that an atom may have written.
 fn produced(history: &History, (row, access): (u32, Option<u32>)) -> Vec<Cell> {
     if let Some(index) = access {
         return match history.accesses.access[index as usize] {
@@ -185,7 +187,7 @@ fn produced(history: &History, (row, access): (u32, Option<u32>)) -> Vec<Cell> {
         Kind::WRITE | Kind::APPEND | Kind::ADD | Kind::ENQUEUE | Kind::PUSH | Kind::SWAP => {
             vec![(key, argument)]
         }
-        // An owner, a token, and for those who are refused that there is an owner at all.
+        // An acquire produces its owner, its token, and the marker `HELD`, on which refused acquires depend.
         Kind::ACQUIRE if *history.names.values.value(history.result[row]) != Value::Bool(false) => {
             vec![(key, argument), (key, history.result[row]), (key, HELD)]
         }
@@ -194,10 +196,10 @@ fn produced(history: &History, (row, access): (u32, Option<u32>)) -> Vec<Cell> {
     }
 }
 
-/// Stands for whoever holds a lock; no number of a value.
+/// A pseudo-value meaning that a lock has some holder. It is not a valid value ID.
 const HELD: u32 = u32::MAX;
 
-/// What an atom saw that it can only have seen because somebody put it there.
+/// Returns the key-value pairs that an atom observed and that another atom must have written.
 fn observed(history: &History, (row, access): (u32, Option<u32>)) -> Vec<Cell> {
     let values = match access {
         Some(index) => match history.accesses.access[index as usize] {
@@ -218,7 +220,7 @@ fn observed_by_operation(history: &History, row: usize) -> Vec<Cell> {
         return vec![];
     }
     match history.kind[row] {
-        // What a write says that it replaced, where a key has several values.
+        // In a multi-value store, the result of a write lists the siblings that it replaced.
         Kind::WRITE => match history.names.values.value(result) {
             Value::List(items) => {
                 items.iter().filter_map(|it| history.names.values.number(it)).map(|it| (key, it)).collect()
@@ -249,14 +251,14 @@ fn observed_by_operation(history: &History, row: usize) -> Vec<Cell> {
     }
 }
 
-/// What a scan saw under a key.
+/// Converts one `[key, value]` pair of a scan result to IDs.
 fn listed(history: &History, pair: &Value) -> Option<Cell> {
     let Value::List(pair) = pair else { return None };
     let [key, value] = &**pair else { return None };
     Some((history.names.values.number(key)?, history.names.values.number(value)?))
 }
 
-/// The elements of a list that an access read.
+/// Returns the key and each element of the list that an access read.
 fn elements(history: &History, (_, access): (u32, Option<u32>)) -> Vec<Cell> {
     let Some(index) = access else { return vec![] };
     let accesses: &Accesses = &history.accesses;

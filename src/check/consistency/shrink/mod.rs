@@ -1,12 +1,12 @@
-//! Counterexamples: the smallest part of a history that still fails.
+//! Shrinks a failing history to a minimal counterexample.
 //!
-//! Parts are closed: who read a value stays only while somebody who wrote it stays. (Otherwise every failure
-//! would shrink to one read of a value that nobody wrote.) A read that nobody's write explains in the whole
-//! history may stay alone. Reads of lists lose the elements whose appends are gone.
+//! A read is kept only while some write of its value is kept. Otherwise every failure would shrink to a
+//! single read of an unwritten value. A read that matches no write in the whole history may remain on its
+//! own. When an append is removed, its element is also removed from the lists that were read.
 //!
 //! The method is delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input",
-//! 2002): leave out ever smaller pieces as long as the rest still fails. At the end no single operation (of a
-//! transaction: no access) can be left out, together with the reads of what it wrote.
+//! 2002): remove ever smaller chunks as long as the rest still fails. The result is 1-minimal: no single
+//! operation, or access of a transaction, can be removed together with the reads of its values.
 use cut::Cut;
 
 use super::history::History;
@@ -14,27 +14,29 @@ use super::verdict::Flaw;
 
 mod cut;
 
-/// A part of a history that fails by itself.
+/// A sub-history that fails on its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counterexample {
-    /// Its operations, by row of the whole history.
+    /// The rows of its operations in the whole history.
     pub rows: Vec<u32>,
-    /// The part, as a history of its own.
+    /// The sub-history.
     pub history: History,
 }
 
-/// How many rows may be checked in all before shrinking contents itself with what it has.
+/// Maximum total number of rows to check. After that, shrinking returns the smallest counterexample found so
+/// far.
 pub(super) const EFFORT: u64 = 30_000_000;
 
-/// Whether a part (its rows in the whole history, and itself) fails. A check that ran out of budget does not.
+/// A predicate that returns `true` if a sub-history fails. It receives the rows in the whole history and the
+/// sub-history. An inconclusive check must return `false`.
 pub type Fails<'a> = dyn FnMut(&[u32], &History) -> bool + 'a;
 
-/// The smallest part that still fails, starting from what the flaw blames.
+/// Returns a minimal sub-history that still fails, starting from the culprits of `flaw`.
 pub fn smallest(history: &History, flaw: &Flaw, fails: &mut Fails<'_>) -> Counterexample {
     smallest_within(history, flaw, EFFORT, fails)
 }
 
-/// As [`smallest`], but stops after checking `effort` rows in all.
+/// Like [`smallest`], but stops after checking a total of `effort` rows.
 pub(super) fn smallest_within(
     history: &History,
     flaw: &Flaw,
@@ -57,7 +59,7 @@ pub(super) fn smallest_within(
     Counterexample { rows: cut.rows(), history: cut.part() }
 }
 
-/// The history without each of its operations in turn, and without what only that one explains.
+/// Returns, for each operation, the history without it and without the reads that only it explains.
 #[cfg(test)]
 pub(super) fn without_each(history: &History) -> Vec<History> {
     let whole = Cut::of(history, (0..history.len() as u32).collect());
@@ -65,20 +67,21 @@ pub(super) fn without_each(history: &History) -> Vec<History> {
     whole.operations().iter().map(rest).collect()
 }
 
-/// Where to start, smallest first: the culprits; everything up to the end of the first culprit.
+/// Returns the starting points, smallest first: the culprits, and the prefix of the history up to the
+/// completion of the first culprit.
 fn starts<'a>(history: &'a History, flaw: &Flaw) -> Vec<Cut<'a>> {
     let mut starts = Vec::new();
     if !flaw.culprits.is_empty() {
-        starts.push(Cut::of(history, cut::explained(history, &flaw.culprits)));
+        starts.push(Cut::of(history, cut::with_dependencies(history, &flaw.culprits)));
         let end = history.completed[flaw.culprits[0] as usize];
         let before = (0..history.len() as u32).filter(|row| history.invoked[*row as usize] <= end).collect();
-        starts.push(Cut::of(history, cut::explained_rows(history, before)));
+        starts.push(Cut::of(history, cut::without_dangling_reads(history, before)));
     }
     starts
 }
 
-/// Leaves out units (an operation, an access) while the rest still fails. Stops when `fails` has no effort left and returns
-/// `None`.
+/// Removes units (operations or accesses) as long as the rest still fails. Stops early when `fails` returns
+/// `None` because its effort is spent.
 fn minimise(cut: &mut Cut<'_>, mut units: Vec<Vec<u32>>, fails: &mut dyn FnMut(&Cut<'_>) -> Option<bool>) {
     let mut size = units.len().div_ceil(2).max(1);
     loop {
@@ -87,8 +90,10 @@ fn minimise(cut: &mut Cut<'_>, mut units: Vec<Vec<u32>>, fails: &mut dyn FnMut(&
         while at < units.len() {
             let end = (at + size).min(units.len());
             let rest = cut.without(units[at..end].iter().flatten().copied());
-            let Some(is_enough) = (if rest.is_empty() { Some(false) } else { fails(&rest) }) else { return };
-            if is_enough {
+            let Some(still_fails) = (if rest.is_empty() { Some(false) } else { fails(&rest) }) else {
+                return;
+            };
+            if still_fails {
                 *cut = rest;
                 units.retain(|unit| unit.iter().any(|atom| cut.keeps(*atom)));
                 smaller = true;
@@ -117,30 +122,30 @@ mod tests {
         (0..found.history.len()).map(|row| found.history.describe_short(row)).collect()
     }
 
-    fn says(part: &History, wanted: &[&str]) -> bool {
+    fn contains_all(part: &History, wanted: &[&str]) -> bool {
         wanted.iter().all(|it| (0..part.len()).any(|row| part.describe_short(row).contains(it)))
     }
 
     #[test]
-    fn what_explains_a_read_stays_with_it() {
+    fn read_is_kept_with_the_write_of_its_value() {
         let text = "W(x,1) W(x,2) W(y,3) | R(x,1) R(y,3) | R(x,7)";
-        let found = shrunk(text, &[3], |part| says(part, &["read(x) -> 1"]));
+        let found = shrunk(text, &[3], |part| contains_all(part, &["read(x) -> 1"]));
         assert_eq!(found, ["write(x, 1)", "read(x) -> 1"]);
-        let found = shrunk(text, &[], |part| says(part, &["read(x) -> 7"]));
-        assert_eq!(found, ["read(x) -> 7"], "nobody wrote it");
+        let found = shrunk(text, &[], |part| contains_all(part, &["read(x) -> 7"]));
+        assert_eq!(found, ["read(x) -> 7"], "the value was never written");
     }
 
     #[test]
     fn culprits_that_do_not_fail_alone_are_only_a_hint() {
         let text = "W(x,1) W(x,2) W(y,3) W(z,4)";
-        let found = shrunk(text, &[1], |part| says(part, &["(x, 1)", "(z, 4)"]));
+        let found = shrunk(text, &[1], |part| contains_all(part, &["(x, 1)", "(z, 4)"]));
         assert_eq!(found, ["write(x, 1)", "write(z, 4)"]);
     }
 
     #[test]
     fn transactions_lose_accesses_and_lists_lose_elements() {
         let text = "[append(x,1) append(y,5)] | [append(x,2) R(z,nil)] | [R(x,[1 2]) R(y,[5])]";
-        let found = shrunk(text, &[2], |part| says(part, &["r(x, [", "append(x, 2)"]));
+        let found = shrunk(text, &[2], |part| contains_all(part, &["r(x, [", "append(x, 2)"]));
         assert_eq!(found, ["txn[append(x, 2)]", "txn[r(x, [2])]"]);
     }
 }

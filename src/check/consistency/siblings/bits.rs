@@ -1,16 +1,16 @@
-//! Sets of small numbers.
+//! A bit set of fixed capacity.
 
-/// Which of so many numbers are in it.
+/// A set of integers below a fixed limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Bits(Vec<u64>);
 
 impl Bits {
-    /// None of `count` numbers.
+    /// Returns an empty set with the capacity `count`.
     pub fn none(count: usize) -> Self {
         Self(vec![0; count.div_ceil(64)])
     }
 
-    /// Those below `end`, of `count`.
+    /// Returns the set `0..end` with the capacity `count`.
     pub fn below(end: usize, count: usize) -> Self {
         let mut all = Self::none(count);
         (0..end).for_each(|it| all.add(it));
@@ -25,8 +25,8 @@ impl Bits {
         self.0.iter_mut().zip(&other.0).for_each(|(a, b)| *a |= b);
     }
 
-    /// Those that are in both.
-    pub fn common(&self, other: &Self) -> Self {
+    /// Returns the intersection with `other`.
+    pub fn intersection(&self, other: &Self) -> Self {
         Self(self.0.iter().zip(&other.0).map(|(a, b)| a & b).collect())
     }
 
@@ -42,12 +42,12 @@ impl Bits {
         self.0.iter().map(|it| it.count_ones()).sum()
     }
 
-    /// All of them, rising.
+    /// Returns the members in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
         (0..64 * self.0.len()).filter(|it| self.has(*it))
     }
 
-    /// The first that another set does not have.
+    /// Returns the smallest member that is not in `other`.
     pub fn first_without(&self, other: &Self) -> Option<usize> {
         self.iter().find(|it| !other.has(*it))
     }

@@ -1,24 +1,28 @@
-//! Stores that return several values: each read returns all siblings of a key, and each write names those that it replaces.
+//! Checks multi-value stores such as Dynamo, in which a read returns all siblings (concurrent values) of a
+//! key and a write lists the siblings that it replaces.
 //!
-//! DeCandia et al., *Dynamo* (2007), section 4.4. A read *covers* what it returns, all that these writes replaced, what those
-//! did, and so on. So a key is a set of writes that only grows, and a model says which writes a read must cover:
+//! Source: DeCandia et al., *Dynamo* (2007), section 4.4. A read *covers* the writes that it returns and,
+//! transitively, all writes that those replaced. Each key is thus a grow-only set of writes, and a model
+//! specifies the writes that a read must cover:
 //!
-//! | model | a read covers |
+//! | model | a read must cover |
 //! |---|---|
 //! | read-your-writes | the earlier writes of its process |
-//! | monotonic-reads | what earlier reads of its process covered |
-//! | monotonic-writes | of each writer of what its process has read, the writes before that |
-//! | writes-follow-reads | what that writer had read before |
-//! | causal | every write that happened before |
-//! | eventual | after the last write, what the last reads of all other processes cover, of writes that surely took effect |
-//! | linearizable | every write that was answered before; and what reads cover forms a chain that keeps time |
+//! | monotonic-reads | the writes that earlier reads of its process covered |
+//! | monotonic-writes | for each write that its process has read, the earlier writes of that writer |
+//! | writes-follow-reads | for each write that its process has read, the writes that the writer had read before |
+//! | causal | every write that happened before it |
+//! | eventual | if it is a final read, the successful writes that the final reads of the other processes cover |
+//! | linearizable | every write that completed before it; the covered sets must also form a chain in real-time order |
 //!
-//! Writes are known by their values. Of a value that was written several times, nobody knows which write was read; of a write that
-//! does not say what it replaced, it is taken that it replaced everything asked before it. A read that returns nothing may have
-//! seen a delete, or nothing yet. So there is what a read can have covered, and what it surely has: the first must not be less
-//! than what is required, and only the second requires anything. That can hide a mistake, and never makes one up.
+//! Writes are identified by their values, so coverage can be uncertain. A value that was written several
+//! times may come from any of these writes. A write that does not list what it replaced is assumed to replace
+//! all writes invoked before it. An empty read may have seen a delete, or no write yet. The checker therefore
+//! tracks two sets for each read: the writes that it *possibly* covers, which must include the required ones,
+//! and those that it *certainly* covers, which alone create requirements. This can miss a violation, but
+//! never reports a false one.
 //!
-//! Cost: n writes to one key take n^2 bits, and so do n reads of it.
+//! Memory: n writes to one key take n² bits, and so do n reads of it.
 mod bits;
 mod objects;
 mod past;
@@ -31,9 +35,9 @@ use objects::{Object, Objects};
 
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 
-const ALGORITHM: &str = "what each read covers (siblings)";
+const ALGORITHM: &str = "writes covered by each read (siblings)";
 
-/// The models that say something about such a store.
+/// The models that are defined for multi-value stores.
 const MODELS: [Model; 7] = [
     Model::Linearizable,
     Model::Causal,
@@ -44,10 +48,10 @@ const MODELS: [Model; 7] = [
     Model::Eventual,
 ];
 
-/// Judges a history of `read`, `write` and `delete`.
+/// Checks a history of `read`, `write` and `delete` operations on a multi-value store.
 ///
 /// # Errors
-/// [`Error::UnknownKind`] for other operations, [`Error::NotDefined`] for other models.
+/// Returns [`Error::UnknownKind`] for other operations, and [`Error::NotDefined`] for other models.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
     if !MODELS.contains(&model) {
         let names: Vec<_> = MODELS.iter().map(|it| it.name()).collect();
@@ -80,23 +84,24 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
     .after(states))
 }
 
-/// Reads, each with the writes that it misses; by row.
+/// Stale reads, as (row of the read, rows of the writes that it misses).
 pub type Stale = Vec<(u32, Vec<u32>)>;
 
-/// Reads that miss writes which were answered before they began, each with those writes. None: the budget ran out.
+/// Returns the reads that miss writes which completed before the read was invoked. Returns `None` if the
+/// budget runs out or a read returned a value that was never written.
 ///
 /// # Errors
-/// [`Error::UnknownKind`] for other operations than `read`, `write` and `delete`.
+/// Returns [`Error::UnknownKind`] for operations other than `read`, `write` and `delete`.
 pub fn stale(history: &History, budget: &Budget<'_>) -> Result<Option<Stale>, Error> {
     if history.is_coarse() {
-        return stale(&history.loosened(), budget); // only what was surely answered before
+        return stale(&history.loosened(), budget); // Count only writes that certainly completed first.
     }
     let Some(Ok(objects)) = Objects::of(history, budget)? else { return Ok(None) };
     let mut found = Vec::new();
     for object in &objects.all {
         for read in &object.reads {
             let begun = history.invoked[read.row as usize];
-            let before = object.writes.iter().enumerate().filter(|(_, it)| it.is_answered(history, begun));
+            let before = object.writes.iter().enumerate().filter(|(_, it)| it.is_completed(history, begun));
             let missed = before.filter(|(at, _)| !read.covers.has(*at)).map(|(_, it)| it.row);
             let missed: Vec<u32> = missed.collect();
             if !missed.is_empty() {
@@ -111,7 +116,8 @@ pub fn stale(history: &History, budget: &Budget<'_>) -> Result<Option<Stale>, Er
     Ok(Some(found))
 }
 
-/// The flaw of a read that does not cover a write, which it had to for a reason.
+/// Builds the violation for a read that does not cover a required write. `why` says why the write is
+/// required.
 fn misses(history: &History, read: u32, write: u32, anomaly: &str, why: &str, more: &[u32]) -> Flaw {
     let describe = |row: u32| history.describe(row as usize);
     Flaw {
@@ -122,18 +128,20 @@ fn misses(history: &History, read: u32, write: u32, anomaly: &str, why: &str, mo
     }
 }
 
-/// After the last write all last reads cover the same, but for writes of which nobody knows whether they took effect: these may
-/// come at any time. Who has read one of them that does not say what it replaced may have read anything.
+/// Checks that the final reads of a key cover the same successful writes.
+///
+/// Indeterminate writes may take effect at any time and are ignored. A read is exempt if it covers an
+/// indeterminate write that does not list what it replaced.
 fn eventual(history: &History, object: &Object, final_reads: &mut u64) -> Option<Flaw> {
-    let mut sure = Bits::none(object.writes.len());
-    let mut vague = sure.clone();
+    let mut successful = Bits::none(object.writes.len());
+    let mut opaque = successful.clone();
     let mut end = None;
     for (at, row) in object.writes.iter().map(|it| it.row as usize).enumerate() {
         if history.status[row] == Outcome::Ok {
-            sure.add(at);
+            successful.add(at);
             end = end.max(Some(history.completed[row]));
         } else if !matches!(history.names.values.value(history.result[row]), Value::List(_)) {
-            vague.add(at);
+            opaque.add(at);
         }
     }
     let mut last: Vec<&objects::Read> = Vec::new();
@@ -143,18 +151,19 @@ fn eventual(history: &History, object: &Object, final_reads: &mut u64) -> Option
         }
     }
     last.retain(|it| end.is_none_or(|end| history.invoked[it.row as usize] > end));
-    last.retain(|it| it.covers.common(&vague).count() == 0);
+    last.retain(|it| it.covers.intersection(&opaque).count() == 0);
     *final_reads += last.len() as u64;
-    // What somebody surely covers, all others must be able to.
+    // Every final read must possibly cover all writes that any final read certainly covers.
     let nothing = Bits::none(object.writes.len());
-    let seen: Vec<Bits> = last.iter().map(|it| object.surely(it, &nothing).common(&sure)).collect();
+    let seen: Vec<Bits> =
+        last.iter().map(|it| object.certainly_covers(it, &nothing).intersection(&successful)).collect();
     let misses = |it: &objects::Read| seen.iter().position(|other| !it.covers.contains(other));
     let (other, first) = last.iter().find_map(|it| Some((*it, last[misses(it)?])))?;
     let describe = |it: &objects::Read| history.describe(it.row as usize);
     Some(Flaw {
         anomaly: "no convergence".to_owned(),
         reason: format!(
-            "After the last write, {} and {} are the last reads of their clients, and they differ.",
+            "After the last write, the final reads of two clients differ: {} and {}.",
             describe(other),
             describe(first)
         ),
@@ -163,55 +172,66 @@ fn eventual(history: &History, object: &Object, final_reads: &mut u64) -> Option
     })
 }
 
-/// Who asked: `ann/1` is the client `ann`, too, who asked for something else at the same time.
+/// Returns the client of an operation. The process `ann/1` is a concurrent request of the client `ann`.
 fn client(history: &History, row: u32) -> &str {
     let name = &history.names.processes[history.process[row as usize] as usize];
     let is_number = |it: &str| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit());
     name.rsplit_once('/').filter(|it| is_number(it.1)).map_or(name, |it| it.0)
 }
 
-/// Whether every key could be one set that only grows, at points within the times of its operations. It can if that holds for
-/// every two of them. None: the budget ran out.
+/// Checks that each key is linearizable as a grow-only set of writes. It suffices to check every pair of
+/// operations. Returns `None` if the budget runs out.
 fn linearizable(objects: &Objects<'_>, budget: &Budget<'_>) -> Option<Option<Flaw>> {
     let history = objects.history;
     for object in &objects.all {
         if (budget.stop)() {
             return None;
         }
-        let found = object.reads.iter().find_map(|it| misses_answered(history, object, it));
-        if let Some(flaw) = found.or_else(|| no_chain(history, object)) {
+        let found = object.reads.iter().find_map(|it| misses_completed(history, object, it));
+        if let Some(flaw) = found.or_else(|| check_chain(history, object)) {
             return Some(Some(flaw));
         }
     }
     Some(None)
 }
 
-/// A read covers what was answered before it, and, of each write that it covers, what was answered before that was asked.
-fn misses_answered(history: &History, object: &Object, read: &objects::Read) -> Option<Flaw> {
-    let surely = surely(history, object, read);
-    let covered = object.writes.iter().enumerate().filter(|(at, _)| surely.has(*at));
+/// Checks that a read covers every write that completed before the invocation of the read, or of any write
+/// that it covers.
+fn misses_completed(history: &History, object: &Object, read: &objects::Read) -> Option<Flaw> {
+    let certainly_covers = certainly_covers(history, object, read);
+    let covered = object.writes.iter().enumerate().filter(|(at, _)| certainly_covers.has(*at));
     let latest = covered.max_by_key(|(_, it)| history.invoked[it.row as usize]).map(|(_, it)| it.row);
     let begun = history.invoked[read.row as usize];
     let since = latest.map_or(begun, |it| begun.max(history.invoked[it as usize]));
-    let mut answered = object.writes.iter().enumerate().filter(|(_, it)| it.is_answered(history, since));
-    let missed = answered.find(|(at, _)| !read.covers.has(*at))?.1;
-    Some(if missed.is_answered(history, begun) {
-        misses(history, read.row, missed.row, "stale read", "which was answered before", &[])
+    let mut completed_writes =
+        object.writes.iter().enumerate().filter(|(_, it)| it.is_completed(history, since));
+    let missed = completed_writes.find(|(at, _)| !read.covers.has(*at))?.1;
+    Some(if missed.is_completed(history, begun) {
+        misses(
+            history,
+            read.row,
+            missed.row,
+            "stale read",
+            "which completed before the read was invoked",
+            &[],
+        )
     } else {
         let later = latest.unwrap_or(read.row);
-        let why = format!("which was answered before {} was asked", history.describe(later as usize));
+        let why = format!("which completed before {} was invoked", history.describe(later as usize));
         misses(history, read.row, missed.row, "write missing before a later one", &why, &[later])
     })
 }
 
-/// What a read surely covers, if it covers all that was answered before it.
-fn surely(history: &History, object: &Object, read: &objects::Read) -> Bits {
-    object.surely(read, &object.answered(history, history.invoked[read.row as usize]))
+/// Returns the writes that a read certainly covers, assuming that it covers all writes that completed before
+/// it.
+fn certainly_covers(history: &History, object: &Object, read: &objects::Read) -> Bits {
+    object.certainly_covers(read, &object.completed_writes(history, history.invoked[read.row as usize]))
 }
 
-/// Of two reads one covers all that the other does, and not the earlier one more. Those count that surely cover all they can.
-fn no_chain(history: &History, object: &Object) -> Option<Flaw> {
-    let is_sure = |it: &&objects::Read| surely(history, object, it) == it.covers;
+/// Checks that the covered sets form a chain under inclusion, and that they do not shrink in real-time order.
+/// Only reads whose coverage is certain are compared.
+fn check_chain(history: &History, object: &Object) -> Option<Flaw> {
+    let is_sure = |it: &&objects::Read| certainly_covers(history, object, it) == it.covers;
     let mut reads: Vec<&objects::Read> = object.reads.iter().filter(is_sure).collect();
     reads.sort_by_key(|it| it.covers.count());
     let flaw = |one: &objects::Read, other: &objects::Read, anomaly: &str, why: &str| {
@@ -221,13 +241,14 @@ fn no_chain(history: &History, object: &Object) -> Option<Flaw> {
     for pair in reads.windows(2) {
         if !pair[1].covers.contains(&pair[0].covers) {
             let why = format!(
-                "which {} has read; each misses what the other has",
+                "which {} has read; each read misses a write that the other covers",
                 history.describe(pair[0].row as usize)
             );
             return flaw(pair[1], pair[0], "reads in no order", &why);
         }
     }
-    // From the largest on: who covers more and was over before another began is an earlier read that saw more.
+    // Go from the largest sets to the smallest, tracking the read with a larger set that completed first. No
+    // smaller read may be invoked after it.
     let mut earliest: Option<&objects::Read> = None;
     for group in reads.chunk_by(|a, b| a.covers.count() == b.covers.count()).rev() {
         if let Some(more) = earliest {

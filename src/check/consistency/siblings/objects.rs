@@ -1,4 +1,4 @@
-//! Every key with its writes and reads, and what each of them covers.
+//! Groups a history by key, and computes the writes that each read and write covers.
 use distlab_sim::{Outcome, Value};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
@@ -13,50 +13,51 @@ pub(super) struct Objects<'h> {
     pub all: Vec<Object>,
 }
 
-/// What came of looking for them.
+/// The keys of a history, or a violation found while building them, or `None` if the budget ran out.
 pub(super) type Found<'h> = Option<Result<Objects<'h>, Box<Flaw>>>;
 
-/// One key: what was written to it, and what was read, in the order in which it was asked for.
+/// The writes and the reads of one key, each in order of invocation.
 #[derive(Default)]
 pub(super) struct Object {
     pub writes: Vec<Write>,
     pub reads: Vec<Read>,
 }
 
-/// A write, or a delete, that took effect or may have.
+/// A write or delete that succeeded or is indeterminate.
 pub(super) struct Write {
     pub row: u32,
-    /// What it has surely replaced, as places among the writes.
+    /// The writes that it certainly replaced directly, as indices into `writes`.
     pub sources: Vec<usize>,
-    /// Itself, and all that can have been replaced for it, as places among the writes.
+    /// The writes that it possibly covers: itself and all that it may have replaced, transitively.
     pub covers: Bits,
-    /// Of these, what surely was.
-    pub surely: Bits,
+    /// The writes that it certainly covers.
+    pub certainly_covers: Bits,
 }
 
-/// A read that was answered.
+/// A successful read.
 pub(super) struct Read {
     pub row: u32,
-    /// The writes that it has surely returned, as places.
+    /// The writes that it certainly returned, as indices into `writes`.
     pub sources: Vec<usize>,
-    /// If it returned nothing: the deletes that it can have seen, or not.
+    /// If it returned no value, the deletes that it may have seen.
     pub deletes: Vec<usize>,
-    /// All that it can have seen, and what was replaced for that.
+    /// The writes that it possibly covers.
     pub covers: Bits,
 }
 
-/// No number of a value: nobody wrote it by itself.
+/// The pseudo-ID of a list element that is not interned as a value of its own.
 const UNKNOWN: u32 = u32::MAX;
 
 impl Write {
-    /// Whether it was answered before some event.
-    pub fn is_answered(&self, history: &History, event: u32) -> bool {
+    /// Returns `true` if the write succeeded and completed before the position `event`.
+    pub fn is_completed(&self, history: &History, event: u32) -> bool {
         history.status[self.row as usize] == Outcome::Ok && history.completed[self.row as usize] < event
     }
 }
 
 impl<'h> Objects<'h> {
-    /// All keys; a flaw, if a read returned what nobody can have written; `None`, if they take too much memory.
+    /// Groups the history by key. Returns a violation if a read returned a value that no write can explain,
+    /// and `None` if the budget runs out.
     pub fn of(history: &'h History, budget: &Budget<'_>) -> Result<Found<'h>, Error> {
         let mut rows: IndexMap<u32, (Vec<u32>, Vec<u32>), FxBuildHasher> = IndexMap::default();
         for row in 0..history.len() {
@@ -103,46 +104,47 @@ impl Object {
         let count = writes.len();
         let (written, mut object) = (Written::of(history, writes), Self::default());
         let mut replaced = Vec::with_capacity(count);
-        for (place, row) in writes.iter().enumerate() {
+        for (index, row) in writes.iter().enumerate() {
             let at = *row as usize;
-            let (mut own, mut sources, mut surely) = (Vec::new(), Vec::new(), Bits::none(count));
-            let mut covers = surely.clone();
-            let is_answered = history.status[at] == Outcome::Ok;
+            let (mut own, mut sources, mut certainly_covers) = (Vec::new(), Vec::new(), Bits::none(count));
+            let mut covers = certainly_covers.clone();
+            let is_completed = history.status[at] == Outcome::Ok;
             let begun =
-                |it: usize| !is_answered || history.invoked[writes[it] as usize] < history.completed[at];
+                |it: usize| !is_completed || history.invoked[writes[it] as usize] < history.completed[at];
             match history.names.values.value(history.result[at]) {
                 Value::List(_) => {
-                    let values = several(history, history.result[at]);
+                    let values = elements(history, history.result[at]);
                     for value in values.iter().copied() {
-                        // An update replaces what it has read, and that may have been asked after it.
-                        let found: Vec<usize> = written.by(value, |it| it != place && begun(it)).collect();
-                        let earlier = only(&found).filter(|it| *it < place);
+                        // An update replaces the siblings that it read, whose writes may have been invoked
+                        // after the update.
+                        let found: Vec<usize> = written.by(value, |it| it != index && begun(it)).collect();
+                        let earlier = only(&found).filter(|it| *it < index);
                         sources.extend(earlier.filter(|_| !history.is_initial(value)));
                         own.extend(found);
                     }
                     if values.is_empty() {
-                        // There may have been a delete that is forgotten.
-                        own.extend(written.by(NULL, |it| it < place));
+                        // The write may have replaced a delete, which leaves no value to list.
+                        own.extend(written.by(NULL, |it| it < index));
                     }
-                    sources.iter().for_each(|it| surely.join(&object.writes[*it].surely));
+                    sources.iter().for_each(|it| certainly_covers.join(&object.writes[*it].certainly_covers));
                 }
                 _ => {
-                    // Nobody says what it replaced.
-                    covers = Bits::below(if is_answered { place } else { count }, count);
-                    surely = Bits::below(place, count);
+                    // The write does not list the siblings that it replaced.
+                    covers = Bits::below(if is_completed { index } else { count }, count);
+                    certainly_covers = Bits::below(index, count);
                 }
             }
-            covers.add(place);
-            surely.add(place);
-            object.writes.push(Write { row: *row, sources, covers, surely });
+            covers.add(index);
+            certainly_covers.add(index);
+            object.writes.push(Write { row: *row, sources, covers, certainly_covers });
             replaced.push(own);
         }
-        join(&mut object.writes, &replaced);
+        close_covers(&mut object.writes, &replaced);
         for row in reads {
             let at = *row as usize;
-            let returned = several(history, history.result[at]);
+            let returned = elements(history, history.result[at]);
             let end = history.completed[at];
-            let begun = |place: usize| history.invoked[writes[place] as usize] < end;
+            let begun = |index: usize| history.invoked[writes[index] as usize] < end;
             let (mut covers, mut sources) = (Bits::none(count), Vec::new());
             for value in returned.iter().copied() {
                 let found: Vec<usize> = written.by(value, begun).collect();
@@ -152,23 +154,26 @@ impl Object {
                 found.iter().for_each(|it| covers.join(&object.writes[*it].covers));
                 sources.extend(only(&found).filter(|_| !history.is_initial(value)));
             }
-            let gone = if returned.is_empty() { written.by(NULL, begun).collect() } else { Vec::new() };
-            gone.iter().for_each(|it| covers.join(&object.writes[*it].covers));
-            object.reads.push(Read { row: *row, sources, deletes: gone, covers });
+            let deletes_seen =
+                if returned.is_empty() { written.by(NULL, begun).collect() } else { Vec::new() };
+            deletes_seen.iter().for_each(|it| covers.join(&object.writes[*it].covers));
+            object.reads.push(Read { row: *row, sources, deletes: deletes_seen, covers });
         }
         Ok(object)
     }
 
-    /// The writes that were answered before some event.
-    pub fn answered(&self, history: &History, event: u32) -> Bits {
+    /// Returns the successful writes that completed before the position `event`.
+    pub fn completed_writes(&self, history: &History, event: u32) -> Bits {
         let mut all = Bits::none(self.writes.len());
-        let before = self.writes.iter().enumerate().filter(|(_, it)| it.is_answered(history, event));
+        let before = self.writes.iter().enumerate().filter(|(_, it)| it.is_completed(history, event));
         before.for_each(|(at, _)| all.add(at));
         all
     }
 
-    /// What a read has surely seen, if it covers some writes. Nothing is what a key has before the first write, and after a delete:
-    /// which one that was is sure if no other can have replaced one of these writes.
+    /// Returns the writes that a read certainly saw, assuming that it covers the writes in `known`.
+    ///
+    /// An empty result may mean that the key was never written or that it was deleted. A delete was certainly
+    /// seen if it is the only one that can have replaced some write in `known`.
     pub fn seen(&self, read: &Read, known: &Bits) -> Vec<usize> {
         let mut seen = read.sources.clone();
         if read.deletes.is_empty() {
@@ -185,62 +190,62 @@ impl Object {
         seen
     }
 
-    /// What a read surely covers, if it covers some writes.
-    pub fn surely(&self, read: &Read, known: &Bits) -> Bits {
+    /// Returns the writes that a read certainly covers, assuming that it covers the writes in `known`.
+    pub fn certainly_covers(&self, read: &Read, known: &Bits) -> Bits {
         let mut all = Bits::none(self.writes.len());
-        self.seen(read, known).iter().for_each(|it| all.join(&self.writes[*it].surely));
+        self.seen(read, known).iter().for_each(|it| all.join(&self.writes[*it].certainly_covers));
         all
     }
 }
 
-/// The only one of several.
-fn only(several: &[usize]) -> impl Iterator<Item = usize> {
-    (several.len() == 1).then(|| several[0]).into_iter()
+/// Yields the element of a slice that has exactly one, and otherwise nothing.
+fn only(elements: &[usize]) -> impl Iterator<Item = usize> {
+    (elements.len() == 1).then(|| elements[0]).into_iter()
 }
 
-/// Who wrote what, as places.
+/// An index from each value to its writes, which are given as indices into the writes of the key.
 struct Written<'h> {
     history: &'h History,
-    places: IndexMap<u32, Vec<usize>, FxBuildHasher>,
-    /// Updates without an answer: nobody knows which values they made one of.
+    indices: IndexMap<u32, Vec<usize>, FxBuildHasher>,
+    /// Updates without a response, whose merged value is unknown.
     unknown: Vec<usize>,
 }
 
 impl<'h> Written<'h> {
     fn of(history: &'h History, writes: &[u32]) -> Self {
-        let (places, unknown) = (IndexMap::default(), Vec::new());
-        let mut all = Self { history, places, unknown };
-        for (place, row) in writes.iter().enumerate() {
+        let (indices, unknown) = (IndexMap::default(), Vec::new());
+        let mut all = Self { history, indices, unknown };
+        for (index, row) in writes.iter().enumerate() {
             let at = *row as usize;
             let value = if history.kind[at] == Kind::DELETE { NULL } else { history.argument[at] };
             let is_known =
                 history.kind[at] == Kind::DELETE || value != NULL || history.status[at] == Outcome::Ok;
-            let places = if is_known { all.places.entry(value).or_default() } else { &mut all.unknown };
-            places.push(place);
+            let indices = if is_known { all.indices.entry(value).or_default() } else { &mut all.unknown };
+            indices.push(index);
         }
         all
     }
 
-    /// The writes of a value that can have been seen.
+    /// Returns the writes that may have written `value` and that satisfy `seen`.
     fn by(&self, value: u32, seen: impl Fn(usize) -> bool) -> impl Iterator<Item = usize> {
         let is_list = value == UNKNOWN || matches!(self.history.names.values.value(value), Value::List(_));
         let merged = self.unknown.iter().filter(move |_| is_list);
-        self.places.get(&value).into_iter().flatten().chain(merged).copied().filter(move |it| seen(*it))
+        self.indices.get(&value).into_iter().flatten().chain(merged).copied().filter(move |it| seen(*it))
     }
 }
 
-/// Adds to what each write replaced all that had been replaced for that. Once is enough, unless something was asked after what
-/// replaced it.
-fn join(writes: &mut [Write], replaced: &[Vec<usize>]) {
-    let is_in_order = replaced.iter().enumerate().all(|(place, all)| all.iter().all(|it| *it < place));
+/// Extends `covers` of each write to the transitive closure of `replaced`. One pass suffices unless a write
+/// replaced one that was invoked later.
+fn close_covers(writes: &mut [Write], replaced: &[Vec<usize>]) {
+    let is_in_order = replaced.iter().enumerate().all(|(index, all)| all.iter().all(|it| *it < index));
     loop {
         let mut is_new = false;
-        for (place, all) in replaced.iter().enumerate() {
-            let mut covers = std::mem::take(&mut writes[place].covers);
+        for (index, all) in replaced.iter().enumerate() {
+            let mut covers = std::mem::take(&mut writes[index].covers);
             let known = covers.clone();
             all.iter().for_each(|it| covers.join(&writes[*it].covers));
             is_new |= covers != known;
-            writes[place].covers = covers;
+            writes[index].covers = covers;
         }
         if is_in_order || !is_new {
             return;
@@ -248,8 +253,9 @@ fn join(writes: &mut [Write], replaced: &[Vec<usize>]) {
     }
 }
 
-/// The numbers of the values in a list; of anything else, its own.
-fn several(history: &History, number: u32) -> Vec<u32> {
+/// Returns the IDs of the elements of a list. Null counts as an empty list, and any other value as a list of
+/// one element.
+fn elements(history: &History, number: u32) -> Vec<u32> {
     match history.names.values.value(number) {
         Value::List(items) => {
             items.iter().map(|it| history.names.values.number(it).unwrap_or(UNKNOWN)).collect()
@@ -267,12 +273,12 @@ fn unwritten(history: &History, read: u32, value: u32) -> Flaw {
     let writer = (0..history.len()).find(same);
     let what = history.describe(read as usize);
     let why = match writer {
-        Some(row) if history.status[row] == Outcome::Fail => "which failed",
-        Some(_) => "which was asked only after that",
-        None => "and nobody wrote one of the values",
+        Some(row) if history.status[row] == Outcome::Fail => "but that write failed",
+        Some(_) => "but that write was invoked only after the read completed",
+        None => "returns a value that was never written",
     };
     let writer_is =
-        writer.map_or(String::new(), |row| format!("returns what {} wrote, ", history.describe(row)));
+        writer.map_or(String::new(), |row| format!("returns the value of {}, ", history.describe(row)));
     Flaw {
         anomaly: "value out of nowhere".to_owned(),
         reason: format!("{what} {writer_is}{why}."),

@@ -1,18 +1,19 @@
-//! What a read must cover because of what its process, or somebody whom it heard of, did before.
+//! Checks the session guarantees and causal consistency of multi-value stores, which depend on the past of
+//! each read.
 use distlab_sim::Outcome;
 
 use super::objects::Objects;
 use super::{Bits, misses};
 use crate::consistency::{Budget, Flaw, Model};
 
-/// Where an operation is among all keys.
+/// Identifies an operation by the index of its key and its index among the writes or reads of that key.
 #[derive(Clone, Copy)]
-enum At {
+enum OpRef {
     Write(usize, usize),
     Read(usize, usize),
 }
 
-/// Judges by a model that looks at the past of each read. None: the budget ran out.
+/// Checks causal consistency or a session guarantee. Returns `None` if the budget runs out.
 pub(super) fn check(objects: &Objects<'_>, model: Model, budget: &Budget<'_>) -> Option<Option<Flaw>> {
     let past = Past::of(objects);
     match model {
@@ -21,12 +22,12 @@ pub(super) fn check(objects: &Objects<'_>, model: Model, budget: &Budget<'_>) ->
     }
 }
 
-/// The operations of every process, in its order.
+/// The operations of each process in program order.
 struct Past<'o, 'h> {
     objects: &'o Objects<'h>,
-    sessions: Vec<Vec<At>>,
-    /// Of each row, its process and its place there.
-    places: Vec<(u32, u32)>,
+    sessions: Vec<Vec<OpRef>>,
+    /// For each row, its process and its index within that process.
+    indices: Vec<(u32, u32)>,
 }
 
 impl<'o, 'h> Past<'o, 'h> {
@@ -38,40 +39,46 @@ impl<'o, 'h> Past<'o, 'h> {
                 .writes
                 .iter()
                 .enumerate()
-                .for_each(|(i, it)| at[it.row as usize] = Some(At::Write(key, i)));
-            object.reads.iter().enumerate().for_each(|(i, it)| at[it.row as usize] = Some(At::Read(key, i)));
+                .for_each(|(i, it)| at[it.row as usize] = Some(OpRef::Write(key, i)));
+            object
+                .reads
+                .iter()
+                .enumerate()
+                .for_each(|(i, it)| at[it.row as usize] = Some(OpRef::Read(key, i)));
         }
-        let mut places = vec![(0, 0); history.len()];
+        let mut indices = vec![(0, 0); history.len()];
         let mut sessions = Vec::new();
         for (process, rows) in history.sessions().into_iter().enumerate() {
             let mut session = Vec::new();
             for row in rows {
                 if let Some(at) = at[row as usize] {
-                    places[row as usize] = (process as u32, session.len() as u32);
+                    indices[row as usize] = (process as u32, session.len() as u32);
                     session.push(at);
                 }
             }
             sessions.push(session);
         }
-        Self { objects, sessions, places }
+        Self { objects, sessions, indices }
     }
 
-    fn row(&self, at: At) -> u32 {
+    fn row(&self, at: OpRef) -> u32 {
         match at {
-            At::Write(key, i) => self.objects.all[key].writes[i].row,
-            At::Read(key, i) => self.objects.all[key].reads[i].row,
+            OpRef::Write(key, i) => self.objects.all[key].writes[i].row,
+            OpRef::Read(key, i) => self.objects.all[key].reads[i].row,
         }
     }
 
-    /// The session guarantees: read by read, what its process has learned so far of each key.
+    /// Checks a session guarantee by tracking, for each process and key, the writes that later reads must
+    /// cover.
     fn sessions(&self, model: Model, budget: &Budget<'_>) -> Option<Option<Flaw>> {
         let blank = || self.objects.all.iter().map(|it| Bits::none(it.writes.len())).collect::<Vec<_>>();
         for session in &self.sessions {
-            // What must be covered of each key, and the writes of each key whose writers were heard of.
-            let (mut known, mut heard) = (blank(), blank());
+            // For each key, the writes that must be covered, and the writes whose predecessors have already
+            // been added.
+            let (mut known, mut expanded) = (blank(), blank());
             for at in session {
-                let At::Read(key, i) = *at else {
-                    if let (At::Write(key, i), Model::ReadYourWrites) = (*at, model) {
+                let OpRef::Read(key, i) = *at else {
+                    if let (OpRef::Write(key, i), Model::ReadYourWrites) = (*at, model) {
                         known[key].add(i);
                     }
                     continue;
@@ -79,18 +86,18 @@ impl<'o, 'h> Past<'o, 'h> {
                 let object = &self.objects.all[key];
                 let read = &object.reads[i];
                 if matches!(model, Model::MonotonicWrites | Model::WritesFollowReads) {
-                    let surely = object.surely(read, &known[key]);
-                    for write in surely.iter().filter(|it| !heard[key].has(*it)) {
-                        self.learn(At::Write(key, write), model, &mut known);
+                    let certainly_covers = object.certainly_covers(read, &known[key]);
+                    for write in certainly_covers.iter().filter(|it| !expanded[key].has(*it)) {
+                        self.add_predecessors(OpRef::Write(key, write), model, &mut known);
                     }
-                    heard[key].join(&surely);
+                    expanded[key].join(&certainly_covers);
                 }
                 if let Some(missed) = known[key].first_without(&read.covers) {
-                    return Some(Some(self.explain(model, read.row, At::Write(key, missed))));
+                    return Some(Some(self.explain(model, read.row, OpRef::Write(key, missed))));
                 }
                 if model == Model::MonotonicReads {
-                    let surely = object.surely(read, &known[key]);
-                    known[key].join(&surely);
+                    let certainly_covers = object.certainly_covers(read, &known[key]);
+                    known[key].join(&certainly_covers);
                 }
             }
             if (budget.stop)() {
@@ -100,41 +107,45 @@ impl<'o, 'h> Past<'o, 'h> {
         Some(None)
     }
 
-    /// Who has read a write knows what its writer wrote, or had read, before.
-    fn learn(&self, write: At, model: Model, known: &mut [Bits]) {
-        let (process, place) = self.places[self.row(write) as usize];
-        for at in &self.sessions[process as usize][..place as usize] {
+    /// Adds to `known` the writes that the process of `write` had issued (monotonic writes) or read (writes
+    /// follow reads) before it.
+    fn add_predecessors(&self, write: OpRef, model: Model, known: &mut [Bits]) {
+        let (process, index) = self.indices[self.row(write) as usize];
+        for at in &self.sessions[process as usize][..index as usize] {
             match *at {
-                At::Write(key, i) if model == Model::MonotonicWrites => known[key].add(i),
-                At::Read(key, i) if model == Model::WritesFollowReads => {
+                OpRef::Write(key, i) if model == Model::MonotonicWrites => known[key].add(i),
+                OpRef::Read(key, i) if model == Model::WritesFollowReads => {
                     let object = &self.objects.all[key];
-                    let surely = object.surely(&object.reads[i], &Bits::none(object.writes.len()));
-                    known[key].join(&surely);
+                    let certainly_covers =
+                        object.certainly_covers(&object.reads[i], &Bits::none(object.writes.len()));
+                    known[key].join(&certainly_covers);
                 }
                 _ => {}
             }
         }
     }
 
-    fn explain(&self, model: Model, read: u32, missed: At) -> Flaw {
+    fn explain(&self, model: Model, read: u32, missed: OpRef) -> Flaw {
         let why = match model {
-            Model::ReadYourWrites => "which its own process did before",
+            Model::ReadYourWrites => "which the same process had executed before",
             Model::MonotonicReads => "which its process had read before",
-            Model::MonotonicWrites => "which came before a write of the same process that was read",
-            Model::WritesFollowReads => "which the writer of what was read had read before",
-            _ => "which happened before",
+            Model::MonotonicWrites => "which precedes, in its session, a write that the process has read",
+            Model::WritesFollowReads => {
+                "which had been read by the writer of a value that the process has read"
+            }
+            _ => "which happened before the read",
         };
         misses(self.objects.history, read, self.row(missed), &format!("no {model}"), why, &[])
     }
 
-    /// What happened before each operation, as how many operations of every process did. Whoever reads a write has heard of
-    /// it, and of what it replaced; whoever replaces something, too.
+    /// Checks causal consistency by computing a vector clock for each operation. An operation depends on its
+    /// predecessor in its process, and on the writes that it returned or replaced.
     fn causal(&self, budget: &Budget<'_>) -> Option<Option<Flaw>> {
         let (history, width) = (self.objects.history, self.sessions.len());
         if (history.len() * width * 4) as u64 > budget.memory_bytes {
             return None;
         }
-        let mut order: Vec<At> = self.sessions.iter().flatten().copied().collect();
+        let mut order: Vec<OpRef> = self.sessions.iter().flatten().copied().collect();
         order.sort_unstable_by_key(|at| history.invoked[self.row(*at) as usize]);
         let causes = self.causes();
         let mut before = vec![0_u32; history.len() * width];
@@ -143,20 +154,20 @@ impl<'o, 'h> Past<'o, 'h> {
             grows = false;
             for at in &order {
                 let row = self.row(*at) as usize;
-                let (process, place) = self.places[row];
+                let (process, index) = self.indices[row];
                 let mut now = before[row * width..][..width].to_vec();
-                now[process as usize] = now[process as usize].max(place);
-                if let Some(previous) = place.checked_sub(1) {
+                now[process as usize] = now[process as usize].max(index);
+                if let Some(previous) = index.checked_sub(1) {
                     let previous = self.row(self.sessions[process as usize][previous as usize]) as usize;
                     join(&mut now, &before[previous * width..][..width]);
                 }
                 for cause in &causes[row] {
-                    let (process, place) = self.places[*cause as usize];
-                    now[process as usize] = now[process as usize].max(place + 1);
+                    let (process, index) = self.indices[*cause as usize];
+                    now[process as usize] = now[process as usize].max(index + 1);
                     join(&mut now, &before[*cause as usize * width..][..width]);
                 }
-                if now[process as usize] > place {
-                    return Some(Some(self.circle(row)));
+                if now[process as usize] > index {
+                    return Some(Some(self.cycle_flaw(row)));
                 }
                 if now != before[row * width..][..width] {
                     before[row * width..][..width].copy_from_slice(&now);
@@ -167,60 +178,64 @@ impl<'o, 'h> Past<'o, 'h> {
                 return None;
             }
         }
-        Some(self.missed_of_the_past(&before))
+        Some(self.find_missed_write(&before))
     }
 
-    /// What each operation has surely heard of itself, by row: what it returned, or says that it replaced.
+    /// Returns for each row the writes on which it certainly depends directly: those that it returned or
+    /// replaced.
     fn causes(&self) -> Vec<Vec<u32>> {
         let history = self.objects.history;
         let mut found = vec![Vec::new(); history.len()];
-        // Nobody must cover what was never answered.
-        let answered: Vec<Bits> = self.objects.all.iter().map(|it| it.answered(history, u32::MAX)).collect();
+        // An indeterminate write never has to be covered.
+        let completed_writes: Vec<Bits> =
+            self.objects.all.iter().map(|it| it.completed_writes(history, u32::MAX)).collect();
         for session in &self.sessions {
-            // What its process knows of each key.
+            // For each key, the writes that the process has covered so far.
             let mut known: Vec<Bits> =
                 self.objects.all.iter().map(|it| Bits::none(it.writes.len())).collect();
             for at in session {
-                let (At::Write(key, i) | At::Read(key, i)) = *at;
+                let (OpRef::Write(key, i) | OpRef::Read(key, i)) = *at;
                 let object = &self.objects.all[key];
                 let sources = match at {
-                    At::Write(..) => {
+                    OpRef::Write(..) => {
                         known[key].add(i);
                         object.writes[i].sources.clone()
                     }
-                    At::Read(..) => object.seen(&object.reads[i], &known[key].common(&answered[key])),
+                    OpRef::Read(..) => {
+                        object.seen(&object.reads[i], &known[key].intersection(&completed_writes[key]))
+                    }
                 };
-                sources.iter().for_each(|it| known[key].join(&object.writes[*it].surely));
+                sources.iter().for_each(|it| known[key].join(&object.writes[*it].certainly_covers));
                 found[self.row(*at) as usize] = sources.iter().map(|it| object.writes[*it].row).collect();
             }
         }
         found
     }
 
-    fn missed_of_the_past(&self, before: &[u32]) -> Option<Flaw> {
+    fn find_missed_write(&self, before: &[u32]) -> Option<Flaw> {
         let (history, width) = (self.objects.history, self.sessions.len());
         for (key, object) in self.objects.all.iter().enumerate() {
             for read in &object.reads {
                 let past = &before[read.row as usize * width..][..width];
                 let happened = |row: u32| {
-                    let (process, place) = self.places[row as usize];
-                    history.status[row as usize] == Outcome::Ok && place < past[process as usize]
+                    let (process, index) = self.indices[row as usize];
+                    history.status[row as usize] == Outcome::Ok && index < past[process as usize]
                 };
                 let missed = (0..object.writes.len())
                     .find(|it| !read.covers.has(*it) && happened(object.writes[*it].row));
                 if let Some(missed) = missed {
-                    return Some(self.explain(Model::Causal, read.row, At::Write(key, missed)));
+                    return Some(self.explain(Model::Causal, read.row, OpRef::Write(key, missed)));
                 }
             }
         }
         None
     }
 
-    fn circle(&self, row: usize) -> Flaw {
+    fn cycle_flaw(&self, row: usize) -> Flaw {
         let what = self.objects.history.describe(row);
         Flaw {
             anomaly: "cyclic causality".to_owned(),
-            reason: format!("{what} has heard of itself."),
+            reason: format!("{what} is in its own causal past."),
             culprits: vec![row as u32],
             ..Flaw::default()
         }

@@ -1,27 +1,27 @@
-//! The judge beside its definitions, word by word, on random histories.
+//! Differential tests of the multi-value checker against naive definitions, on random histories.
 use distlab_sim::Value;
 
 use super::super::arbitrary::Chance;
 use super::super::history::{Builder, Kind};
 use super::*;
 
-/// When something ends that is never answered.
+/// The end time of an operation without a response.
 const NEVER: i64 = i64::MAX;
 
-/// What a delete writes. All other values are written once.
+/// The value that a delete writes. All other values are unique.
 const NOTHING: i64 = 0;
 
-/// An operation of a made-up history.
+/// An operation of a generated history.
 #[derive(Clone, Debug)]
 struct Op {
     process: u32,
     key: u32,
     /// The value of a write.
     wrote: Option<i64>,
-    /// What it returned, or replaced.
+    /// The values that a read returned, or that a write replaced.
     saw: Vec<i64>,
-    /// Of what saw nothing: the deletes that it has seen. No history says so.
-    gone: Vec<usize>,
+    /// If `saw` is empty, the deletes that the operation saw. A history does not record this.
+    deletes_seen: Vec<usize>,
     begin: i64,
     end: i64,
 }
@@ -45,8 +45,8 @@ fn history(ops: &[Op]) -> History {
     builder.finish().expect("it is well formed")
 }
 
-/// Operations of a few processes; most of what they see can be. Some writes are deletes, and some are never answered: then
-/// another process goes on.
+/// Generates mostly plausible operations of a few processes. Some writes are deletes, and some get no
+/// response, after which the client continues as a new process.
 fn arbitrary(chance: &mut Chance) -> Vec<Op> {
     let (processes, keys) = (1 + chance.below(3), 1 + chance.below(2));
     let mut ends = vec![0; processes as usize];
@@ -54,7 +54,7 @@ fn arbitrary(chance: &mut Chance) -> Vec<Op> {
     let mut ops: Vec<Op> = Vec::new();
     for number in 0..2 + chance.below(6) {
         let (process, key) = (chance.below(processes) as usize, chance.below(keys) as u32);
-        // No two things happen at once.
+        // Make all event times distinct.
         let moment = |it: i64| 16 * it + number as i64;
         let begin = ends[process] + 1 + chance.below(4) as i64;
         let end = begin + 1 + chance.below(5) as i64;
@@ -64,30 +64,30 @@ fn arbitrary(chance: &mut Chance) -> Vec<Op> {
             6 => Some(NOTHING),
             _ => Some(number as i64 + 1),
         };
-        let is_answered = wrote.is_none() || chance.below(6) > 0;
-        // A write replaces what was asked before it.
+        let is_completed = wrote.is_none() || chance.below(6) > 0;
+        // A write replaces only writes that were invoked before it.
         let until = moment(if wrote.is_some() { begin } else { end });
         let written = ops.iter().filter(|it| it.key == key && it.begin < until).filter_map(|it| it.wrote);
         let saw = written.filter(|it| *it != NOTHING && chance.below(5) < 3).collect();
-        let (begin, end) = (moment(begin), if is_answered { moment(end) } else { NEVER });
-        ops.push(Op { process: names[process], key, wrote, saw, gone: vec![], begin, end });
-        if !is_answered {
+        let (begin, end) = (moment(begin), if is_completed { moment(end) } else { NEVER });
+        ops.push(Op { process: names[process], key, wrote, saw, deletes_seen: vec![], begin, end });
+        if !is_completed {
             names[process] += processes as u32;
         }
     }
     ops
 }
 
-/// The writes of what an operation saw, as places.
+/// Returns the indices of the writes that an operation saw.
 fn sources(ops: &[Op], op: &Op) -> Vec<usize> {
     let until = if op.wrote.is_none() { op.end } else { op.begin };
     let saw = |it: i64| op.saw.contains(&it);
     let wrote =
         |at: &usize| ops[*at].key == op.key && ops[*at].begin < until && ops[*at].wrote.is_some_and(saw);
-    (0..ops.len()).filter(wrote).chain(op.gone.iter().copied()).collect()
+    (0..ops.len()).filter(wrote).chain(op.deletes_seen.iter().copied()).collect()
 }
 
-/// The deletes that something can have seen which saw nothing.
+/// Returns the deletes that an operation may have seen, if it saw no value.
 fn deletes(ops: &[Op], op: &Op) -> Vec<usize> {
     let until = if op.wrote.is_none() { op.end } else { op.begin };
     let can =
@@ -95,20 +95,22 @@ fn deletes(ops: &[Op], op: &Op) -> Vec<usize> {
     (0..ops.len()).filter(|_| op.saw.is_empty()).filter(can).collect()
 }
 
-/// Everything that can have been: whatever saw nothing has seen some deletes, or none.
+/// Returns all possible executions: one for each choice of the deletes that the operations without values
+/// saw.
 fn explanations(ops: &[Op]) -> Vec<Vec<Op>> {
     let mut all = vec![ops.to_vec()];
     for at in 0..ops.len() {
         for delete in deletes(ops, &ops[at]) {
             let mut more = all.clone();
-            more.iter_mut().for_each(|it| it[at].gone.push(delete));
+            more.iter_mut().for_each(|it| it[at].deletes_seen.push(delete));
             all.extend(more);
         }
     }
     all
 }
 
-/// What an operation covers, as places: the writes of what it saw, of what these replaced, and so on; with itself, if it wrote.
+/// Returns the indices of the writes that an operation covers: those that it saw, transitively, and itself if
+/// it is a write.
 fn covers(ops: &[Op], op: &Op) -> Vec<usize> {
     let own = (0..ops.len()).find(|at| std::ptr::eq(&ops[*at], op)).filter(|_| op.wrote.is_some());
     let mut all: Vec<usize> = own.into_iter().collect();
@@ -125,7 +127,8 @@ fn covers(ops: &[Op], op: &Op) -> Vec<usize> {
     all
 }
 
-/// Whether all operations of a key can be put in an order that keeps time, in which each read covers what was written so far.
+/// Returns `true` if the operations on a key have an order that respects real time and in which each read
+/// covers exactly the preceding writes.
 fn in_some_order(ops: &[Op], key: u32) -> bool {
     fn search(ops: &[Op], left: &[usize], state: &[usize]) -> bool {
         left.is_empty()
@@ -151,7 +154,7 @@ fn in_some_order(ops: &[Op], key: u32) -> bool {
     search(ops, &all, &[])
 }
 
-/// Whether something happened before something else: in one process, or because that one saw what it wrote; and so on.
+/// Returns the happened-before relation: the transitive closure of program order and reads-from.
 fn happened_before(ops: &[Op]) -> Vec<Vec<bool>> {
     let direct = |a: usize, b: usize| {
         ops[a].process == ops[b].process && ops[a].end < ops[b].begin || sources(ops, &ops[b]).contains(&a)
@@ -169,17 +172,18 @@ fn happened_before(ops: &[Op]) -> Vec<Vec<bool>> {
     before
 }
 
-/// The table at the head of the module. Nobody must cover what was never answered.
+/// Implements the table in the module header. An indeterminate write never has to be covered.
 fn definition(ops: &[Op], model: Model) -> bool {
     let reads = || ops.iter().enumerate().filter(|(_, it)| it.wrote.is_none());
     let earlier = |a: &Op, b: &Op| a.process == b.process && a.end < b.begin;
     let must = |read: usize, must: &dyn Fn(&Op) -> bool| {
         let covered = covers(ops, &ops[read]);
-        let asked = |it: &Op| it.key == ops[read].key && it.wrote.is_some() && it.end != NEVER && must(it);
-        (0..ops.len()).filter(|at| asked(&ops[*at])).all(|at| covered.contains(&at))
+        let is_required =
+            |it: &Op| it.key == ops[read].key && it.wrote.is_some() && it.end != NEVER && must(it);
+        (0..ops.len()).filter(|at| is_required(&ops[*at])).all(|at| covered.contains(&at))
     };
-    // The writers of what the process of a read has read, until then.
-    let heard = |read: &Op| {
+    // The writes that the process of `read` has covered, up to and including that read.
+    let covered_writes = |read: &Op| {
         let until =
             ops.iter().filter(|it| it.wrote.is_none() && (earlier(it, read) || std::ptr::eq(*it, read)));
         until.flat_map(|it| covers(ops, it)).map(|at| &ops[at]).collect::<Vec<_>>()
@@ -192,27 +196,29 @@ fn definition(ops: &[Op], model: Model) -> bool {
             let known: Vec<usize> = before.flat_map(|(_, it)| covers(ops, it)).collect();
             known.iter().all(|it| covers(ops, read).contains(it))
         }),
-        Model::MonotonicWrites => {
-            reads().all(|(i, read)| must(i, &|it| heard(read).iter().any(|writer| earlier(it, writer))))
-        }
+        Model::MonotonicWrites => reads()
+            .all(|(i, read)| must(i, &|it| covered_writes(read).iter().any(|writer| earlier(it, writer)))),
         Model::WritesFollowReads => reads().all(|(_, read)| {
             let had_read = |writer: &&Op| {
                 reads().filter(|(_, it)| earlier(it, writer)).map(|it| it.1).collect::<Vec<_>>()
             };
-            let known =
-                heard(read).iter().flat_map(had_read).filter(|it| it.key == read.key).collect::<Vec<_>>();
+            let known = covered_writes(read)
+                .iter()
+                .flat_map(had_read)
+                .filter(|it| it.key == read.key)
+                .collect::<Vec<_>>();
             known.iter().flat_map(|it| covers(ops, it)).all(|it| covers(ops, read).contains(&it))
         }),
         Model::Causal => {
             let before = happened_before(ops);
-            let circle = (0..ops.len()).any(|it| before[it][it]);
+            let has_cycle = (0..ops.len()).any(|it| before[it][it]);
             let at = |op: &Op| ops.iter().position(|it| std::ptr::eq(it, op)).expect("it is one of them");
-            !circle && reads().all(|(i, _)| must(i, &|it| before[at(it)][i]))
+            !has_cycle && reads().all(|(i, _)| must(i, &|it| before[at(it)][i]))
         }
         _ => [0, 1].into_iter().all(|key| {
             let of = || ops.iter().filter(|it| it.key == key);
-            let answered = |it: &&Op| it.wrote.is_some() && it.end != NEVER;
-            let end = of().filter(answered).map(|it| it.end).max().unwrap_or(0);
+            let completed_writes = |it: &&Op| it.wrote.is_some() && it.end != NEVER;
+            let end = of().filter(completed_writes).map(|it| it.end).max().unwrap_or(0);
             let last = |it: &&Op| {
                 it.wrote.is_none() && !of().any(|other| other.wrote.is_none() && earlier(it, other))
             };
@@ -225,7 +231,7 @@ fn definition(ops: &[Op], model: Model) -> bool {
 }
 
 #[test]
-fn verdicts_are_those_of_the_definitions() {
+fn verdicts_agree_with_the_definitions() {
     let (mut held, mut missed_by) = ([0; MODELS.len()], [0; MODELS.len()]);
     let runs = 40_000;
     for seed in 0..runs {
@@ -242,13 +248,13 @@ fn verdicts_are_those_of_the_definitions() {
             held[at] += u64::from(expected);
         }
         for at in 0..ops.len() {
-            ops[at].gone = deletes(&ops, &ops[at]);
+            ops[at].deletes_seen = deletes(&ops, &ops[at]);
         }
-        let missed = stale(&history, &Budget::default()).expect("defined").expect("there is time");
+        let missed = stale(&history, &Budget::default()).expect("defined").expect("the budget is unlimited");
         let misses = |read: &Op| {
-            let answered = |it: &Op| it.key == read.key && it.wrote.is_some() && it.end < read.begin;
+            let completed_writes = |it: &Op| it.key == read.key && it.wrote.is_some() && it.end < read.begin;
             let covered = covers(&ops, read);
-            (0..ops.len()).filter(|at| answered(&ops[*at]) && !covered.contains(at)).count()
+            (0..ops.len()).filter(|at| completed_writes(&ops[*at]) && !covered.contains(at)).count()
         };
         let expected: Vec<(u32, usize)> = (0..)
             .zip(&ops)
@@ -263,13 +269,13 @@ fn verdicts_are_those_of_the_definitions() {
 }
 
 #[test]
-fn a_write_that_nobody_is_sure_of_excuses_nothing() {
+fn indeterminate_write_does_not_excuse_divergence() {
     let op = |process, wrote, saw: &[i64], begin, end| Op {
         process,
         key: 0,
         wrote,
         saw: saw.to_vec(),
-        gone: vec![],
+        deletes_seen: vec![],
         begin,
         end,
     };
@@ -281,10 +287,10 @@ fn a_write_that_nobody_is_sure_of_excuses_nothing() {
         op(4, None, &[2], 10, 11),
     ];
     let eventual = |ops: &[Op]| check(&history(ops), Model::Eventual, &Budget::default()).unwrap().ok;
-    assert_eq!(eventual(&ops), Some(false), "one has never heard of 2, the other never of 1");
+    assert_eq!(eventual(&ops), Some(false), "one read misses 2, and the other misses 1");
     let more = op(4, None, &[1, 2], 12, 13);
     let same = op(3, None, &[2, 3], 12, 13);
-    assert_eq!(eventual(&[&ops[..], &[more, same]].concat()), Some(true), "3 may be on its way");
+    assert_eq!(eventual(&[&ops[..], &[more, same]].concat()), Some(true), "3 may still be in flight");
 }
 
 #[test]
@@ -305,8 +311,8 @@ fn a_delete_leaves_nothing_and_covers_what_it_replaced() {
 }
 
 #[test]
-fn what_nobody_wrote_and_what_nobody_can_judge() {
-    let read = Op { process: 0, key: 0, wrote: None, saw: vec![], gone: vec![], begin: 0, end: 1 };
+fn unwritten_value_is_a_violation_and_unsupported_model_an_error() {
+    let read = Op { process: 0, key: 0, wrote: None, saw: vec![], deletes_seen: vec![], begin: 0, end: 1 };
     let mut builder = Builder::default();
     let (ann, key, saw) =
         (builder.process("ann"), builder.value("x".into()), builder.value(Value::from_iter([7.into()])));

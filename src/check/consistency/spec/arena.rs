@@ -1,26 +1,27 @@
-//! Collections as numbers: equal contents, equal number; a change makes a new one that shares the rest.
+//! Hash-consed persistent lists and arrays. Equal contents have the same integer ID, and an update returns a
+//! new ID that shares structure with the old one.
 use std::ops::Range;
 
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-/// The empty list in every [`Lists`].
+/// The ID of the empty list in every [`Lists`].
 pub const EMPTY: u32 = 0;
 
 #[derive(Clone, Copy)]
 struct Node {
-    /// All but the last item.
+    /// The ID of the list without its last item.
     start: u32,
     last: u32,
     first: u32,
     length: u32,
 }
 
-/// Lists of numbers, as the nodes of a tree: a list is its longest proper beginning and its last item.
+/// Interned lists of integers, stored as a trie: each list is a shorter list plus its last item.
 pub struct Lists {
     nodes: Vec<Node>,
     longer: IndexMap<(u32, u32), u32, FxBuildHasher>,
-    /// Of each list, the list without its first item, once it was asked for.
+    /// A cache that maps a list to the list without its first item.
     tails: IndexMap<u32, u32, FxBuildHasher>,
 }
 
@@ -32,7 +33,7 @@ impl Default for Lists {
 }
 
 impl Lists {
-    /// `list` with `item` at its end. O(1).
+    /// Returns `list` with `item` appended, in O(1).
     pub fn push(&mut self, list: u32, item: u32) -> u32 {
         let next = self.nodes.len() as u32;
         let number = *self.longer.entry((list, item)).or_insert(next);
@@ -44,15 +45,16 @@ impl Lists {
         number
     }
 
-    /// `list` without its last item, and that item; none if it is empty. O(1).
+    /// Returns `list` without its last item, and that item, or `None` if it is empty. Takes O(1).
     pub fn pop(&self, list: u32) -> Option<(u32, u32)> {
         let Node { start, last, .. } = self.nodes[list as usize];
         (list != EMPTY).then_some((start, last))
     }
 
-    /// `list` without its first item, and that item; none if it is empty.
+    /// Returns `list` without its first item, and that item, or `None` if it is empty.
     ///
-    /// O(length) for the first of the lists that grew out of each other, O(1) for those that follow.
+    /// The first call takes O(length). Thanks to the cache, a later call on an extension of that list takes
+    /// O(1) per added item.
     pub fn shift(&mut self, list: u32) -> Option<(u32, u32)> {
         if list == EMPTY {
             return None;
@@ -78,7 +80,7 @@ impl Lists {
         Some((tail, self.nodes[list as usize].first))
     }
 
-    /// All its items.
+    /// Returns the items of a list in order.
     pub fn items(&self, mut list: u32) -> Vec<u32> {
         let mut items = vec![];
         while let Some((start, item)) = self.pop(list) {
@@ -90,7 +92,7 @@ impl Lists {
     }
 }
 
-/// Arrays of one length whose cells hold numbers, 0 at first, as binary trees that share equal branches.
+/// Interned fixed-length arrays of integers, stored as binary trees that share equal subtrees.
 pub struct Arrays {
     height: u32,
     nodes: Vec<(u32, u32)>,
@@ -98,18 +100,18 @@ pub struct Arrays {
 }
 
 impl Arrays {
-    /// Arrays of at least this length; all zeros is number 0.
+    /// Creates a store for arrays of at least `length` cells. The all-zero array has the ID 0.
     pub fn new(length: usize) -> Self {
         let height = usize::BITS - length.saturating_sub(1).leading_zeros();
         Self { height, nodes: vec![(0, 0)], known: IndexMap::from_iter([((0, 0), 0)]) }
     }
 
-    /// How much memory they take, about.
+    /// Returns the approximate memory use in bytes.
     pub fn bytes(&self) -> usize {
         self.nodes.capacity() * size_of::<(u32, u32)>() + 64 * self.known.capacity()
     }
 
-    /// A cell. O(log length).
+    /// Returns the cell at `index`, in O(log length).
     pub fn get(&self, array: u32, index: usize) -> u32 {
         let mut node = array;
         for level in (0..self.height).rev() {
@@ -119,18 +121,18 @@ impl Arrays {
         node
     }
 
-    /// The array with one cell changed. O(log length).
+    /// Returns the array with the cell at `index` set to `value`, in O(log length).
     pub fn set(&mut self, array: u32, index: usize, value: u32) -> u32 {
         self.set_below(array, self.height, index, value)
     }
 
-    /// Whether two arrays hold the same in all cells of a range. O(log length).
+    /// Returns `true` if two arrays are equal in all cells of `range`. Takes O(log length).
     pub fn agree(&self, one: u32, other: u32, range: &Range<usize>) -> bool {
         self.agree_below((one, other), self.height, 0, range)
     }
 
-    /// The same for branches that begin at `start`. Equal branches are one number, so no more than the two
-    /// edges of the range are descended to.
+    /// Compares two subtrees whose first cell is `start`. Equal subtrees have the same ID, so the recursion
+    /// follows only the two boundaries of the range.
     fn agree_below(&self, pair: (u32, u32), height: u32, start: usize, range: &Range<usize>) -> bool {
         let (one, other) = pair;
         let end = start + (1 << height);
@@ -169,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_with_equal_items_are_one_number_however_they_came_about() {
+    fn equal_lists_have_the_same_id() {
         let mut lists = Lists::default();
         let make = |lists: &mut Lists, items: &[u32]| items.iter().fold(EMPTY, |it, x| lists.push(it, *x));
         let long = make(&mut lists, &[7, 8, 9, 7]);
@@ -183,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn arrays_with_equal_cells_are_one_number() {
+    fn equal_arrays_have_the_same_id() {
         for length in [0, 1, 2, 3, 8, 9] {
             let mut arrays = Arrays::new(length);
             let mut plain = vec![0; length];

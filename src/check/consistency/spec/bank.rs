@@ -1,16 +1,16 @@
-//! Accounts between which money moves.
+//! The specification of bank accounts with transfers.
 use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::arena::Arrays;
-use super::custom::Broken;
-use super::object::{Object, numbered};
+use super::custom::SpecError;
+use super::object::{Object, signatures_of};
 use super::{Bank, Spec, Subject, bad_operation};
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind, NULL};
 
-/// What an operation does to the accounts, which are named by their values.
+/// A parsed bank operation. Accounts are identified by their names.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Access {
     Move {
@@ -18,37 +18,37 @@ enum Access {
         to: Option<Value>,
         amount: i64,
         granted: bool,
-        /// What is in the account afterwards, if that was returned.
+        /// The balance after the operation, if it was returned.
         left: Option<i64>,
     },
-    /// Some accounts, and what is in them (nothing: what was in it at first).
+    /// A read of some accounts with their balances. `None` stands for the initial balance.
     Read(Vec<(Value, Option<i64>)>),
-    /// All accounts in order.
+    /// A read of the balances of all accounts, in their initial order.
     ReadAll(Vec<i64>),
 }
 
-/// Whether an operation says anything about a bank; fails on impossible ones.
-pub(super) fn concerns(history: &History, spec: &Spec, row: u32) -> Result<bool, Error> {
-    Ok(understand(history, spec, row)?.is_some())
+/// Returns whether an operation constrains or changes the state of a bank, or an error if it is invalid.
+pub(super) fn constrains(history: &History, spec: &Spec, row: u32) -> Result<bool, Error> {
+    Ok(parse_op(history, spec, row)?.is_some())
 }
 
-fn understand(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, Error> {
+fn parse_op(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, Error> {
     let at = row as usize;
     let value = |number: u32| history.names.values.value(number);
     let ok = history.status[at] == Outcome::Ok;
-    let said = if history.status[at] == Outcome::Info { &Value::Null } else { value(history.result[at]) };
-    let granted = *said != Value::Bool(false);
-    let left = match (said, history.kind[at]) {
+    let result = if history.status[at] == Outcome::Info { &Value::Null } else { value(history.result[at]) };
+    let granted = *result != Value::Bool(false);
+    let left = match (result, history.kind[at]) {
         (Value::Null | Value::Bool(_), _) | (_, Kind::READ) => None,
-        // Some logs repeat what was asked for.
+        // Some logs repeat the argument as the result.
         _ if history.result[at] == history.argument[at] => None,
         (Value::Int(left), Kind::DEPOSIT | Kind::WITHDRAW) => Some(*left),
-        _ => return Err(bad_operation(history, row, "it returns true, false or nothing")),
+        _ => return Err(bad_operation(history, row, "it must return true, false or nothing")),
     };
     let account = || Some(value(history.key[at]).clone());
     let amount = |amount: &Value| match amount {
         Value::Int(amount) if *amount >= 0 => Ok(*amount),
-        _ => Err(bad_operation(history, row, "the amount must be a whole number, at least 0")),
+        _ => Err(bad_operation(history, row, "the amount must be an integer of at least 0")),
     };
     let argument = value(history.argument[at]);
     Ok(Some(match history.kind[at] {
@@ -56,11 +56,11 @@ fn understand(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>
             let Value::List(parts) = argument else {
                 return Err(bad_operation(history, row, "a transfer needs [from, to, amount]"));
             };
-            let [from, to, much] = &**parts else {
+            let [from, to, quantity] = &**parts else {
                 return Err(bad_operation(history, row, "a transfer needs [from, to, amount]"));
             };
             let (from, to) = (Some(from.clone()), Some(to.clone()));
-            Access::Move { from, to, amount: amount(much)?, granted, left }
+            Access::Move { from, to, amount: amount(quantity)?, granted, left }
         }
         Kind::DEPOSIT => Access::Move { from: None, to: account(), amount: amount(argument)?, granted, left },
         Kind::WITHDRAW => {
@@ -99,14 +99,14 @@ fn read(history: &History, row: u32) -> Result<Access, Error> {
     items.iter().map(pair).collect::<Option<_>>().map(Access::Read).ok_or_else(wrong)
 }
 
-/// The same with accounts and balances as numbers.
+/// An [`Access`] with accounts as indices and balances as interned IDs.
 enum Step {
     Move { from: Option<usize>, to: Option<usize>, amount: i64, granted: bool, left: Option<i64> },
     Read(Vec<(usize, u32)>),
     Impossible,
 }
 
-/// All accounts together. The state is an array of the numbers of balances.
+/// The state machine of all accounts. A state is an interned array of balance IDs.
 pub struct Accounts {
     steps: Vec<Step>,
     signatures: Vec<u32>,
@@ -123,7 +123,7 @@ impl Accounts {
         let initial = if bank.initial.is_empty() { subject.initial_balances() } else { bank.initial.clone() };
         let mut accesses = Vec::with_capacity(rows.len());
         for row in rows {
-            accesses.extend(understand(history, spec, *row)?);
+            accesses.extend(parse_op(history, spec, *row)?);
         }
         let mut names: IndexSet<Value, FxBuildHasher> = initial.iter().map(|it| it.0.clone()).collect();
         let ordered = names.len();
@@ -136,7 +136,7 @@ impl Accounts {
         }
         let mut accounts = Self {
             steps: vec![],
-            signatures: numbered(&accesses),
+            signatures: signatures_of(&accesses),
             arrays: Arrays::new(names.len()),
             names: names.iter().cloned().collect(),
             balances: IndexSet::from_iter([0]),
@@ -144,26 +144,26 @@ impl Accounts {
             allow_negative: bank.allow_negative,
         };
         for (name, balance) in &initial {
-            let place = names.get_index_of(name).unwrap_or_default();
-            accounts.initial = accounts.with(accounts.initial, place, *balance);
+            let index = names.get_index_of(name).unwrap_or_default();
+            accounts.initial = accounts.with(accounts.initial, index, *balance);
         }
-        let places: IndexMap<&Value, usize> =
-            names.iter().enumerate().map(|(place, name)| (name, place)).collect();
-        accounts.steps = accesses.iter().map(|it| accounts.number(it, &places, ordered)).collect();
+        let indices: IndexMap<&Value, usize> =
+            names.iter().enumerate().map(|(index, name)| (name, index)).collect();
+        accounts.steps = accesses.iter().map(|it| accounts.number(it, &indices, ordered)).collect();
         Ok(accounts)
     }
 
-    fn with(&mut self, array: u32, place: usize, balance: i64) -> u32 {
+    fn with(&mut self, array: u32, index: usize, balance: i64) -> u32 {
         let number = self.balances.insert_full(balance).0 as u32;
-        self.arrays.set(array, place, number)
+        self.arrays.set(array, index, number)
     }
 
-    fn number(&mut self, access: &Access, places: &IndexMap<&Value, usize>, ordered: usize) -> Step {
-        let place = |name: &Value| places[name];
+    fn number(&mut self, access: &Access, indices: &IndexMap<&Value, usize>, ordered: usize) -> Step {
+        let index = |name: &Value| indices[name];
         match access {
             Access::Move { from, to, amount, granted, left } => Step::Move {
-                from: from.as_ref().map(place),
-                to: to.as_ref().map(place),
+                from: from.as_ref().map(index),
+                to: to.as_ref().map(index),
                 amount: *amount,
                 granted: *granted,
                 left: *left,
@@ -171,9 +171,9 @@ impl Accounts {
             Access::Read(pairs) => {
                 let mut cells = vec![];
                 for (name, balance) in pairs {
-                    let place = place(name);
-                    let first = self.arrays.get(self.initial, place);
-                    cells.push((place, balance.map_or(first, |it| self.balances.insert_full(it).0 as u32)));
+                    let index = index(name);
+                    let first = self.arrays.get(self.initial, index);
+                    cells.push((index, balance.map_or(first, |it| self.balances.insert_full(it).0 as u32)));
                 }
                 Step::Read(cells)
             }
@@ -203,22 +203,22 @@ impl Accounts {
 }
 
 impl Object for Accounts {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(self.initial)
     }
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
         Ok(match &self.steps[op as usize] {
             Step::Impossible => None,
             Step::Read(cells) => {
-                cells.iter().all(|(place, number)| self.arrays.get(state, *place) == *number).then_some(state)
+                cells.iter().all(|(index, number)| self.arrays.get(state, *index) == *number).then_some(state)
             }
             Step::Move { granted: false, .. } if self.allow_negative => Some(state),
             Step::Move { from, to, amount, granted, left } => {
                 let (from, to, amount, granted, left) = (*from, *to, *amount, *granted, *left);
                 let moved = self.moved(state, from, to, amount);
                 let is_left = |array: &u32| match (left, from.or(to)) {
-                    (Some(left), Some(place)) => {
-                        self.balances[self.arrays.get(*array, place) as usize] == left
+                    (Some(left), Some(index)) => {
+                        self.balances[self.arrays.get(*array, index) as usize] == left
                     }
                     _ => true,
                 };
@@ -233,16 +233,16 @@ impl Object for Accounts {
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
-    fn matters(&self, op: u32) -> bool {
+    fn is_relevant(&self, op: u32) -> bool {
         !self.observes(op)
     }
     fn show(&self, _: &History, state: u32) -> String {
-        let balance = |place| self.balances[self.arrays.get(state, place) as usize];
+        let balance = |index| self.balances[self.arrays.get(state, index) as usize];
         let words: Vec<_> = self
             .names
             .iter()
             .enumerate()
-            .map(|(place, name)| format!("{name}: {}", balance(place)))
+            .map(|(index, name)| format!("{name}: {}", balance(index)))
             .collect();
         words.join(", ")
     }

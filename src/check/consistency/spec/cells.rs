@@ -1,20 +1,20 @@
-//! Registers of every kind: plain, with compare-and-set, and what a key-value store does to one key.
+//! The specification of a single register: plain, with compare-and-set, or as one key of a key-value store.
 //!
-//! The state is the number of the value, so that reads and writes are comparisons and nothing more. Only what
-//! computes new values (`append`, `increment`) needs a table.
+//! The state is the ID of the value, so reads and writes only compare and copy integers. Only the operations
+//! that compute new values (`append`, `increment`) need a table.
 use std::sync::Arc;
 
 use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
-use super::custom::Broken;
-use super::object::{Any, Object, numbered};
+use super::custom::SpecError;
+use super::object::{Any, Object, signatures_of};
 use super::{Spec, Subject, bad_operation};
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind, NULL, Names, number};
 
-/// What an operation does to a register. Values are numbers; all that mean the initial value are [`NULL`].
+/// A parsed register operation. Values are IDs, with the initial value normalized to [`NULL`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Access {
     Read(u32),
@@ -23,18 +23,19 @@ enum Access {
         old: u32,
         new: u32,
     },
-    /// A compare-and-set that found something else.
-    Other(u32),
+    /// A compare-and-set that failed because the register did not hold this value.
+    CasFailed(u32),
     Swap {
         old: u32,
         new: u32,
     },
-    /// A delete that said whether there was a value, unless this was the value itself.
+    /// A delete that returned a boolean. That is either whether a value existed (`there`), or the deleted
+    /// value (`itself`).
     Delete {
         there: bool,
         itself: u32,
     },
-    /// The new value is only known if it was returned.
+    /// An append. The new value is known only if it was returned.
     Append {
         item: u32,
         returned: Option<u32>,
@@ -45,20 +46,20 @@ enum Access {
     },
 }
 
-/// Values that do not occur in the history on their own; their numbers follow those of the others.
-type More = IndexSet<Value, FxBuildHasher>;
+/// Interned values that are not in the history's table. Their IDs continue after those of that table.
+type ExtraValues = IndexSet<Value, FxBuildHasher>;
 
-/// Whether an operation says anything about a register; fails on impossible ones.
-pub(super) fn concerns(subject: &Subject<'_>, row: u32) -> Result<bool, Error> {
-    Ok(understand(subject, row, &mut More::default())?.is_some())
+/// Returns whether an operation constrains or changes the state of a register, or an error if it is invalid.
+pub(super) fn constrains(subject: &Subject<'_>, row: u32) -> Result<bool, Error> {
+    Ok(parse_op(subject, row, &mut ExtraValues::default())?.is_some())
 }
 
 fn canonical(history: &History, value: u32) -> u32 {
     if history.is_initial(value) { NULL } else { value }
 }
 
-/// The number of any value.
-fn number(history: &History, more: &mut More, value: &Value) -> u32 {
+/// Returns the ID of a value, interning it in `more` if the history does not contain it.
+fn number(history: &History, more: &mut ExtraValues, value: &Value) -> u32 {
     let values = &history.names.values;
     match values.number(value) {
         Some(number) => canonical(history, number),
@@ -66,7 +67,7 @@ fn number(history: &History, more: &mut More, value: &Value) -> u32 {
     }
 }
 
-fn understand(subject: &Subject<'_>, row: u32, more: &mut More) -> Result<Option<Access>, Error> {
+fn parse_op(subject: &Subject<'_>, row: u32, more: &mut ExtraValues) -> Result<Option<Access>, Error> {
     let Subject { history, spec, .. } = *subject;
     let at = row as usize;
     let ok = history.status[at] == Outcome::Ok;
@@ -76,9 +77,8 @@ fn understand(subject: &Subject<'_>, row: u32, more: &mut More) -> Result<Option
     Ok(Some(match history.kind[at] {
         Kind::READ if !ok => return Ok(None),
         Kind::READ => Access::Read(result),
-        Kind::WRITE if ok && says_false(history, row) && history.result[at] != argument => {
-            let problem =
-                "it returned false: if it did not write, it has failed; if it compared, it is a cas";
+        Kind::WRITE if ok && returned_false(history, row) && history.result[at] != argument => {
+            let problem = "the write returned false: record it as failed if it had no effect, or as a cas if it compared";
             return Err(bad_operation(history, row, problem));
         }
         Kind::WRITE => Access::Write(canonical(history, argument)),
@@ -96,7 +96,7 @@ fn understand(subject: &Subject<'_>, row: u32, more: &mut More) -> Result<Option
     }))
 }
 
-fn says_false(history: &History, row: u32) -> bool {
+fn returned_false(history: &History, row: u32) -> bool {
     *history.names.values.value(history.result[row as usize]) == Value::Bool(false)
 }
 
@@ -104,13 +104,13 @@ fn delete(subject: &Subject<'_>, row: u32) -> Access {
     let (history, result) = (subject.history, subject.history.result[row as usize]);
     match history.names.values.value(result) {
         _ if history.status[row as usize] != Outcome::Ok => Access::Write(NULL),
-        Value::Null if !subject.deletes_answer => Access::Write(NULL),
+        Value::Null if !subject.deletes_return_value => Access::Write(NULL),
         Value::Bool(there) => Access::Delete { there: *there, itself: canonical(history, result) },
         _ => Access::Swap { old: canonical(history, result), new: NULL },
     }
 }
 
-fn cas(history: &History, row: u32, more: &mut More) -> Result<Access, Error> {
+fn cas(history: &History, row: u32, more: &mut ExtraValues) -> Result<Access, Error> {
     let (at, values) = (row as usize, &history.names.values);
     let Value::List(pair) = values.value(history.argument[at]) else {
         return Err(bad_operation(history, row, "a cas needs [expected, new]"));
@@ -122,101 +122,101 @@ fn cas(history: &History, row: u32, more: &mut More) -> Result<Access, Error> {
     match values.value(history.result[at]) {
         _ if history.status[at] == Outcome::Info => Ok(Access::Cas { old, new }),
         Value::Null | Value::Bool(true) => Ok(Access::Cas { old, new }),
-        Value::Bool(false) => Ok(Access::Other(old)),
-        _ => Err(bad_operation(history, row, "a cas returns true, false or nothing")),
+        Value::Bool(false) => Ok(Access::CasFailed(old)),
+        _ => Err(bad_operation(history, row, "a cas must return true, false or nothing")),
     }
 }
 
-/// By how much a counter moves: one, unless said.
+/// Returns the amount of a counter update, which is one if the operation has no argument.
 pub(super) fn amount(history: &History, row: u32) -> Result<i128, Error> {
-    let wrong = || bad_operation(history, row, "the amount must be a whole number (or nothing, for one)");
+    let wrong = || bad_operation(history, row, "the amount must be an integer, or absent for 1");
     match history.names.values.value(history.argument[row as usize]) {
         Value::Null => Ok(1),
-        by => number::as_whole(by).ok_or_else(wrong),
+        by => number::as_integer(by).ok_or_else(wrong),
     }
 }
 
-/// The register of some rows.
+/// Builds the register object for `rows`.
 pub(super) fn object(subject: &Subject<'_>, rows: &[u32]) -> Result<Any, Error> {
     let cells = Cells::new(subject, rows, &[])?;
-    Ok(if cells.growth.is_some() { Any::Other(Box::new(cells)) } else { Any::Cells(Box::new(cells)) })
+    Ok(if cells.computed.is_some() { Any::Other(Box::new(cells)) } else { Any::Cells(Box::new(cells)) })
 }
 
-/// One register, and all that is done to it.
+/// One register with all its operations.
 pub struct Cells {
     accesses: Vec<Access>,
     signatures: Vec<u32>,
-    /// What somebody reads or expects; none if that cannot be told.
+    /// The values that some operation reads or expects, or `None` if they cannot be listed.
     wanted: Option<IndexSet<u32, FxBuildHasher>>,
-    more: More,
-    growth: Option<Growth>,
+    more: ExtraValues,
+    computed: Option<Computed>,
 }
 
 impl Cells {
-    /// The register of some rows, in which somebody else `saw` these values.
+    /// Builds the register for `rows`. `saw` has further values that scans observed in it.
     pub(super) fn new(subject: &Subject<'_>, rows: &[u32], saw: &[&Value]) -> Result<Self, Error> {
         let history = subject.history;
         let mut accesses = Vec::with_capacity(rows.len() + saw.len());
-        let mut more = More::default();
+        let mut more = ExtraValues::default();
         for row in rows {
-            accesses.extend(understand(subject, *row, &mut more)?);
+            accesses.extend(parse_op(subject, *row, &mut more)?);
         }
         accesses.extend(saw.iter().map(|value| Access::Read(number(history, &mut more, value))));
-        let signatures = numbered(&accesses);
+        let signatures = signatures_of(&accesses);
         let grows = |it: &Access| matches!(it, Access::Append { .. } | Access::Add { .. });
-        let growth = accesses.iter().any(grows).then(|| Growth::new(history, rows, saw, &accesses));
+        let computed = accesses.iter().any(grows).then(|| Computed::new(history, rows, saw, &accesses));
         let mut wanted = IndexSet::with_hasher(FxBuildHasher);
-        let mut exact = growth.is_none();
+        let mut exact = computed.is_none();
         for access in &accesses {
             match access {
                 Access::Read(value) | Access::Cas { old: value, .. } | Access::Swap { old: value, .. } => {
                     wanted.insert(*value);
                 }
-                Access::Other(_) | Access::Delete { .. } => exact = false,
+                Access::CasFailed(_) | Access::Delete { .. } => exact = false,
                 _ => {}
             }
         }
-        Ok(Self { accesses, signatures, wanted: exact.then_some(wanted), more, growth })
+        Ok(Self { accesses, signatures, wanted: exact.then_some(wanted), more, computed })
     }
 
-    /// The state in which the register holds this value.
+    /// Returns the state in which the register holds `value`.
     pub(super) fn number(&mut self, history: &History, value: &Value) -> u32 {
         number(history, &mut self.more, value)
     }
 
-    /// Whether nobody can tell this state from others of which the same is said.
+    /// Returns `true` if no operation reads or expects this state. All such states are equivalent.
     pub(super) fn is_unread(&self, state: u32) -> bool {
         self.wanted.as_ref().is_some_and(|wanted| !wanted.contains(&state))
     }
 
-    /// Whether operations compute values.
+    /// Returns `true` if some operation computes a new value from the old one.
     pub(super) fn computes(&self) -> bool {
-        self.growth.is_some()
+        self.computed.is_some()
     }
 }
 
 impl Object for Cells {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(NULL)
     }
     #[inline]
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
         Ok(match self.accesses[op as usize] {
             Access::Read(value) => (value == state).then_some(state),
             Access::Write(value) => Some(value),
             Access::Cas { old, new } | Access::Swap { old, new } => (old == state).then_some(new),
-            Access::Other(old) => (old != state).then_some(state),
+            Access::CasFailed(old) => (old != state).then_some(state),
             Access::Delete { there, itself } => (there != (state == NULL) || itself == state).then_some(NULL),
-            access => match &mut self.growth {
+            access => match &mut self.computed {
                 None => None,
-                Some(growth) => growth.step(&mut self.more, state, access, self.signatures[op as usize]),
+                Some(computed) => computed.step(&mut self.more, state, access, self.signatures[op as usize]),
             },
         })
     }
     #[inline]
     fn observes(&self, op: u32) -> bool {
         match self.accesses[op as usize] {
-            Access::Read(_) | Access::Other(_) => true,
+            Access::Read(_) | Access::CasFailed(_) => true,
             Access::Cas { old, new } | Access::Swap { old, new } => old == new,
             _ => false,
         }
@@ -225,14 +225,14 @@ impl Object for Cells {
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
-    fn matters(&self, op: u32) -> bool {
+    fn is_relevant(&self, op: u32) -> bool {
         let Some(wanted) = &self.wanted else { return true };
         match self.accesses[op as usize] {
             Access::Write(new) | Access::Cas { new, .. } | Access::Swap { new, .. } => wanted.contains(&new),
             _ => true,
         }
     }
-    fn needs(&self, op: u32) -> Option<u32> {
+    fn requires(&self, op: u32) -> Option<u32> {
         match self.accesses[op as usize] {
             Access::Read(value) | Access::Cas { old: value, .. } | Access::Swap { old: value, .. } => {
                 Some(value)
@@ -240,20 +240,20 @@ impl Object for Cells {
             _ => None,
         }
     }
-    fn makes(&self, op: u32) -> Option<u32> {
+    fn produces(&self, op: u32) -> Option<u32> {
         match self.accesses[op as usize] {
             Access::Write(new) | Access::Cas { new, .. } | Access::Swap { new, .. } => Some(new),
             Access::Delete { .. } => Some(NULL),
             _ => None,
         }
     }
-    fn grows(&self) -> bool {
-        self.growth.is_some() && !self.accesses.iter().any(|it| matches!(it, Access::Add { .. }))
+    fn is_append_only(&self) -> bool {
+        self.computed.is_some() && !self.accesses.iter().any(|it| matches!(it, Access::Add { .. }))
     }
-    fn begins(&self, state: u32, read: u32) -> bool {
-        match (&self.growth, self.accesses[read as usize]) {
-            (Some(growth), Access::Read(want)) => {
-                state == want || begins(growth.value(&self.more, state), growth.value(&self.more, want))
+    fn is_prefix(&self, state: u32, read: u32) -> bool {
+        match (&self.computed, self.accesses[read as usize]) {
+            (Some(computed), Access::Read(want)) => {
+                state == want || begins(computed.value(&self.more, state), computed.value(&self.more, want))
             }
             _ => true,
         }
@@ -268,16 +268,17 @@ impl Object for Cells {
     }
 }
 
-/// Values that operations compute.
-struct Growth {
+/// Computes and memoizes the results of appends and increments.
+struct Computed {
     names: Arc<Names>,
     initial: u32,
     known: IndexMap<(u32, u32), Option<u32>, FxBuildHasher>,
-    /// Where values only ever grow, whatever is read at any time begins the longest value that is read.
+    /// The longest value that is read, if the register only has appends and reads. Every value that is read
+    /// must be a prefix of it.
     longest: Option<Value>,
 }
 
-impl Growth {
+impl Computed {
     fn new(history: &History, rows: &[u32], saw: &[&Value], accesses: &[Access]) -> Self {
         let values = &history.names.values;
         let only_grows = |it: &Access| matches!(it, Access::Append { .. } | Access::Read(_));
@@ -292,7 +293,7 @@ impl Growth {
         Self { names, initial, known: IndexMap::default(), longest }
     }
 
-    fn value<'a>(&'a self, more: &'a More, state: u32) -> &'a Value {
+    fn value<'a>(&'a self, more: &'a ExtraValues, state: u32) -> &'a Value {
         let known = self.names.values.len();
         match state {
             NULL => self.names.values.value(self.initial),
@@ -301,7 +302,7 @@ impl Growth {
         }
     }
 
-    fn number(&self, more: &mut More, value: Value) -> u32 {
+    fn number(&self, more: &mut ExtraValues, value: Value) -> u32 {
         match self.names.values.number(&value) {
             Some(number) if number == self.initial => NULL,
             Some(number) => number,
@@ -309,7 +310,7 @@ impl Growth {
         }
     }
 
-    fn step(&mut self, more: &mut More, state: u32, access: Access, signature: u32) -> Option<u32> {
+    fn step(&mut self, more: &mut ExtraValues, state: u32, access: Access, signature: u32) -> Option<u32> {
         if let Some(next) = self.known.get(&(state, signature)) {
             return *next;
         }
@@ -336,7 +337,7 @@ fn length(value: &Value) -> usize {
     }
 }
 
-/// Whether appending can make `whole` out of `start`.
+/// Returns `true` if appends can turn `start` into `whole`.
 fn begins(start: &Value, whole: &Value) -> bool {
     match (start, whole) {
         (Value::Null, Value::Text(_) | Value::List(_)) => true,
@@ -346,7 +347,7 @@ fn begins(start: &Value, whole: &Value) -> bool {
     }
 }
 
-/// Whether one of two values begins the other, or they cannot be compared.
+/// Returns `true` if one value is a prefix of the other, or if they are not both strings or both lists.
 fn agree(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Text(one), Value::Text(other)) => one.starts_with(&**other) || other.starts_with(&**one),
@@ -355,7 +356,8 @@ fn agree(one: &Value, other: &Value) -> bool {
     }
 }
 
-/// `held` with `more` at its end, as stores do it: a text grows by a text, a list by an item.
+/// Returns `held` with `more` appended, as the stores do it: strings are concatenated, and a list grows by
+/// one item.
 fn append(held: &Value, more: &Value) -> Option<Value> {
     match (held, more) {
         (Value::Null, Value::Text(_)) if number::digits(more).is_none() => Some(more.clone()),
@@ -368,6 +370,6 @@ fn append(held: &Value, more: &Value) -> Option<Value> {
 }
 
 fn add(held: &Value, by: i128) -> Option<Value> {
-    let held = if *held == Value::Null { 0 } else { number::as_whole(held)? };
-    held.checked_add(by).map(number::whole)
+    let held = if *held == Value::Null { 0 } else { number::as_integer(held)? };
+    held.checked_add(by).map(number::integer)
 }

@@ -1,58 +1,59 @@
-//! Sets, queues, stacks and append-only lists.
+//! The specifications of sets, queues, stacks and append-only lists.
 use distlab_sim::{Outcome, Value};
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::arena::{Arrays, EMPTY, Lists};
-use super::custom::Broken;
-use super::object::{Object, numbered};
-use super::{Keeps, Spec, Subject, bad_operation};
+use super::custom::SpecError;
+use super::object::{Object, signatures_of};
+use super::{Constraint, Spec, Subject, bad_operation};
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind, NULL, number};
 
-/// What an operation does to a collection. Elements are numbers of values.
+/// A parsed operation on a collection. Elements are value IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Access {
-    /// Puts an element in (for a set: and says whether it was new).
+    /// Inserts an element. For a set, the result may say whether it was new.
     Put(u32, Option<bool>),
-    /// Takes an element out of a set, and says whether it was there.
+    /// Removes an element from a set. The result may say whether it was present.
     Remove(u32, Option<bool>),
     Contains(u32, bool),
-    /// Takes the element that is next; null from an empty collection.
+    /// Removes the next element and returns this value, which is null for an empty collection.
     Take(u32),
-    /// Takes whatever is next.
+    /// Removes the next element, with an unknown result.
     TakeAny,
-    /// Sees the element that is next; null if there is none.
+    /// Returns the next element without removing it, or null for an empty collection.
     Peek(u32),
-    /// Reads everything; the number of the list.
+    /// Reads all elements, and returns the list with this ID.
     Read(u32),
-    /// Puts an element at the end of a list and returns all of it; the number of that.
+    /// Appends an element and returns the whole list, as (element, list ID).
     Append(u32, u32),
 }
 
-/// Stands for an element that nobody sees; no number of a value.
+/// A placeholder for any element that no operation observes. It is not a valid value ID.
 const UNSEEN: u32 = u32::MAX;
 
-/// Whether an operation says anything about a collection; fails on impossible ones.
-pub(super) fn concerns(history: &History, spec: &Spec, row: u32) -> Result<bool, Error> {
-    Ok(understand(history, spec, row)?.is_some())
+/// Returns whether an operation constrains or changes the state of a collection, or an error if it is
+/// invalid.
+pub(super) fn constrains(history: &History, spec: &Spec, row: u32) -> Result<bool, Error> {
+    Ok(parse_op(history, spec, row)?.is_some())
 }
 
-fn understand(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, Error> {
+fn parse_op(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, Error> {
     let at = row as usize;
     let (argument, result) = (history.argument[at], history.result[at]);
     let ok = history.status[at] == Outcome::Ok;
-    let said = || match history.names.values.value(result) {
-        Value::Bool(said) if ok => Ok(Some(*said)),
+    let returned = || match history.names.values.value(result) {
+        Value::Bool(returned) if ok => Ok(Some(*returned)),
         Value::Null => Ok(None),
         _ if !ok => Ok(None),
-        _ => Err(bad_operation(history, row, "it returns true, false or nothing")),
+        _ => Err(bad_operation(history, row, "it must return true, false or nothing")),
     };
     Ok(Some(match (spec, history.kind[at]) {
-        (Spec::Set, Kind::ADD) => Access::Put(argument, said()?),
-        (Spec::Set, Kind::REMOVE) => Access::Remove(argument, said()?),
-        (Spec::Set, Kind::CONTAINS) => match said()? {
-            Some(there) => Access::Contains(argument, there),
+        (Spec::Set, Kind::ADD) => Access::Put(argument, returned()?),
+        (Spec::Set, Kind::REMOVE) => Access::Remove(argument, returned()?),
+        (Spec::Set, Kind::CONTAINS) => match returned()? {
+            Some(is_present) => Access::Contains(argument, is_present),
             None if ok => return Err(bad_operation(history, row, "it must return true or false")),
             None => return Ok(None),
         },
@@ -65,7 +66,7 @@ fn understand(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>
             Access::Append(argument, result)
         }
         (Spec::List, Kind::APPEND) | (Spec::Queue, Kind::ENQUEUE) | (Spec::Stack, Kind::PUSH) => {
-            // Some logs repeat what was put in.
+            // Some logs repeat the argument as the result.
             if ok
                 && result != argument
                 && !matches!(history.names.values.value(result), Value::Null | Value::Bool(true))
@@ -73,7 +74,7 @@ fn understand(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>
                 return Err(bad_operation(
                     history,
                     row,
-                    "it returns true or nothing; if it was refused, it has failed",
+                    "it must return true or nothing; record it as failed if it was refused",
                 ));
             }
             Access::Put(argument, None)
@@ -89,7 +90,7 @@ fn understand(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>
 fn accesses(history: &History, spec: &Spec, rows: &[u32]) -> Result<Vec<Access>, Error> {
     let mut accesses = Vec::with_capacity(rows.len());
     for row in rows {
-        accesses.extend(understand(history, spec, *row)?);
+        accesses.extend(parse_op(history, spec, *row)?);
     }
     Ok(accesses)
 }
@@ -101,46 +102,48 @@ fn items(history: &History, list: u32) -> &[Value] {
     }
 }
 
-fn in_words(history: &History, items: impl IntoIterator<Item = u32>) -> String {
+fn format_elements(history: &History, items: impl IntoIterator<Item = u32>) -> String {
     let known = history.names.values.len() as u32;
-    let word = |item| if item < known { history.show(item) } else { String::from("what nobody sees") };
+    let word = |item| if item < known { history.show(item) } else { String::from("an unobserved element") };
     format!("[{}]", items.into_iter().map(word).collect::<Vec<_>>().join(", "))
 }
 
-/// A queue or a stack, told apart by which end gives.
-struct Line {
+/// The shared implementation of queues and stacks, which differ only in the end from which elements are
+/// removed.
+struct Sequence {
     accesses: Vec<Access>,
     signatures: Vec<u32>,
     lists: Lists,
     initial: u32,
-    /// What somebody takes out or sees.
+    /// The elements that some operation removes or peeks at.
     seen: IndexSet<u32, FxBuildHasher>,
     holds_null: bool,
-    /// What a place in a history rules out, where elements differ.
+    /// Real-time constraints for pruning, if this is a queue with unique elements.
     order: Option<Order>,
 }
 
-/// Elements that are all put in once, and when they are at the front.
+/// For a queue with unique elements, the times at which each element must be at the front.
 struct Order {
-    /// Of each element: the first completion, and the last invocation, of the operations that take it out or see it.
+    /// For each element, the earliest completion and the latest invocation of the operations that dequeue it
+    /// or peek at it.
     front: IndexMap<u32, (u32, u32), FxBuildHasher>,
-    /// Of each list: the last of these invocations.
+    /// A cache of the latest such invocation among the elements of each list.
     latest: IndexMap<u32, u32, FxBuildHasher>,
 }
 
-impl Line {
+impl Sequence {
     fn new(subject: &Subject<'_>, rows: &[u32]) -> Result<Self, Error> {
-        let Subject { history, spec, keeps, .. } = *subject;
+        let Subject { history, spec, constraint, .. } = *subject;
         let mut accesses = accesses(history, spec, rows)?;
         let front = |it: &Access| match it {
             Access::Take(item) | Access::Peek(item) => Some(*item),
             _ => None,
         };
         let seen: IndexSet<u32, FxBuildHasher> = accesses.iter().filter_map(front).collect();
-        let is_timed = *spec == Spec::Queue && keeps == Keeps::RealTime;
+        let is_timed = *spec == Spec::Queue && constraint == Constraint::RealTime;
         let order = is_timed.then(|| Order::new(history, &accesses, rows, &subject.first)).flatten();
         let holds_null = accesses.contains(&Access::Put(NULL, None)) || subject.first.contains(&NULL);
-        // Nobody can tell elements apart that nobody sees.
+        // Elements that are never observed are interchangeable.
         for access in &mut accesses {
             if let Access::Put(item, _) = access
                 && !seen.contains(item)
@@ -148,7 +151,7 @@ impl Line {
                 *item = UNSEEN;
             }
         }
-        let signatures = numbered(&accesses);
+        let signatures = signatures_of(&accesses);
         let mut lists = Lists::default();
         let known = |item: &u32| if seen.contains(item) { *item } else { UNSEEN };
         let initial = subject.first.iter().fold(EMPTY, |list, item| lists.push(list, known(item)));
@@ -175,7 +178,8 @@ impl Line {
         }
     }
 
-    /// With an element more, unless it must come out before one that is in there.
+    /// Returns the state with `item` appended, or `None` if `item` must reach the front before an element
+    /// that is already in the queue.
     fn put(&mut self, state: u32, item: u32) -> Option<u32> {
         let longer = self.lists.push(state, item);
         let Some(order) = &mut self.order else { return Some(longer) };
@@ -189,8 +193,9 @@ impl Line {
         }
     }
 
-    /// An element that nobody sees need not have been put in.
-    fn matters(&self, op: u32) -> bool {
+    /// Returns `false` for the insertion of an element that is never observed, which need not have taken
+    /// effect.
+    fn is_relevant(&self, op: u32) -> bool {
         match self.accesses[op as usize] {
             Access::Put(item, _) => self.seen.contains(&item),
             _ => true,
@@ -199,7 +204,8 @@ impl Line {
 }
 
 impl Order {
-    /// None if elements repeat, or somebody takes out nobody knows what. `first` are those of the beginning.
+    /// Returns `None` if elements repeat or a dequeue has an unknown result. `first` are the initial
+    /// elements.
     fn new(history: &History, accesses: &[Access], rows: &[u32], first: &[u32]) -> Option<Self> {
         let mut put = IndexSet::with_hasher(FxBuildHasher);
         if !first.iter().all(|item| *item != NULL && put.insert(*item)) {
@@ -222,12 +228,13 @@ impl Order {
         Some(Self { front, latest: IndexMap::default() })
     }
 
-    /// When an element is at the front; for ever, if nobody sees it.
+    /// Returns the entry of `front` for an element, or `u32::MAX` twice if it is never observed.
     fn at_front(&self, item: u32) -> (u32, u32) {
         self.front.get(&item).copied().unwrap_or((u32::MAX, u32::MAX))
     }
 
-    /// When the last of the elements of a list is seen for the last time. O(1), but for lists that are new.
+    /// Returns the latest invocation of an operation that observes an element of `list`. Takes O(1) for
+    /// cached lists.
     fn latest(&mut self, lists: &Lists, list: u32) -> u32 {
         let (mut at, mut path) = (list, vec![]);
         let mut latest = loop {
@@ -246,22 +253,22 @@ impl Order {
     }
 }
 
-macro_rules! line {
+macro_rules! sequence {
     ($(#[$doc:meta])* $name:ident, $take:expr) => {
         $(#[$doc])*
-        pub struct $name(Line);
+        pub struct $name(Sequence);
 
         impl $name {
             pub(super) fn new(subject: &Subject<'_>, rows: &[u32]) -> Result<Self, Error> {
-                Line::new(subject, rows).map(Self)
+                Sequence::new(subject, rows).map(Self)
             }
         }
 
         impl Object for $name {
-            fn initial(&mut self) -> Result<u32, Broken> {
+            fn initial(&mut self) -> Result<u32, SpecError> {
                 Ok(self.0.initial)
             }
-            fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+            fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
                 Ok(self.0.step(state, op, $take))
             }
             fn observes(&self, op: u32) -> bool {
@@ -270,35 +277,36 @@ macro_rules! line {
             fn signature(&self, op: u32) -> u32 {
                 self.0.signatures[op as usize]
             }
-            fn matters(&self, op: u32) -> bool {
-                self.0.matters(op)
+            fn is_relevant(&self, op: u32) -> bool {
+                self.0.is_relevant(op)
             }
             fn show(&self, history: &History, state: u32) -> String {
-                in_words(history, self.0.lists.items(state))
+                format_elements(history, self.0.lists.items(state))
             }
         }
     };
 }
 
-line! {
-    /// First in, first out.
+sequence! {
+    /// A FIFO queue.
     Queue, |lists, list| lists.shift(list)
 }
-line! {
-    /// Last in, first out.
+sequence! {
+    /// A LIFO stack.
     Stack, |lists, list| lists.pop(list)
 }
 
-/// A list that only grows: whatever is read at any time begins the longest list that is read.
+/// An append-only list. Every list that is read must be a prefix of the longest list that is read.
 ///
-/// As long as it is not longer than that, the state is its length; what comes after are numbers of [`Lists`].
+/// While the list is a prefix of that longest list, the state is its length. Beyond it, the state is that
+/// length plus the ID of the extra elements in [`Lists`].
 pub struct List {
     accesses: Vec<Access>,
     signatures: Vec<u32>,
     longest: Vec<u32>,
     lists: Lists,
     initial: u32,
-    /// Of each list that is read: its length, if it begins the longest.
+    /// For each list that is read, its length if it is a prefix of the longest one.
     reads: IndexMap<u32, Option<u32>, FxBuildHasher>,
 }
 
@@ -314,14 +322,14 @@ impl List {
         let longest = lists().max_by_key(|list| items(history, *list).len()).unwrap_or(NULL);
         let first = subject.initial_items();
         let longest = Some(items(history, longest)).filter(|it| it.starts_with(first)).unwrap_or(first);
-        let place = |list| {
+        let index = |list| {
             let read = items(history, list);
             longest.starts_with(read).then_some(read.len() as u32)
         };
         let number = |item| history.names.values.number(item).unwrap_or(u32::MAX);
         Ok(Self {
-            reads: lists().map(|list| (list, place(list))).collect(),
-            signatures: numbered(&accesses),
+            reads: lists().map(|list| (list, index(list))).collect(),
+            signatures: signatures_of(&accesses),
             longest: longest.iter().map(number).collect(),
             lists: Lists::default(),
             initial: first.len() as u32,
@@ -339,10 +347,10 @@ impl List {
 }
 
 impl Object for List {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(self.initial)
     }
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
         Ok(match self.accesses[op as usize] {
             Access::Put(item, _) => self.append(state, item),
             Access::Append(item, list) => {
@@ -358,7 +366,7 @@ impl Object for List {
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
-    fn matters(&self, op: u32) -> bool {
+    fn is_relevant(&self, op: u32) -> bool {
         match self.accesses[op as usize] {
             Access::Put(item, _) => self.longest.contains(&item),
             _ => false,
@@ -367,25 +375,26 @@ impl Object for List {
     fn show(&self, history: &History, state: u32) -> String {
         let length = self.longest.len() as u32;
         let start = self.longest[..state.min(length) as usize].iter().copied();
-        in_words(history, start.chain(self.lists.items(state.saturating_sub(length))))
+        format_elements(history, start.chain(self.lists.items(state.saturating_sub(length))))
     }
 }
 
-/// A set whose elements may be read all at once. The state is an array: how many there are, then, of each
-/// element, whether it is there.
+/// A set that supports reading all elements. The state is an array whose first cell is the number of
+/// elements, followed by one membership flag per element.
 pub struct Sets {
     accesses: Vec<Access>,
     signatures: Vec<u32>,
     arrays: Arrays,
     initial: u32,
-    places: IndexMap<u32, usize, FxBuildHasher>,
+    indices: IndexMap<u32, usize, FxBuildHasher>,
     elements: Vec<u32>,
-    /// Elements that the history does not name on their own.
+    /// Initial elements that are not in the history's table of values.
     unnamed: IndexSet<Value, FxBuildHasher>,
-    /// Of each list that is read: its array, if there is one.
+    /// For each list that is read, the corresponding state, or `None` if it has an element that is never
+    /// added.
     reads: IndexMap<u32, Option<u32>, FxBuildHasher>,
-    /// Where nobody removes anything, of each place: how many elements must be there before this one, because a
-    /// smaller set than the first one with it is read.
+    /// If the set only grows, the minimum size that it must have before each element is added. The bound
+    /// comes from the smaller reads that lack the element.
     before: Option<Vec<u32>>,
 }
 
@@ -393,35 +402,35 @@ impl Sets {
     pub(super) fn new(subject: &Subject<'_>, rows: &[u32]) -> Result<Self, Error> {
         let history = subject.history;
         let accesses = accesses(history, subject.spec, rows)?;
-        let mut places = IndexMap::with_hasher(FxBuildHasher);
+        let mut indices = IndexMap::with_hasher(FxBuildHasher);
         let mut elements = vec![NULL];
         let is_read = accesses.iter().any(|it| matches!(it, Access::Read(_)));
-        // If nobody reads the whole, only elements that somebody asks for matter.
+        // Without reads of the whole set, only the elements that operations name are relevant.
         let first = if is_read { &subject.first[..] } else { &[] };
-        let asked = accesses.iter().filter_map(|access| match access {
+        let named = accesses.iter().filter_map(|access| match access {
             Access::Put(item, _) | Access::Remove(item, _) | Access::Contains(item, _) => Some(*item),
             _ => None,
         });
-        for item in asked.chain(first.iter().copied()) {
-            places.entry(item).or_insert_with(|| {
+        for item in named.chain(first.iter().copied()) {
+            indices.entry(item).or_insert_with(|| {
                 elements.push(item);
                 elements.len() - 1
             });
         }
         let mut arrays = Arrays::new(elements.len());
-        let held = (1..elements.len()).filter(|place| subject.holds_first(elements[*place]));
-        let initial = held.fold(0, |array, place| put(&mut arrays, array, place, true));
+        let held = (1..elements.len()).filter(|index| subject.holds_initially(elements[*index]));
+        let initial = held.fold(0, |array, index| put(&mut arrays, array, index, true));
         let unnamed = subject.unnamed.clone();
-        let signatures = numbered(&accesses);
+        let signatures = signatures_of(&accesses);
         let reads = IndexMap::default();
         let before = None;
         let mut sets =
-            Self { accesses, signatures, arrays, initial, places, elements, unnamed, reads, before };
-        sets.understand_reads(subject);
+            Self { accesses, signatures, arrays, initial, indices, elements, unnamed, reads, before };
+        sets.index_reads(subject);
         Ok(sets)
     }
 
-    fn understand_reads(&mut self, subject: &Subject<'_>) {
+    fn index_reads(&mut self, subject: &Subject<'_>) {
         let history = subject.history;
         let number = |item| subject.number(item).unwrap_or(UNSEEN);
         let mut lists: Vec<(usize, u32)> = vec![];
@@ -439,15 +448,15 @@ impl Sets {
             let mut all = true;
             let below = seen;
             for item in items(history, list) {
-                let Some(place) = self.places.get(&number(item)) else {
+                let Some(index) = self.indices.get(&number(item)) else {
                     all = false;
                     continue;
                 };
-                if before[*place] == u32::MAX {
-                    before[*place] = below;
+                if before[*index] == u32::MAX {
+                    before[*index] = below;
                     seen += 1;
                 }
-                array = put(&mut self.arrays, array, *place, true);
+                array = put(&mut self.arrays, array, *index, true);
             }
             self.reads.insert(list, all.then_some(array));
         }
@@ -456,44 +465,44 @@ impl Sets {
         self.before = (!shrinks).then_some(before);
     }
 
-    fn change(&mut self, state: u32, item: u32, there: bool, said: Option<bool>) -> Option<u32> {
-        let place = self.places[&item];
-        let changes = (self.arrays.get(state, place) == 1) != there;
-        if said.is_some_and(|said| said != changes) {
+    fn change(&mut self, state: u32, item: u32, is_present: bool, returned: Option<bool>) -> Option<u32> {
+        let index = self.indices[&item];
+        let changes = (self.arrays.get(state, index) == 1) != is_present;
+        if returned.is_some_and(|returned| returned != changes) {
             return None;
         }
         if !changes {
             return Some(state);
         }
-        let early = |before: &Vec<u32>| self.arrays.get(state, 0) < before[place];
+        let early = |before: &Vec<u32>| self.arrays.get(state, 0) < before[index];
         if self.before.as_ref().is_some_and(early) {
             return None;
         }
-        Some(put(&mut self.arrays, state, place, there))
+        Some(put(&mut self.arrays, state, index, is_present))
     }
 }
 
-/// The array with one element more, or one less.
-fn put(arrays: &mut Arrays, array: u32, place: usize, there: bool) -> u32 {
-    if arrays.get(array, place) == u32::from(there) {
+/// Returns the array with an element added or removed, and its count updated.
+fn put(arrays: &mut Arrays, array: u32, index: usize, is_present: bool) -> u32 {
+    if arrays.get(array, index) == u32::from(is_present) {
         return array;
     }
     let count = arrays.get(array, 0);
-    let array = arrays.set(array, place, u32::from(there));
-    arrays.set(array, 0, if there { count + 1 } else { count - 1 })
+    let array = arrays.set(array, index, u32::from(is_present));
+    arrays.set(array, 0, if is_present { count + 1 } else { count - 1 })
 }
 
 impl Object for Sets {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(self.initial)
     }
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
         Ok(match self.accesses[op as usize] {
-            Access::Put(item, said) => self.change(state, item, true, said),
-            Access::Remove(item, said) => self.change(state, item, false, said),
-            Access::Contains(item, there) => {
-                let is_there = self.arrays.get(state, self.places[&item]) == 1;
-                (is_there == there).then_some(state)
+            Access::Put(item, returned) => self.change(state, item, true, returned),
+            Access::Remove(item, returned) => self.change(state, item, false, returned),
+            Access::Contains(item, is_present) => {
+                let is_member = self.arrays.get(state, self.indices[&item]) == 1;
+                (is_member == is_present).then_some(state)
             }
             Access::Read(list) => (self.reads[&list] == Some(state)).then_some(state),
             _ => None,
@@ -508,16 +517,16 @@ impl Object for Sets {
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
-    fn matters(&self, _: u32) -> bool {
+    fn is_relevant(&self, _: u32) -> bool {
         true
     }
     fn show(&self, history: &History, state: u32) -> String {
         let known = history.names.values.len();
         let name = |item: u32| match self.unnamed.get_index((item as usize).wrapping_sub(known)) {
-            Some(unnamed) => number::words(unnamed),
+            Some(unnamed) => number::format(unnamed),
             None => history.show(item),
         };
-        let there = (1..self.elements.len()).filter(|place| self.arrays.get(state, *place) == 1);
-        format!("[{}]", there.map(|place| name(self.elements[place])).collect::<Vec<_>>().join(", "))
+        let is_present = (1..self.elements.len()).filter(|index| self.arrays.get(state, *index) == 1);
+        format!("[{}]", is_present.map(|index| name(self.elements[index])).collect::<Vec<_>>().join(", "))
     }
 }

@@ -1,4 +1,4 @@
-//! The user's own specification.
+//! User-defined sequential specifications.
 use std::cell::RefCell;
 
 use distlab_sim::Outcome;
@@ -9,48 +9,51 @@ use super::object::Object;
 use super::parts::Parts;
 use crate::consistency::history::History;
 
-/// The user's specification failed (it raised something, which whoever gave it knows).
+/// Signals that a user-defined specification failed. The owner of the specification keeps the actual error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Broken;
+pub struct SpecError;
 
-/// A user's own specification. States are numbers that it hands out: equal states, equal numbers.
+/// A user-defined sequential specification. It represents states by integer IDs, and must give equal states
+/// the same ID.
 ///
-/// Every pair of a state and a signature is asked for once in a part; answers are remembered.
+/// Results are memoized: within a partition, `step` is called once for each pair of a state and a distinct
+/// operation.
 pub trait Machine {
-    /// The state before the first operation of a group (see [`Self::partition`]).
-    fn initial(&mut self, group: u32) -> Result<u32, Broken>;
+    /// Returns the initial state of a partition (see [`Self::partition`]).
+    fn initial(&mut self, group: u32) -> Result<u32, SpecError>;
 
-    /// The state after the operation of a row took effect in `state`; none if it cannot have answered there what
-    /// it answered. An operation of status `info` has no answer: it must be possible with any.
-    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, Broken>;
+    /// Applies the operation of `row` to `state` and returns the next state, or `None` if its result is
+    /// illegal in that state. An `info` operation has no result, so any result must be accepted.
+    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, SpecError>;
 
-    /// Which of the independent objects an operation is about; all about the same one, unless said.
-    fn partition(&mut self, row: u32) -> Result<u32, Broken> {
+    /// Returns the ID of the independent object that an operation accesses. By default, all operations access
+    /// one object.
+    fn partition(&mut self, row: u32) -> Result<u32, SpecError> {
         let _ = row;
         Ok(0)
     }
 
-    /// Whether an operation never changes any state. Saying so makes searches faster.
+    /// Returns `true` if the operation never changes the state. Overriding this makes searches faster.
     fn observes(&self, row: u32) -> bool {
         let _ = row;
         false
     }
 
-    /// A state in words.
+    /// Formats a state for messages.
     fn show(&self, state: u32) -> String;
 }
 
-/// A machine together with the operations of one part. Several parts may share the machine.
+/// A machine together with the operations of one partition. Several partitions may share the machine.
 pub struct Custom<'a, 'm> {
     machine: &'a RefCell<&'m mut dyn Machine>,
     rows: &'a [u32],
     group: u32,
     signatures: Vec<u32>,
-    known: IndexMap<(u32, u32), Option<u32>, FxBuildHasher>,
+    cache: IndexMap<(u32, u32), Option<u32>, FxBuildHasher>,
 }
 
 impl<'a, 'm> Custom<'a, 'm> {
-    /// `machine` for these rows, which are about one object.
+    /// Wraps `machine` for `rows`, which must all belong to the partition `group`.
     pub fn new(
         machine: &'a RefCell<&'m mut dyn Machine>,
         history: &History,
@@ -64,26 +67,26 @@ impl<'a, 'm> Custom<'a, 'm> {
                 let observes = machine.borrow().observes(*row);
                 let row = *row as usize;
                 let what = (history.kind[row], history.key[row], history.argument[row], observes);
-                let known = (history.status[row] == Outcome::Ok).then_some(history.result[row]);
+                let result = (history.status[row] == Outcome::Ok).then_some(history.result[row]);
                 let next = numbers.len() as u32;
-                *numbers.entry((what, known, history.process[row])).or_insert(next)
+                *numbers.entry((what, result, history.process[row])).or_insert(next)
             })
             .collect();
-        Self { machine, rows, group, signatures, known: IndexMap::default() }
+        Self { machine, rows, group, signatures, cache: IndexMap::default() }
     }
 }
 
 impl Object for Custom<'_, '_> {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         self.machine.borrow_mut().initial(self.group)
     }
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
-        let question = (state, self.signatures[op as usize]);
-        if let Some(next) = self.known.get(&question) {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
+        let cache_key = (state, self.signatures[op as usize]);
+        if let Some(next) = self.cache.get(&cache_key) {
             return Ok(*next);
         }
         let next = self.machine.borrow_mut().step(state, self.rows[op as usize])?;
-        self.known.insert(question, next);
+        self.cache.insert(cache_key, next);
         Ok(next)
     }
     fn observes(&self, op: u32) -> bool {
@@ -92,7 +95,7 @@ impl Object for Custom<'_, '_> {
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
-    fn matters(&self, op: u32) -> bool {
+    fn is_relevant(&self, op: u32) -> bool {
         !self.observes(op)
     }
     fn show(&self, _: &History, state: u32) -> String {
@@ -100,12 +103,13 @@ impl Object for Custom<'_, '_> {
     }
 }
 
-/// The operations of a history in the groups that `machine` puts them into. The error names the row.
+/// Partitions the operations of a history as `machine` specifies. The error is the row at which the machine
+/// failed.
 pub fn custom_parts(history: &History, machine: &mut dyn Machine) -> Result<Parts, u32> {
     let mut groups = Vec::with_capacity(history.len());
     for row in 0..history.len() as u32 {
         if history.status[row as usize] != Outcome::Fail {
-            groups.push((machine.partition(row).map_err(|Broken| row)?, row));
+            groups.push((machine.partition(row).map_err(|SpecError| row)?, row));
         }
     }
     Ok(Parts::of_groups(history, groups))

@@ -1,12 +1,12 @@
-//! Keys and values of which scans read many at once.
+//! The specification of a key-value store with range scans.
 //!
-//! A scan looks at a range of the keys: from its first one to the last one that it returned, or, if it could have
-//! returned more, to the end. Keys whose ranges have nothing in common remain independent parts of the history.
-//! Those that have are one object: an array of [registers](super::cells), whose states are numbers of arrays of
-//! the registers' states.
+//! The range of a scan starts at its first key. It ends at the last key returned if the scan reached its
+//! limit, and otherwise at the end of the key space. Keys that no range connects remain independent
+//! partitions. Connected keys form one object: an array of [registers](super::cells), whose state is an
+//! interned array of register states.
 //!
-//! What a key holds at first is nothing for a scan, too. If histories give another initial value, nobody can tell
-//! that from nothing, so a scan may return a key that holds it or leave it out.
+//! For a scan, a key in its initial state is empty. A non-null initial value cannot be distinguished from an
+//! empty key, so a scan may either return a key that holds it or omit that key.
 use std::ops::Range;
 
 use distlab_sim::{Outcome, Value};
@@ -15,8 +15,8 @@ use rustc_hash::FxBuildHasher;
 
 use super::arena::Arrays;
 use super::cells::Cells;
-use super::custom::Broken;
-use super::object::{Facts, Object, numbered};
+use super::custom::SpecError;
+use super::object::{Facts, Object, signatures_of};
 use super::{Subject, bad_operation};
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind, NULL};
@@ -24,26 +24,27 @@ use crate::consistency::history::{History, Kind, NULL};
 #[cfg(test)]
 mod tests;
 
-/// How many times a key on which a scan relies to hold nothing is noted at most; it is a matter of speed only.
-const ABSENCES: usize = 1 << 22;
+/// Maximum number of facts of the form "this scan needs this key to be empty" to record. It affects only
+/// speed.
+const MAX_ABSENCE_FACTS: usize = 1 << 22;
 
-/// How many keys of a state are shown at most.
-const SHOWN: usize = 3;
+/// Maximum number of keys of a state to show.
+const MAX_SHOWN_KEYS: usize = 3;
 
-/// A scan and its answer.
+/// A parsed scan with its result.
 struct Scan<'a> {
     first: &'a Value,
     limit: usize,
     pairs: Vec<(&'a Value, &'a Value)>,
 }
 
-/// Whether a scan says anything; fails on impossible ones.
-pub(super) fn concerns(history: &History, row: u32) -> Result<bool, Error> {
-    Ok(understand(history, row)?.is_some())
+/// Returns whether a scan constrains the state, or an error if it is invalid.
+pub(super) fn constrains(history: &History, row: u32) -> Result<bool, Error> {
+    Ok(parse_op(history, row)?.is_some())
 }
 
-/// A scan that returned. Like a read of a list, one that returned null found nothing.
-fn understand(history: &History, row: u32) -> Result<Option<Scan<'_>>, Error> {
+/// Parses a scan. Returns `None` unless it succeeded. As with reads of lists, a null result means empty.
+fn parse_op(history: &History, row: u32) -> Result<Option<Scan<'_>>, Error> {
     let at = row as usize;
     if history.status[at] != Outcome::Ok {
         return Ok(None);
@@ -53,11 +54,11 @@ fn understand(history: &History, row: u32) -> Result<Option<Scan<'_>>, Error> {
         Value::Null => usize::MAX,
         Value::Int(limit) if *limit >= 0 => *limit as usize,
         _ => {
-            let problem = "how many keys to scan must be a whole number, at least 0 (or nothing, for all)";
+            let problem = "the limit of a scan must be an integer of at least 0, or absent for all keys";
             return Err(bad_operation(history, row, problem));
         }
     };
-    let wrong = || bad_operation(history, row, "a scan returns a list of [key, value] pairs");
+    let wrong = || bad_operation(history, row, "a scan must return a list of [key, value] pairs");
     let mut pairs = vec![];
     match value(history.result[at]) {
         Value::Null => {}
@@ -74,7 +75,7 @@ fn understand(history: &History, row: u32) -> Result<Option<Scan<'_>>, Error> {
 }
 
 impl Scan<'_> {
-    /// The places that it looked at, among keys in order.
+    /// Returns the range of the scan, as indices into the sorted `keys`.
     fn range(&self, history: &History, keys: &[u32]) -> Range<usize> {
         let value = |key: &u32| history.names.values.value(*key);
         let start = keys.partition_point(|key| value(key) < self.first);
@@ -86,7 +87,8 @@ impl Scan<'_> {
         start..end.max(start)
     }
 
-    /// Whether this can be an answer at all, whatever the keys hold.
+    /// Returns `true` if the result is well formed: within the limit, sorted, not before the first key, and
+    /// without null values.
     fn is_possible(&self) -> bool {
         let keys = || self.pairs.iter().map(|pair| pair.0);
         self.pairs.len() <= self.limit
@@ -96,7 +98,7 @@ impl Scan<'_> {
     }
 }
 
-/// The keys of some rows, in order.
+/// Returns the distinct key IDs, sorted by their values.
 fn ordered(history: &History, keys: impl Iterator<Item = u32>) -> Vec<u32> {
     let mut keys: Vec<u32> = keys.collect();
     keys.sort_unstable();
@@ -105,13 +107,13 @@ fn ordered(history: &History, keys: impl Iterator<Item = u32>) -> Vec<u32> {
     keys
 }
 
-/// Puts rows, which are grouped by their keys, into one group if a scan has looked at both keys. The group has
-/// the number of its least key. O(n log n).
+/// Merges the groups of keys that the range of a scan connects. `grouped` has (key, row) pairs, and each key
+/// is replaced by the smallest key of its group. Takes O(n log n).
 pub(super) fn join(history: &History, grouped: &mut [(u32, u32)]) -> Result<(), Error> {
     let keys = ordered(history, grouped.iter().map(|it| it.0));
     let mut ends = vec![0; keys.len()];
     for (_, row) in grouped.iter().filter(|it| history.kind[it.1 as usize] == Kind::SCAN) {
-        let Some(scan) = understand(history, *row)? else { continue };
+        let Some(scan) = parse_op(history, *row)? else { continue };
         let range = scan.range(history, &keys);
         if let Some(end) = ends.get_mut(range.start) {
             *end = range.end.max(*end);
@@ -119,73 +121,73 @@ pub(super) fn join(history: &History, grouped: &mut [(u32, u32)]) -> Result<(), 
     }
     let mut groups = vec![0; history.names.values.len()];
     let (mut least, mut joined) = (0, 0);
-    for (place, key) in keys.iter().enumerate() {
-        if place >= joined {
+    for (index, key) in keys.iter().enumerate() {
+        if index >= joined {
             least = *key;
         }
-        joined = joined.max(ends[place]);
+        joined = joined.max(ends[index]);
         groups[*key as usize] = least;
     }
     grouped.iter_mut().for_each(|(group, _)| *group = groups[*group as usize]);
     Ok(())
 }
 
-/// What an operation does.
+/// A parsed operation on the map.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Step {
-    /// The operation of this number on the register at this place.
-    Cell { place: u32, inner: u32 },
-    /// Finds in these places what this array holds there.
-    Scan { places: Range<usize>, held: u32 },
-    /// No map answers so.
-    Impossible { places: Range<usize> },
+    /// The operation `inner` of the register at the index `index`.
+    Cell { index: u32, inner: u32 },
+    /// A scan that requires the state to equal the array `held` at these indices.
+    Scan { indices: Range<usize>, held: u32 },
+    /// A scan whose result is illegal in every state.
+    Impossible { indices: Range<usize> },
 }
 
-/// Values of one key that nobody can tell apart.
+/// The equivalence class of the values of one key that are never read.
 #[derive(Clone, Copy)]
 struct Unread {
-    /// The state that stands for all of them.
+    /// The state that represents the class.
     state: u32,
-    /// Whether there are others.
+    /// Whether the class has more than one value.
     several: bool,
 }
 
-/// The registers of some keys, and what is done to them. The state is an array of their states.
+/// The registers of a set of keys, with their operations. The state is an array of register states.
 pub struct Map {
     steps: Vec<Step>,
     signatures: Vec<u32>,
     keys: Vec<u32>,
     cells: Vec<Cells>,
     arrays: Arrays,
-    /// Of each place: what stands for all that nobody reads there.
+    /// For each key, the representative of its unread values.
     unread: Vec<Option<Unread>>,
-    /// (place, state) by number.
+    /// Maps each (key index, state) to a fact ID.
     facts: IndexMap<(u32, u32), u32, FxBuildHasher>,
-    /// Operations that never returned.
+    /// For each operation, whether its status is other than `ok`.
     optional: Vec<bool>,
 }
 
 impl Map {
-    /// The map of some rows.
+    /// Builds the map object for `rows`.
     pub(super) fn new(subject: &Subject<'_>, rows: &[u32]) -> Result<Self, Error> {
         let history = subject.history;
         let keys = ordered(history, rows.iter().map(|row| history.key[*row as usize]));
         let value = |key: u32| history.names.values.value(key);
-        let places: IndexMap<&Value, usize, FxBuildHasher> =
-            keys.iter().enumerate().map(|(place, key)| (value(*key), place)).collect();
+        let indices: IndexMap<&Value, usize, FxBuildHasher> =
+            keys.iter().enumerate().map(|(index, key)| (value(*key), index)).collect();
         let mut scans = Vec::with_capacity(rows.len());
         let mut own = vec![vec![]; keys.len()];
-        // A scan that does not return a key has seen it hold nothing.
+        // A scan that omits a key has observed it as empty.
         let mut saw = vec![vec![&Value::Null]; keys.len()];
         for row in rows {
             let scan = match history.kind[*row as usize] {
-                Kind::SCAN => understand(history, *row)?,
+                Kind::SCAN => parse_op(history, *row)?,
                 _ => None,
             };
             match &scan {
-                None => own[places[value(history.key[*row as usize])]].push(*row),
+                None => own[indices[value(history.key[*row as usize])]].push(*row),
                 Some(scan) => scan.pairs.iter().for_each(|(key, value)| {
-                    places.get(key).into_iter().for_each(|place| saw[*place].push(value));
+                    indices.get(key).into_iter().for_each(|index| saw[*index].push(value));
                 }),
             }
             scans.push(scan);
@@ -204,16 +206,16 @@ impl Map {
         let mut next = vec![0; map.keys.len()];
         for (row, scan) in rows.iter().zip(&scans) {
             let step = match scan {
-                Some(scan) => map.scan(history, scan, &places),
+                Some(scan) => map.scan(history, scan, &indices),
                 None => {
-                    let place = places[value(history.key[*row as usize])];
-                    next[place] += 1;
-                    Step::Cell { place: place as u32, inner: next[place] - 1 }
+                    let index = indices[value(history.key[*row as usize])];
+                    next[index] += 1;
+                    Step::Cell { index: index as u32, inner: next[index] - 1 }
                 }
             };
             map.steps.push(step);
         }
-        map.signatures = map.sign();
+        map.signatures = map.compute_signatures();
         map.find_unread();
         Ok(map)
     }
@@ -222,49 +224,53 @@ impl Map {
         &mut self,
         history: &History,
         scan: &Scan,
-        places: &IndexMap<&Value, usize, FxBuildHasher>,
+        indices: &IndexMap<&Value, usize, FxBuildHasher>,
     ) -> Step {
         let range = scan.range(history, &self.keys);
         let mut held = 0;
         for (key, value) in &scan.pairs {
-            match places.get(key) {
-                Some(place) => {
-                    let state = self.cells[*place].number(history, value);
-                    held = self.arrays.set(held, *place, state);
+            match indices.get(key) {
+                Some(index) => {
+                    let state = self.cells[*index].number(history, value);
+                    held = self.arrays.set(held, *index, state);
                 }
-                // Nobody did anything to this key.
+                // No operation accesses this key, so it can only hold the initial value.
                 None if *history.names.values.value(history.initial) == **value => {}
-                None => return Step::Impossible { places: range },
+                None => return Step::Impossible { indices: range },
             }
         }
         if !scan.is_possible() {
-            return Step::Impossible { places: range };
+            return Step::Impossible { indices: range };
         }
-        Step::Scan { places: range, held }
+        Step::Scan { indices: range, held }
     }
 
-    /// Numbers for operations; those on one register are equal if they are so there.
-    fn sign(&self) -> Vec<u32> {
+    /// Returns the signature of each operation. Operations on one register have the same signature if they do
+    /// in that register.
+    fn compute_signatures(&self) -> Vec<u32> {
         let same = self.steps.iter().map(|step| match step {
-            Step::Cell { place, inner } => {
-                Step::Cell { place: *place, inner: self.cells[*place as usize].signature(*inner) }
+            Step::Cell { index, inner } => {
+                Step::Cell { index: *index, inner: self.cells[*index as usize].signature(*inner) }
             }
             other => other.clone(),
         });
-        numbered(&same.collect::<Vec<_>>())
+        signatures_of(&same.collect::<Vec<_>>())
     }
 
     fn find_unread(&mut self) {
         for step in &self.steps {
-            let Step::Cell { place, inner } = step else { continue };
-            let cells = &self.cells[*place as usize];
-            let Some(state) = cells.makes(*inner).filter(|state| cells.is_unread(*state)) else { continue };
-            let unread = self.unread[*place as usize].get_or_insert(Unread { state, several: false });
+            let Step::Cell { index, inner } = step else { continue };
+            let cells = &self.cells[*index as usize];
+            let Some(state) = cells.produces(*inner).filter(|state| cells.is_unread(*state)) else {
+                continue;
+            };
+            let unread = self.unread[*index as usize].get_or_insert(Unread { state, several: false });
             unread.several |= unread.state != state;
         }
     }
 
-    /// Numbers the facts on which some operation relies. Where values are computed, nobody knows what makes them.
+    /// Collects the facts that operations depend on. Keys with computed values are skipped, because the
+    /// operations that produce a given value are not known.
     fn find_facts(&mut self) -> Facts {
         let mut facts = Facts::default();
         let mut absences = 0;
@@ -272,18 +278,18 @@ impl Map {
             match &self.steps[op as usize] {
                 _ if self.optional[op as usize] => {}
                 Step::Impossible { .. } => {}
-                Step::Cell { place, inner } => {
-                    if let Some(state) = self.cells[*place as usize].needs(*inner) {
-                        self.need(&mut facts, *place as usize, state, op);
+                Step::Cell { index, inner } => {
+                    if let Some(state) = self.cells[*index as usize].requires(*inner) {
+                        self.need(&mut facts, *index as usize, state, op);
                     }
                 }
-                Step::Scan { places, held } => {
+                Step::Scan { indices, held } => {
                     let held = *held;
-                    for place in places.clone() {
-                        let state = self.arrays.get(held, place);
+                    for index in indices.clone() {
+                        let state = self.arrays.get(held, index);
                         absences += usize::from(state == NULL);
-                        if state != NULL || absences <= ABSENCES {
-                            self.need(&mut facts, place, state, op);
+                        if state != NULL || absences <= MAX_ABSENCE_FACTS {
+                            self.need(&mut facts, index, state, op);
                         }
                     }
                 }
@@ -291,9 +297,9 @@ impl Map {
         }
         facts.made.resize_with(facts.needed.len(), Vec::new);
         for (op, step) in self.steps.iter().enumerate() {
-            if let Step::Cell { place, inner } = step
-                && let Some(state) = self.cells[*place as usize].makes(*inner)
-                && let Some(fact) = self.facts.get(&(*place, state))
+            if let Step::Cell { index, inner } = step
+                && let Some(state) = self.cells[*index as usize].produces(*inner)
+                && let Some(fact) = self.facts.get(&(*index, state))
             {
                 facts.made[*fact as usize].push(op as u32);
             }
@@ -301,35 +307,35 @@ impl Map {
         facts
     }
 
-    fn need(&mut self, facts: &mut Facts, place: usize, state: u32, op: u32) {
-        if self.cells[place].computes() {
+    fn need(&mut self, facts: &mut Facts, index: usize, state: u32, op: u32) {
+        if self.cells[index].computes() {
             return;
         }
         let next = facts.needed.len() as u32;
-        let fact = *self.facts.entry((place as u32, state)).or_insert(next);
+        let fact = *self.facts.entry((index as u32, state)).or_insert(next);
         if fact == next {
             facts.needed.push(vec![]);
         }
         facts.needed[fact as usize].push(op);
     }
 
-    /// What a key holds, in words.
-    fn show_cell(&self, history: &History, state: u32, place: usize) -> String {
-        let held = self.arrays.get(state, place);
-        match self.unread[place] {
-            Some(unread) if unread.several && unread.state == held => String::from("what nobody reads"),
-            _ => self.cells[place].show(history, held),
+    /// Formats the value of one key.
+    fn show_cell(&self, history: &History, state: u32, index: usize) -> String {
+        let held = self.arrays.get(state, index);
+        match self.unread[index] {
+            Some(unread) if unread.several && unread.state == held => String::from("an unread value"),
+            _ => self.cells[index].show(history, held),
         }
     }
 
-    /// What the keys at some places hold, in words.
-    fn show_places(&self, history: &History, state: u32, places: impl Iterator<Item = usize>) -> String {
-        let mut places = places;
-        let cell = |place: usize| {
-            format!("{}: {}", history.show(self.keys[place]), self.show_cell(history, state, place))
+    /// Formats the keys at the given indices with their values.
+    fn show_keys(&self, history: &History, state: u32, indices: impl Iterator<Item = usize>) -> String {
+        let mut indices = indices;
+        let cell = |index: usize| {
+            format!("{}: {}", history.show(self.keys[index]), self.show_cell(history, state, index))
         };
-        let mut shown: Vec<String> = places.by_ref().take(SHOWN).map(cell).collect();
-        let more = places.count();
+        let mut shown: Vec<String> = indices.by_ref().take(MAX_SHOWN_KEYS).map(cell).collect();
+        let more = indices.count();
         if more > 0 {
             shown.push(format!("{more} more"));
         }
@@ -338,70 +344,72 @@ impl Map {
 }
 
 impl Object for Map {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(0)
     }
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
         match &self.steps[op as usize] {
             Step::Impossible { .. } => Ok(None),
-            Step::Scan { places, held } => Ok(self.arrays.agree(state, *held, places).then_some(state)),
-            Step::Cell { place, inner } => {
-                let place = *place as usize;
-                let held = self.arrays.get(state, place);
-                let Some(next) = self.cells[place].step(held, *inner)? else { return Ok(None) };
-                let next = match self.unread[place] {
-                    Some(unread) if self.cells[place].is_unread(next) => unread.state,
+            Step::Scan { indices, held } => Ok(self.arrays.agree(state, *held, indices).then_some(state)),
+            Step::Cell { index, inner } => {
+                let index = *index as usize;
+                let held = self.arrays.get(state, index);
+                let Some(next) = self.cells[index].step(held, *inner)? else { return Ok(None) };
+                let next = match self.unread[index] {
+                    Some(unread) if self.cells[index].is_unread(next) => unread.state,
                     _ => next,
                 };
-                Ok(Some(if next == held { state } else { self.arrays.set(state, place, next) }))
+                Ok(Some(if next == held { state } else { self.arrays.set(state, index, next) }))
             }
         }
     }
     fn observes(&self, op: u32) -> bool {
         match &self.steps[op as usize] {
-            Step::Cell { place, inner } => self.cells[*place as usize].observes(*inner),
+            Step::Cell { index, inner } => self.cells[*index as usize].observes(*inner),
             _ => true,
         }
     }
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
-    fn matters(&self, op: u32) -> bool {
+    fn is_relevant(&self, op: u32) -> bool {
         match &self.steps[op as usize] {
-            Step::Cell { place, inner } => self.cells[*place as usize].matters(*inner),
+            Step::Cell { index, inner } => self.cells[*index as usize].is_relevant(*inner),
             _ => true,
         }
     }
     fn cells(&self, op: u32) -> Option<Range<u32>> {
         Some(match &self.steps[op as usize] {
-            Step::Cell { place, .. } => *place..*place + 1,
-            Step::Scan { places, .. } | Step::Impossible { places } => places.start as u32..places.end as u32,
+            Step::Cell { index, .. } => *index..*index + 1,
+            Step::Scan { indices, .. } | Step::Impossible { indices } => {
+                indices.start as u32..indices.end as u32
+            }
         })
     }
     fn facts(&mut self) -> Option<Facts> {
         Some(self.find_facts())
     }
-    fn ends(&self, state: u32, next: u32, op: u32) -> Option<u32> {
-        let Step::Cell { place, .. } = &self.steps[op as usize] else { return None };
-        let held = self.arrays.get(state, *place as usize);
-        if next == state { None } else { self.facts.get(&(*place, held)).copied() }
+    fn invalidated_fact(&self, state: u32, next: u32, op: u32) -> Option<u32> {
+        let Step::Cell { index, .. } = &self.steps[op as usize] else { return None };
+        let held = self.arrays.get(state, *index as usize);
+        if next == state { None } else { self.facts.get(&(*index, held)).copied() }
     }
     fn bytes(&self) -> usize {
         self.arrays.bytes()
     }
     fn show(&self, history: &History, state: u32) -> String {
-        let holds = |place: &usize| self.arrays.get(state, *place) != NULL;
-        self.show_places(history, state, (0..self.keys.len()).filter(holds))
+        let holds = |index: &usize| self.arrays.get(state, *index) != NULL;
+        self.show_keys(history, state, (0..self.keys.len()).filter(holds))
     }
-    fn show_to(&self, history: &History, state: u32, op: u32) -> String {
+    fn show_for(&self, history: &History, state: u32, op: u32) -> String {
         match &self.steps[op as usize] {
-            Step::Cell { place, .. } => self.show_cell(history, state, *place as usize),
-            Step::Scan { places, held } => {
+            Step::Cell { index, .. } => self.show_cell(history, state, *index as usize),
+            Step::Scan { indices, held } => {
                 let differs =
-                    |place: &usize| self.arrays.get(state, *place) != self.arrays.get(*held, *place);
-                self.show_places(history, state, places.clone().filter(differs))
+                    |index: &usize| self.arrays.get(state, *index) != self.arrays.get(*held, *index);
+                self.show_keys(history, state, indices.clone().filter(differs))
             }
-            Step::Impossible { places } => self.show_places(history, state, places.clone()),
+            Step::Impossible { indices } => self.show_keys(history, state, indices.clone()),
         }
     }
 }

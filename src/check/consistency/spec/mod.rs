@@ -1,12 +1,14 @@
-//! Sequential specifications: what an object answers when nobody else is there.
+//! Sequential specifications: the legal behavior of an object when its operations run one at a time.
 //!
-//! A [`Spec`] names one of the built-in objects; a [`Machine`] is the user's own, a [`StateMachine`] one that logs drive. Searches see neither: they see
-//! `Object`s, one for each independent part of the history (`parts`), whose states and operations
-//! are numbers.
+//! A [`Spec`] names a built-in specification, a [`Machine`] is a user-defined one, and a [`StateMachine`]
+//! uses a replicated state machine as its own specification. The searches use none of them directly. They use
+//! one `Object` for each independent partition of the history (see `parts`), whose states and operations are
+//! integer IDs.
 mod arena;
 mod bank;
 mod cells;
 mod collections;
+mod counter;
 mod custom;
 mod locks;
 mod map;
@@ -14,83 +16,101 @@ mod map;
 pub(super) mod naive;
 mod object;
 mod parts;
-mod scalars;
 mod state_machine;
 mod subject;
 
 use distlab_sim::Value;
 
 pub(super) use self::arena::Arrays;
-pub use self::custom::{Broken, Machine};
+#[doc(hidden)]
+pub use self::custom::SpecError as Broken;
 pub(super) use self::custom::{Custom, custom_parts};
+pub use self::custom::{Machine, SpecError};
 pub(super) use self::object::{Any, Facts, Object};
 pub(super) use self::parts::{Parts, parts};
 pub use self::state_machine::StateMachine;
-pub(super) use self::subject::{Keeps, Subject};
+pub(super) use self::subject::{Constraint, Subject};
 use super::error::Error;
 use super::history::{History, Kind, number};
 
 /// A built-in sequential specification.
 ///
-/// Operations that carry a key are about one object among many, of which each is judged on its own; only the
-/// accounts of a bank belong together, locks with fencing tokens, and keys that one `scan` has looked at.
+/// Each key is a separate object, which is checked independently. The exceptions are the accounts of a bank,
+/// locks with fencing tokens, and keys in the range of one `scan`.
 ///
-/// What an operation returned is looked at wherever it is given. A null result of an `ok` operation that need not
-/// return anything means that nobody said. An operation may be refused because of what it finds (`cas`, `acquire`,
-/// `release`, `transfer`, `deposit`, `withdraw`): it is `ok` or has failed, and its result is false.
+/// Every result that is present is checked. If the result of an `ok` operation is optional, null means that
+/// it was not recorded. Some operations can be refused depending on the state (`cas`, `acquire`, `release`,
+/// `transfer`, `deposit`, `withdraw`). A refusal has the result false, and the status `ok` or `fail`.
 ///
-/// [`History::initial`] is what every object holds at first: a value (registers), a number (counters), a list of
-/// elements (collections), a list of accounts and balances (banks). Null and 0 are nothing.
+/// [`History::initial`] is the initial state of every object: a value for registers, a number for counters, a
+/// list of elements for collections, and a list of accounts and balances for banks. Null and 0 mean empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Spec {
-    /// `read`, `write`.
+    /// A register with `read` and `write`.
     Register,
-    /// A register with `cas([expected, new])`, which returns whether it wrote (null: it did).
+    /// A register that also has `cas([expected, new])`, which returns whether it succeeded. A null result
+    /// means success.
     CasRegister,
-    /// Keys and values: a register each, with `cas`, `delete`, which may return whether there was a value, or which
-    /// (if any `delete` does so, null means that there was none), `swap` (returns the old value), `append` to texts
-    /// and lists, `increment` and `decrement` (both may return the new value). `scan` reads some keys at once:
-    /// from its key on (without one, from the first), in order, those that hold something, no more than its
-    /// argument says (null: all); it returns a list of pairs of key and value. Keys that one scan has looked at
-    /// are judged together, all others each on its own. Beside them there may be locks, as those of [`Mutex`](Self::Mutex).
+    /// A key-value store, in which each key is a register with `cas` and these additional operations:
+    ///
+    /// - `delete` may return whether there was a value, or the value itself. If any `delete` returns a value,
+    ///   null means that there was none.
+    /// - `swap` returns the old value.
+    /// - `append` extends a string or a list.
+    /// - `increment` and `decrement` may return the new value.
+    /// - `scan` atomically reads the non-empty keys in ascending order, and returns a list of key-value
+    ///   pairs. It starts at its key, or at the first key if it has none. Its argument limits the number of
+    ///   pairs; null means no limit.
+    ///
+    /// Keys in the range of one scan are checked together, and all others independently. The history may also
+    /// contain the lock operations of [`Mutex`](Self::Mutex).
     #[default]
     Kv,
-    /// `add` and `remove` (may return whether they changed anything), `contains`, and `read` of all elements.
+    /// A set with `add` and `remove` (which may return whether they changed the set), `contains`, and `read`
+    /// of all elements.
     Set,
-    /// `add`, `increment`, `decrement` (by one unless said; may return the new value), and `read`.
+    /// A counter with `add`, `increment`, `decrement` and `read`. The default amount is one, and updates may
+    /// return the new value.
     Counter,
-    /// First in, first out: `enqueue`, `dequeue`, which returns null from an empty queue, and `peek`, which takes
-    /// nothing out.
+    /// A FIFO queue with `enqueue`, `dequeue` and `peek`. The last two return null if the queue is empty.
     Queue,
-    /// Last in, first out: `push`, `pop`, which returns null from an empty stack, and `peek`.
+    /// A LIFO stack with `push`, `pop` and `peek`. The last two return null if the stack is empty.
     Stack,
-    /// `acquire` and `release` by an owner: the argument, or without one the process. Not re-entrant. The result false,
-    /// be it ok or failed: was refused, since somebody (`release`: another, or nobody) held it. An `acquire` may return a
-    /// fencing token, greater than all before it, of whichever lock. `holder` returns owner and token, or null.
+    /// A non-reentrant lock with `acquire`, `release` and `holder`.
+    ///
+    /// The owner is the argument, or the process if there is no argument. The result false, with the status
+    /// `ok` or `fail`, is a refusal: the lock was held (`acquire`), or was not held by this owner
+    /// (`release`). An `acquire` may return a fencing token, which must be greater than all earlier tokens of
+    /// all locks. `holder` returns the owner and the token, or null.
     Mutex,
-    /// `append`, which may return the whole list, and `read` of it.
+    /// An append-only list with `append`, which may return the whole list, and `read`.
     List,
-    /// Accounts: `transfer([from, to, amount])`, `deposit` and `withdraw` (the key is the account; they may return what
-    /// is in it then), `read` of one account, of all (a list of balances), or of some (a list of pairs of account and balance).
+    /// Bank accounts with `transfer([from, to, amount])`, `deposit`, `withdraw` and `read`.
+    ///
+    /// The key of a deposit or withdrawal is the account, and its result may be the new balance. A `read`
+    /// returns the balance of one account, of all accounts (a list of balances), or of some accounts (a list
+    /// of pairs of account and balance).
     Bank(Bank),
 }
 
-/// The accounts of a bank.
+/// The configuration of the bank specification.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bank {
-    /// What is in the accounts at first, in the order in which a list of balances names them; if there are none,
-    /// [`History::initial`] says so. An account that is not among them starts empty.
+    /// The accounts and their initial balances, in the order in which a read of all accounts lists them. If
+    /// empty, they are taken from [`History::initial`]. Other accounts start at zero.
     pub initial: Vec<(Value, i64)>,
-    /// Whether an account may be overdrawn. If not, what would overdraw it must be refused (the result false).
+    /// Whether an account may be overdrawn. If not, an operation that would overdraw it must be refused
+    /// (return false).
     pub allow_negative: bool,
 }
 
 impl Spec {
-    /// All names, in the order of the documentation.
+    /// The names of all built-in specifications, in the order of the variants.
     pub const NAMES: [&'static str; 10] =
         ["register", "cas-register", "kv", "set", "counter", "queue", "stack", "mutex", "list", "bank"];
 
-    /// The specification of a name (`cas_register` and `lock` are other words); a bank starts empty.
+    /// Parses the name of a specification or a synonym, such as `cas_register` or `lock`. A bank has no
+    /// initial accounts.
     pub fn parse(name: &str) -> Option<Self> {
         Some(match name.to_ascii_lowercase().replace(['_', ' '], "-").as_str() {
             "register" => Self::Register,
@@ -107,7 +127,7 @@ impl Spec {
         })
     }
 
-    /// Its name.
+    /// Returns the name of the specification.
     pub fn name(&self) -> &'static str {
         Self::NAMES[match self {
             Self::Register => 0,
@@ -123,10 +143,11 @@ impl Spec {
         }]
     }
 
-    /// The specification that the kinds of a history speak of; keys and values where they leave it open.
+    /// Infers the specification from the kinds of operations in a history, in O(n). The default is
+    /// [`Kv`](Self::Kv).
     ///
-    /// Of `add` and `read`, which sets and counters share, a list as an answer means a set, and so does an
-    /// element that is no number. O(n).
+    /// Sets and counters share `add` and `read`. The history is taken for a set if any result is a list, or
+    /// if the last element added is not an integer.
     pub fn infer(history: &History) -> Self {
         let (mut adds, mut peeks) = (None, false);
         for row in 0..history.len() {
@@ -149,11 +170,11 @@ impl Spec {
         let values = &history.names.values;
         let lists = (0..history.len()).any(|row| matches!(values.value(history.result[row]), Value::List(_)));
         let number = *values.value(history.argument[add]) == Value::Null
-            || number::as_whole(values.value(history.argument[add])).is_some();
+            || number::as_integer(values.value(history.argument[add])).is_some();
         if lists || !number { Self::Set } else { Self::Counter }
     }
 
-    /// The kinds that it has, in words.
+    /// Returns the supported kinds of operations, for error messages.
     fn kinds(&self) -> &'static str {
         match self {
             Self::Register => "read, write",

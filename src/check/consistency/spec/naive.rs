@@ -1,5 +1,5 @@
-//! For the tests: the specifications once more, straight from their definitions and as slow as that is; random
-//! histories of every kind of object; and a judge that tries all orders.
+//! Test support: slow reference implementations of the specifications, a generator of random histories for
+//! every kind of object, and a brute-force checker that tries all orders.
 use std::collections::BTreeMap;
 
 use distlab_sim::{Outcome, Value};
@@ -8,10 +8,10 @@ use super::{Bank, Spec};
 use crate::consistency::arbitrary::{Chance, Shape};
 use crate::consistency::history::{Builder, History, Kind, NULL};
 
-/// What the objects hold, by key.
+/// The state of each object, by key.
 pub(crate) type State = BTreeMap<u32, Value>;
 
-/// What an operation does to an object and what it returns; none if it is impossible.
+/// Executes an operation. Returns the new state and the result, or `None` if the operation is not possible.
 fn execute(
     spec: &Spec,
     held: &Value,
@@ -31,8 +31,8 @@ fn execute(
     };
     let mut all = items(held);
     Some(match (spec, kind) {
-        (Spec::Bank(bank), _) => return money(bank, held, kind, key, argument),
-        (Spec::Mutex, _) => return Some(serve(held, process, kind, key, argument)),
+        (Spec::Bank(bank), _) => return execute_bank(bank, held, kind, key, argument),
+        (Spec::Mutex, _) => return Some(execute_lock(held, process, kind, key, argument)),
         (Spec::Counter, Kind::READ) => (held.clone(), int(held, 0).into()),
         (Spec::Set | Spec::List, Kind::READ) => (held.clone(), list(all)),
         (_, Kind::READ) => (held.clone(), held.clone()),
@@ -66,12 +66,12 @@ fn execute(
             };
             (longer.clone(), longer)
         }
-        _ => return contain(spec, held, kind, argument),
+        _ => return execute_collection(spec, held, kind, argument),
     })
 }
 
-/// What an operation does to a set, a list, a queue or a stack.
-fn contain(spec: &Spec, held: &Value, kind: Kind, argument: &Value) -> Option<(Value, Value)> {
+/// Executes an operation on a set, list, queue or stack.
+fn execute_collection(spec: &Spec, held: &Value, kind: Kind, argument: &Value) -> Option<(Value, Value)> {
     let list = |items: Vec<Value>| items.into_iter().collect::<Value>();
     let mut all = match held {
         Value::List(items) => items.to_vec(),
@@ -113,8 +113,9 @@ fn contain(spec: &Spec, held: &Value, kind: Kind, argument: &Value) -> Option<(V
     })
 }
 
-/// What a lock service does. It holds the last token, and triples of lock, owner and token.
-fn serve(held: &Value, process: usize, kind: Kind, key: &Value, argument: &Value) -> (Value, Value) {
+/// Executes an operation on a lock service, whose state is the last token followed by triples of lock, owner
+/// and token.
+fn execute_lock(held: &Value, process: usize, kind: Kind, key: &Value, argument: &Value) -> (Value, Value) {
     let parts = |value: &Value| match value {
         Value::List(items) => items.to_vec(),
         _ => vec![],
@@ -147,13 +148,13 @@ fn serve(held: &Value, process: usize, kind: Kind, key: &Value, argument: &Value
     (all.into_iter().collect(), answer)
 }
 
-/// What an operation does to locks, each of which holds its owner, its token (null: nobody knows it) and what that is
-/// greater than; the last token is kept where no lock is.
+/// Applies a recorded lock operation. The state of a lock is its owner, its token (null if unknown), and a
+/// lower bound for that token. The last token is stored under a reserved key.
 fn lock(history: &History, state: &State, row: usize) -> Option<State> {
     const LAST: u32 = u32::MAX;
     let value = |number: u32| history.names.values.value(number);
     let info = history.status[row] == Outcome::Info;
-    let said = if info { &Value::Null } else { value(history.result[row]) };
+    let recorded = if info { &Value::Null } else { value(history.result[row]) };
     let owner = match value(history.argument[row]) {
         Value::Null => Value::Text(history.names.processes[history.process[row] as usize].clone()),
         named => named.clone(),
@@ -162,10 +163,10 @@ fn lock(history: &History, state: &State, row: usize) -> Option<State> {
     let key = history.key[row];
     let held = state.get(&key).map(|it| if let Value::List(parts) = it { parts.to_vec() } else { vec![] });
     let mut next = state.clone();
-    let possible = match (history.kind[row], held, said) {
+    let possible = match (history.kind[row], held, recorded) {
         (Kind::ACQUIRE, held, Value::Bool(false)) => held.is_some(),
-        (Kind::ACQUIRE, None, said) => {
-            let token = if let Value::Int(_) = said { said.clone() } else { Value::Null };
+        (Kind::ACQUIRE, None, recorded) => {
+            let token = if let Value::Int(_) = recorded { recorded.clone() } else { Value::Null };
             let later = token == Value::Null || token > last;
             next.insert(key, [owner, token.clone(), last.clone()].into_iter().collect());
             next.insert(LAST, if token == Value::Null { last } else { token });
@@ -177,8 +178,8 @@ fn lock(history: &History, state: &State, row: usize) -> Option<State> {
             held[0] == owner
         }
         (Kind::HOLDER, held, Value::Null) => info || held.is_none(),
-        (Kind::HOLDER, Some(held), said) => {
-            let (owner, token) = match said {
+        (Kind::HOLDER, Some(held), recorded) => {
+            let (owner, token) = match recorded {
                 Value::List(pair) if pair.len() == 2 && matches!(pair[1], Value::Int(_)) => {
                     (pair[0].clone(), pair[1].clone())
                 }
@@ -197,8 +198,14 @@ fn lock(history: &History, state: &State, row: usize) -> Option<State> {
     possible.then_some(next)
 }
 
-/// Accounts are a list of pairs.
-fn money(bank: &Bank, held: &Value, kind: Kind, key: &Value, argument: &Value) -> Option<(Value, Value)> {
+/// Executes a bank operation. The state is a list of pairs of account and balance.
+fn execute_bank(
+    bank: &Bank,
+    held: &Value,
+    kind: Kind,
+    key: &Value,
+    argument: &Value,
+) -> Option<(Value, Value)> {
     let Value::List(pairs) = held else { return None };
     let mut pairs: Vec<(Value, i64)> = pairs
         .iter()
@@ -236,7 +243,7 @@ fn money(bank: &Bank, held: &Value, kind: Kind, key: &Value, argument: &Value) -
     Some((pairs.into_iter().map(pair).collect(), true.into()))
 }
 
-/// Which object an operation is about, and what it holds at first.
+/// Returns the key of the object that an operation accesses, and its initial state.
 fn object(history: &History, spec: &Spec, row: usize) -> (u32, Value) {
     let initial = history.names.values.value(history.initial).clone();
     match spec {
@@ -246,7 +253,7 @@ fn object(history: &History, spec: &Spec, row: usize) -> (u32, Value) {
     }
 }
 
-/// What a scan returns of all that is held.
+/// Returns the result of a scan over the entries `held`.
 fn scan<'a>(held: impl Iterator<Item = (&'a Value, &'a Value)>, first: &Value, limit: &Value) -> Value {
     let mut pairs: Vec<(&Value, &Value)> = held.filter(|it| it.0 >= first && *it.1 != Value::Null).collect();
     pairs.sort();
@@ -257,17 +264,17 @@ fn scan<'a>(held: impl Iterator<Item = (&'a Value, &'a Value)>, first: &Value, l
     pairs.into_iter().map(pair).collect()
 }
 
-/// The state after an operation, if it can have answered what it answered.
+/// Applies a recorded operation. Returns the next state, or `None` if the recorded result is illegal.
 pub(crate) fn apply(history: &History, spec: &Spec, state: &State, row: usize) -> Option<State> {
     if history.kind[row] == Kind::SCAN {
         let value = |number: u32| history.names.values.value(number);
         let held = state.iter().map(|(key, held)| (value(*key), held));
         let returned = scan(held, value(history.key[row]), value(history.argument[row]));
-        let said = match value(history.result[row]) {
+        let recorded = match value(history.result[row]) {
             Value::Null => Value::from_iter([]),
-            said => said.clone(),
+            recorded => recorded.clone(),
         };
-        let agrees = history.status[row] == Outcome::Info || said == returned;
+        let agrees = history.status[row] == Outcome::Info || recorded == returned;
         return agrees.then(|| state.clone());
     }
     if *spec == Spec::Mutex {
@@ -277,7 +284,7 @@ pub(crate) fn apply(history: &History, spec: &Spec, state: &State, row: usize) -
     let (key, initial) = object(history, spec, row);
     let held = state.get(&key).unwrap_or(&initial);
     let (kind, argument) = (history.kind[row], value(history.argument[row]));
-    let about = value(history.key[row]);
+    let key_value = value(history.key[row]);
     let is_cell = matches!(spec, Spec::Register | Spec::CasRegister | Spec::Kv);
     let same = |value: &Value| if is_cell && *value == Value::Null { initial.clone() } else { value.clone() };
     let pair: Value = match argument {
@@ -285,51 +292,51 @@ pub(crate) fn apply(history: &History, spec: &Spec, state: &State, row: usize) -
         other => other.clone(),
     };
     let argument = if kind == Kind::CAS { &pair } else { argument };
-    let said = value(history.result[row]);
+    let recorded = value(history.result[row]);
     let may_refuse = matches!(spec, Spec::Bank(Bank { allow_negative: true, .. }));
-    if may_refuse && *said == Value::Bool(false) && history.status[row] != Outcome::Info {
+    if may_refuse && *recorded == Value::Bool(false) && history.status[row] != Outcome::Info {
         return Some(state.clone());
     }
-    let (next, returned) = execute(spec, held, 0, kind, about, argument)?;
+    let (next, returned) = execute(spec, held, 0, kind, key_value, argument)?;
     let agrees = match (spec, kind) {
         _ if history.status[row] == Outcome::Info => true,
         (_, Kind::WRITE) => true,
         (_, Kind::DELETE) => {
             let there = returned != initial && returned != Value::Null;
-            match said {
-                Value::Null => !deletes_answer(history) || !there,
-                Value::Bool(it) => *it == there || *said == returned,
-                _ => same(said) == same(&returned),
+            match recorded {
+                Value::Null => !deletes_return_value(history) || !there,
+                Value::Bool(it) => *it == there || *recorded == returned,
+                _ => same(recorded) == same(&returned),
             }
         }
         (Spec::Queue | Spec::Stack, Kind::ENQUEUE | Kind::PUSH) => true,
-        (Spec::Set | Spec::List, Kind::READ) if *said == Value::Null => returned == Value::from_iter([]),
-        (Spec::Counter, Kind::READ) if *said == Value::Null => {
+        (Spec::Set | Spec::List, Kind::READ) if *recorded == Value::Null => returned == Value::from_iter([]),
+        (Spec::Counter, Kind::READ) if *recorded == Value::Null => {
             returned == if initial == Value::Null { Value::Int(0) } else { initial.clone() }
         }
-        (Spec::Bank(_), Kind::READ) if *said == Value::Null => balance(&initial, about) == returned,
-        (Spec::Bank(_), Kind::READ) if history.key[row] == NULL => match (said, &returned) {
-            (Value::List(said), Value::List(all)) => {
-                !said.is_empty() && said.iter().all(|pair| all.contains(pair))
+        (Spec::Bank(_), Kind::READ) if *recorded == Value::Null => balance(&initial, key_value) == returned,
+        (Spec::Bank(_), Kind::READ) if history.key[row] == NULL => match (recorded, &returned) {
+            (Value::List(recorded), Value::List(all)) => {
+                !recorded.is_empty() && recorded.iter().all(|pair| all.contains(pair))
             }
             _ => false,
         },
-        (_, Kind::READ | Kind::SWAP) => same(said) == same(&returned),
-        (_, Kind::CONTAINS | Kind::DEQUEUE | Kind::POP | Kind::PEEK) => *said == returned,
-        (_, Kind::DEPOSIT | Kind::WITHDRAW) if matches!(said, Value::Int(_)) => {
-            returned == Value::Bool(true) && (said == argument || balance(&next, about) == *said)
+        (_, Kind::READ | Kind::SWAP) => same(recorded) == same(&returned),
+        (_, Kind::CONTAINS | Kind::DEQUEUE | Kind::POP | Kind::PEEK) => *recorded == returned,
+        (_, Kind::DEPOSIT | Kind::WITHDRAW) if matches!(recorded, Value::Int(_)) => {
+            returned == Value::Bool(true) && (recorded == argument || balance(&next, key_value) == *recorded)
         }
         (_, Kind::CAS | Kind::TRANSFER | Kind::DEPOSIT | Kind::WITHDRAW) => {
-            (*said != Value::Bool(false)) == (returned == Value::Bool(true))
+            (*recorded != Value::Bool(false)) == (returned == Value::Bool(true))
         }
-        _ => *said == Value::Null || *said == returned,
+        _ => *recorded == Value::Null || *recorded == returned,
     };
     let mut after = state.clone();
     after.insert(key, if is_cell { same(&next) } else { next });
     agrees.then_some(after)
 }
 
-/// What is in an account, of a list of pairs.
+/// Returns the balance of `account` in a list of pairs.
 fn balance(pairs: &Value, account: &Value) -> Value {
     let Value::List(pairs) = pairs else { return Value::Null };
     let found = pairs.iter().find_map(|pair| match pair {
@@ -339,25 +346,25 @@ fn balance(pairs: &Value, account: &Value) -> Value {
     found.unwrap_or_default()
 }
 
-/// Whether some delete that took effect returned a value.
-fn deletes_answer(history: &History) -> bool {
+/// Returns `true` if some successful delete returned a value.
+fn deletes_return_value(history: &History) -> bool {
     (0..history.len()).any(|row| {
-        let said = history.names.values.value(history.result[row]);
+        let recorded = history.names.values.value(history.result[row]);
         history.kind[row] == Kind::DELETE
             && history.status[row] == Outcome::Ok
-            && !matches!(said, Value::Null | Value::Bool(_))
+            && !matches!(recorded, Value::Null | Value::Bool(_))
     })
 }
 
-/// Whether some order of all that took effect, with as much of what may have as it needs, is right for the
-/// object and keeps what must come `before`. Tries all.
+/// Returns `true` if some legal order of the completed operations, and of any subset of the indeterminate
+/// ones, respects `before`. Tries all orders.
 pub(crate) fn exists_order(history: &History, spec: &Spec, before: &dyn Fn(usize, usize) -> bool) -> bool {
     let counts = |row: &usize| history.status[*row] != Outcome::Fail || is_refusal(history, spec, *row);
     let rows: Vec<usize> = (0..history.len()).filter(counts).collect();
     extend(history, spec, before, &rows, &State::new())
 }
 
-/// Whether an operation failed because of what it found.
+/// Returns `true` if an operation was refused because of the state, such as a failed compare-and-set.
 fn is_refusal(history: &History, spec: &Spec, row: usize) -> bool {
     let refused = *history.names.values.value(history.result[row]) == Value::Bool(false);
     let refusable = match spec {
@@ -388,7 +395,7 @@ fn extend(
     })
 }
 
-/// Whether `order` is such an order.
+/// Returns `true` if `order` is a complete, legal order that respects `before`.
 pub(crate) fn is_order(
     history: &History,
     spec: &Spec,
@@ -404,7 +411,7 @@ pub(crate) fn is_order(
     let ordered = order
         .iter()
         .enumerate()
-        .all(|(place, row)| order[place..].iter().all(|later| !before(*later as usize, *row as usize)));
+        .all(|(index, row)| order[index..].iter().all(|later| !before(*later as usize, *row as usize)));
     let mut state = Some(State::new());
     for row in order {
         state = state.and_then(|it| apply(history, spec, &it, *row as usize));
@@ -412,7 +419,7 @@ pub(crate) fn is_order(
     complete && ordered && state.is_some()
 }
 
-/// A specification and the operations to try it with.
+/// Returns the specifications to test, each with a mix of operation kinds.
 pub(crate) fn catalogue() -> Vec<(Spec, &'static [Kind])> {
     let accounts = vec![("a".into(), 2), ("b".into(), 1)];
     let bank = |allow_negative| Spec::Bank(Bank { initial: accounts.clone(), allow_negative });
@@ -447,7 +454,7 @@ pub(crate) fn catalogue() -> Vec<(Spec, &'static [Kind])> {
     ]
 }
 
-/// All that can be done to keys and values.
+/// The kinds of operations on a key-value store, with extra weight on scans.
 pub(crate) const SCANNED: &[Kind] = &[
     Kind::SCAN,
     Kind::READ,
@@ -460,19 +467,19 @@ pub(crate) const SCANNED: &[Kind] = &[
     Kind::SCAN,
 ];
 
-struct Open {
+struct Pending {
     process: u32,
     name: usize,
     kind: Kind,
     key: Value,
     argument: Value,
     invoked: i64,
-    /// What it returned, once it took effect; nothing if it failed instead.
+    /// Set once the operation has executed: `Some` with its result, or `None` if it failed.
     ended: Option<Option<Value>>,
 }
 
-/// What the objects of a random history hold at first.
-fn beginning(chance: &mut Chance, spec: &Spec, kinds: &[Kind]) -> Value {
+/// Returns a random initial state for the objects of a history.
+fn random_initial(chance: &mut Chance, spec: &Spec, kinds: &[Kind]) -> Value {
     let some = chance.percent(25);
     match spec {
         Spec::Register | Spec::CasRegister | Spec::Counter if some => Value::Int(chance.below(3) as i64),
@@ -496,19 +503,21 @@ fn beginning(chance: &mut Chance, spec: &Spec, kinds: &[Kind]) -> Value {
     }
 }
 
-/// A random history of operations of these kinds: atomic where nobody lies. Times may coincide. In some small ones,
-/// the clocks of the processes differ, so that only sessions are in order.
+/// Generates a history of the given kinds of operations. The objects are atomic if `shape.bad_reads` is 0.
+///
+/// Events may have equal times. In some small histories the processes have skewed clocks, so that only the
+/// order within each session is reliable.
 pub(crate) fn random(chance: &mut Chance, spec: &Spec, kinds: &[Kind], shape: Shape) -> History {
     let mut builder = Builder::default();
-    let initial = beginning(chance, spec, kinds);
+    let initial = random_initial(chance, spec, kinds);
     if initial != Value::Null {
         builder.initial(initial.clone());
     }
-    let apart = if shape.operations <= 12 && chance.percent(35) { 12 } else { 0 };
-    let late: Vec<i64> = (0..shape.processes).map(|_| chance.below(apart) as i64).collect();
+    let max_skew = if shape.operations <= 12 && chance.percent(35) { 12 } else { 0 };
+    let skew: Vec<i64> = (0..shape.processes).map(|_| chance.below(max_skew) as i64).collect();
     let deletes = chance.below(3);
     let mut objects: BTreeMap<Value, Value> = BTreeMap::new();
-    let mut open: Vec<Option<Open>> = (0..shape.processes).map(|_| None).collect();
+    let mut open: Vec<Option<Pending>> = (0..shape.processes).map(|_| None).collect();
     let mut names: Vec<usize> = (0..open.len()).collect();
     let (mut clock, mut invoked, mut next_name) = (0, 0, open.len());
     while invoked < shape.operations || open.iter().any(Option::is_some) {
@@ -518,10 +527,10 @@ pub(crate) fn random(chance: &mut Chance, spec: &Spec, kinds: &[Kind], shape: Sh
             None if invoked < shape.operations => {
                 invoked += 1;
                 let kind = kinds[chance.below(kinds.len() as u64) as usize];
-                let (key, argument) = question(chance, spec, kind, shape, invoked as i64);
+                let (key, argument) = random_request(chance, spec, kind, shape, invoked as i64);
                 let process = builder.process(&format!("p{}", names[lane]));
                 open[lane] =
-                    Some(Open { process, name: lane, kind, key, argument, invoked: clock, ended: None });
+                    Some(Pending { process, name: lane, kind, key, argument, invoked: clock, ended: None });
             }
             None => {}
             Some(op) if op.kind == Kind::SCAN && op.ended.is_none() => {
@@ -529,31 +538,31 @@ pub(crate) fn random(chance: &mut Chance, spec: &Spec, kinds: &[Kind], shape: Sh
             }
             Some(op) if op.ended.is_none() => {
                 let one = matches!(spec, Spec::Bank(_) | Spec::Mutex);
-                let place = if one { Value::Null } else { op.key.clone() };
+                let index = if one { Value::Null } else { op.key.clone() };
                 let first = match spec {
                     Spec::Bank(bank) if !bank.initial.is_empty() => accounts(bank),
                     _ => initial.clone(),
                 };
-                let held = objects.entry(place).or_insert(first);
+                let held = objects.entry(index).or_insert(first);
                 let done = execute(spec, held, op.name, op.kind, &op.key, &op.argument);
                 let done = done.filter(|_| !chance.percent(shape.unknown / 2));
                 if let Some((next, _)) = &done {
                     *held = next.clone();
                 }
-                op.ended = Some(done.map(|(_, said)| match (op.kind, said) {
+                op.ended = Some(done.map(|(_, recorded)| match (op.kind, recorded) {
                     (Kind::DELETE, _) if deletes == 0 => Value::Null,
                     (Kind::DELETE, old) if deletes == 1 => Value::Bool(old != Value::Null && old != initial),
                     (Kind::DEPOSIT | Kind::WITHDRAW, Value::Bool(true)) if chance.percent(30) => {
                         balance(held, &op.key)
                     }
-                    (_, said) => said,
+                    (_, recorded) => recorded,
                 }));
             }
             Some(_) => {
-                let mut op = open[lane].take().expect("it is some");
+                let mut op = open[lane].take().expect("the operation is pending");
                 let lane = op.name;
-                op.invoked += late[lane];
-                answer(&mut builder, chance, shape, op, clock + late[lane], invoked as u64);
+                op.invoked += skew[lane];
+                complete(&mut builder, chance, shape, op, clock + skew[lane], invoked as u64);
                 if builder.ends_in_info() {
                     names[lane] = next_name;
                     next_name += 1;
@@ -568,8 +577,8 @@ fn accounts(bank: &Bank) -> Value {
     bank.initial.iter().map(|it| [it.0.clone(), it.1.into()].into_iter().collect::<Value>()).collect()
 }
 
-/// What to ask: a key and an argument.
-fn question(chance: &mut Chance, spec: &Spec, kind: Kind, shape: Shape, count: i64) -> (Value, Value) {
+/// Returns a random key and argument for an operation.
+fn random_request(chance: &mut Chance, spec: &Spec, kind: Kind, shape: Shape, count: i64) -> (Value, Value) {
     let some = |chance: &mut Chance| {
         if shape.values == 0 { Value::Int(count) } else { Value::Int(1 + chance.below(shape.values) as i64) }
     };
@@ -603,14 +612,14 @@ fn question(chance: &mut Chance, spec: &Spec, kind: Kind, shape: Shape, count: i
     (key, argument)
 }
 
-fn answer(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Open, clock: i64, range: u64) {
+fn complete(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Pending, clock: i64, range: u64) {
     let ended = op.ended.expect("it took effect or failed");
     let failed = ended.is_none();
     let unknown = failed || chance.percent(shape.unknown / 2);
     let mut result = ended.unwrap_or_default();
-    if chance.percent(shape.lies) {
+    if chance.percent(shape.bad_reads) {
         result = match result {
-            Value::List(pairs) if op.kind == Kind::SCAN => lie(chance, &pairs, range),
+            Value::List(pairs) if op.kind == Kind::SCAN => corrupt_scan(chance, &pairs, range),
             Value::Bool(it) => Value::Bool(!it),
             Value::List(items) if !items.is_empty() && chance.percent(80) => {
                 items[1..].iter().cloned().collect()
@@ -625,7 +634,7 @@ fn answer(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Open, cl
             _ => Value::Int(chance.below(range + 1) as i64),
         };
     }
-    let telling = matches!(
+    let has_result = matches!(
         op.kind,
         Kind::SCAN
             | Kind::READ
@@ -637,8 +646,8 @@ fn answer(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Open, cl
             | Kind::HOLDER
             | Kind::DELETE
     );
-    let optional = !telling;
-    // Somebody may know what an operation would have returned.
+    let optional = !has_result;
+    // An operation that failed or is indeterminate sometimes keeps its result.
     if unknown && chance.percent(90)
         || (optional && result != Value::Bool(false) && chance.percent(50))
         || is_silent(op.kind)
@@ -664,22 +673,22 @@ fn answer(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Open, cl
     builder.push(op.process, op.kind, key, argument, result, status, op.invoked, completed);
 }
 
-/// Other pairs: one less, or one with another value.
-fn lie(chance: &mut Chance, pairs: &[Value], range: u64) -> Value {
-    let place = chance.below(pairs.len() as u64) as usize;
+/// Corrupts the result of a scan by dropping, changing or inventing one pair.
+fn corrupt_scan(chance: &mut Chance, pairs: &[Value], range: u64) -> Value {
+    let index = chance.below(pairs.len() as u64) as usize;
     let mut pairs = pairs.to_vec();
-    match pairs.get_mut(place) {
+    match pairs.get_mut(index) {
         Some(Value::List(pair)) if chance.percent(70) => {
             let value = Value::Int(1 + chance.below(range) as i64);
-            pairs[place] = [pair[0].clone(), value].into_iter().collect();
+            pairs[index] = [pair[0].clone(), value].into_iter().collect();
         }
-        Some(_) => drop(pairs.remove(place)),
+        Some(_) => drop(pairs.remove(index)),
         None => pairs.push(["k0".into(), 1.into()].into_iter().collect()),
     }
     pairs.into_iter().collect()
 }
 
-/// What never says anything but that it is done.
+/// Returns `true` if operations of this kind never have a result.
 fn is_silent(kind: Kind) -> bool {
     matches!(kind, Kind::WRITE)
 }

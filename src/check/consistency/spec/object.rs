@@ -1,4 +1,4 @@
-//! What a search sees of a specification: numbered states, numbered operations.
+//! The interface between the searches and a specification, in which states and operations are integer IDs.
 use std::hash::Hash;
 use std::ops::Range;
 
@@ -6,92 +6,97 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 use super::cells::Cells;
-use super::custom::Broken;
+use super::custom::SpecError;
 use crate::consistency::history::History;
 
-/// One independent object and the operations on it, numbered in the order of their invocation.
+/// One independent object with its operations, which are numbered in order of invocation.
 pub trait Object {
-    /// The state before the first operation.
-    fn initial(&mut self) -> Result<u32, Broken>;
-    /// The state after an operation, or none if it cannot answer there what it answered.
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken>;
-    /// Whether the operation leaves every state in which it is possible as it is.
+    /// Returns the initial state.
+    fn initial(&mut self) -> Result<u32, SpecError>;
+    /// Returns the state after `op`, or `None` if the result of `op` is illegal in `state`.
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError>;
+    /// Returns `true` if `op` is read-only: it leaves every state in which it is legal unchanged.
     fn observes(&self, op: u32) -> bool;
-    /// Operations with equal signatures can stand in for each other.
+    /// Returns the signature of `op`. Operations with equal signatures are interchangeable.
     fn signature(&self, op: u32) -> u32;
-    /// Whether a search must look at an operation that never returned: not if nobody could notice it.
-    fn matters(&self, op: u32) -> bool;
-    /// The only state in which the operation is possible, if there is just one.
-    fn needs(&self, op: u32) -> Option<u32> {
+    /// Returns `false` if no other operation could observe the effect of `op`. A search ignores such an
+    /// operation if it is indeterminate.
+    fn is_relevant(&self, op: u32) -> bool;
+    /// Returns the state that `op` requires, if it is legal in exactly one state.
+    fn requires(&self, op: u32) -> Option<u32> {
         let _ = op;
         None
     }
-    /// The state to which the operation leads from every other one, if there is just one.
-    fn makes(&self, op: u32) -> Option<u32> {
+    /// Returns the state that `op` produces, if that does not depend on the previous state.
+    fn produces(&self, op: u32) -> Option<u32> {
         let _ = op;
         None
     }
-    /// Whether states only grow, except where an operation [`makes`](Self::makes) a new one: then a read that
-    /// is still to come must be begun by the state, or by something that is still to be made.
-    fn grows(&self) -> bool {
+    /// Returns `true` if the state only grows by appends, except where an operation [`produces`](Self::produces) a
+    /// new one. The result of each remaining read must then extend either the current state or a state that a
+    /// remaining operation produces.
+    fn is_append_only(&self) -> bool {
         false
     }
-    /// Whether a state begins what a read returns. Only asked if states [grow](Self::grows).
-    fn begins(&self, state: u32, read: u32) -> bool {
+    /// Returns `true` if `state` is a prefix of the result of `read`. Called only if the object
+    /// [is append-only](Self::is_append_only).
+    fn is_prefix(&self, state: u32, read: u32) -> bool {
         let _ = (state, read);
         true
     }
-    /// Where an object consists of cells: those that an operation looks at or changes. Operations of which no
-    /// cell that one changes is among the other's can change places.
+    /// Returns the cells that `op` reads or writes, if the object consists of cells. Two operations commute
+    /// unless one of them writes a cell that the other accesses.
     fn cells(&self, op: u32) -> Option<Range<u32>> {
         let _ = op;
         None
     }
-    /// What is known of the facts that operations rely on, if the object has such.
+    /// Returns the facts that operations depend on, if the object tracks any.
     fn facts(&mut self) -> Option<Facts> {
         None
     }
-    /// The fact that holds in `state` and no longer in `next`, to which `op` leads. Only asked if there are
+    /// Returns the fact that `op` invalidates by changing `state` to `next`. Called only if there are
     /// [facts](Self::facts).
-    fn ends(&self, state: u32, next: u32, op: u32) -> Option<u32> {
+    fn invalidated_fact(&self, state: u32, next: u32, op: u32) -> Option<u32> {
         let _ = (state, next, op);
         None
     }
-    /// How much memory the states take, about, if that can be much.
+    /// Returns the approximate memory use of the states in bytes, or 0 if it is negligible.
     fn bytes(&self) -> usize {
         0
     }
-    /// A state in words.
+    /// Formats a state for messages.
     fn show(&self, history: &History, state: u32) -> String;
-    /// What of a state matters to an operation, in words.
-    fn show_to(&self, history: &History, state: u32, op: u32) -> String {
+    /// Formats the part of a state that is relevant to `op`.
+    fn show_for(&self, history: &History, state: u32, op: u32) -> String {
         let _ = op;
         self.show(history, state)
     }
 }
 
-/// Numbered facts about an object (a cell holds a value), each of which ends when the cell is overwritten.
+/// Facts of the form "this cell holds this value", indexed by ID. A fact is invalidated when its cell is
+/// overwritten.
 #[derive(Debug, Default)]
 pub struct Facts {
-    /// Of each: the operations that are only possible while it holds.
+    /// For each fact, the operations that are legal only while it holds.
     pub needed: Vec<Vec<u32>>,
-    /// Of each: the operations that can make it hold.
+    /// For each fact, the operations that can establish it.
     pub made: Vec<Vec<u32>>,
 }
 
-/// The object of a part. Registers are told apart so that a search can be compiled for them.
+/// The object of a partition. Registers have their own variant so that the search can be monomorphized for
+/// them.
 pub enum Any {
-    /// Registers, as fast as can be.
+    /// A register, which uses static dispatch.
     Cells(Box<Cells>),
-    /// Everything else.
+    /// Any other object, which uses dynamic dispatch.
     Other(Box<dyn Object + Send>),
 }
 
 impl<O: Object + ?Sized> Object for Box<O> {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         (**self).initial()
     }
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
         (**self).step(state, op)
     }
     fn observes(&self, op: u32) -> bool {
@@ -100,20 +105,20 @@ impl<O: Object + ?Sized> Object for Box<O> {
     fn signature(&self, op: u32) -> u32 {
         (**self).signature(op)
     }
-    fn matters(&self, op: u32) -> bool {
-        (**self).matters(op)
+    fn is_relevant(&self, op: u32) -> bool {
+        (**self).is_relevant(op)
     }
-    fn needs(&self, op: u32) -> Option<u32> {
-        (**self).needs(op)
+    fn requires(&self, op: u32) -> Option<u32> {
+        (**self).requires(op)
     }
-    fn makes(&self, op: u32) -> Option<u32> {
-        (**self).makes(op)
+    fn produces(&self, op: u32) -> Option<u32> {
+        (**self).produces(op)
     }
-    fn grows(&self) -> bool {
-        (**self).grows()
+    fn is_append_only(&self) -> bool {
+        (**self).is_append_only()
     }
-    fn begins(&self, state: u32, read: u32) -> bool {
-        (**self).begins(state, read)
+    fn is_prefix(&self, state: u32, read: u32) -> bool {
+        (**self).is_prefix(state, read)
     }
     fn cells(&self, op: u32) -> Option<Range<u32>> {
         (**self).cells(op)
@@ -121,8 +126,8 @@ impl<O: Object + ?Sized> Object for Box<O> {
     fn facts(&mut self) -> Option<Facts> {
         (**self).facts()
     }
-    fn ends(&self, state: u32, next: u32, op: u32) -> Option<u32> {
-        (**self).ends(state, next, op)
+    fn invalidated_fact(&self, state: u32, next: u32, op: u32) -> Option<u32> {
+        (**self).invalidated_fact(state, next, op)
     }
     fn bytes(&self) -> usize {
         (**self).bytes()
@@ -130,13 +135,13 @@ impl<O: Object + ?Sized> Object for Box<O> {
     fn show(&self, history: &History, state: u32) -> String {
         (**self).show(history, state)
     }
-    fn show_to(&self, history: &History, state: u32, op: u32) -> String {
-        (**self).show_to(history, state, op)
+    fn show_for(&self, history: &History, state: u32, op: u32) -> String {
+        (**self).show_for(history, state, op)
     }
 }
 
-/// A number for each operation, equal for equal ones.
-pub fn numbered<T: Hash + Eq>(accesses: &[T]) -> Vec<u32> {
+/// Returns an ID for each operation, such that equal operations have the same ID.
+pub fn signatures_of<T: Hash + Eq>(accesses: &[T]) -> Vec<u32> {
     let mut numbers = IndexMap::with_hasher(FxBuildHasher);
     let number = |access| {
         let next = numbers.len() as u32;
@@ -146,7 +151,7 @@ pub fn numbered<T: Hash + Eq>(accesses: &[T]) -> Vec<u32> {
 }
 
 impl Any {
-    /// It, whichever it is.
+    /// Converts the object into a trait object.
     pub fn boxed(self) -> Box<dyn Object + Send> {
         match self {
             Self::Cells(cells) => cells,

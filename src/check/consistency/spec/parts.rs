@@ -1,5 +1,5 @@
-//! Independent parts: a history is right if each of its objects is (Herlihy and Wing 1990; P-compositionality,
-//! Horn and Kroening 2015).
+//! Splits a history into independent partitions. A history is linearizable if the sub-history of each object
+//! is (locality, Herlihy and Wing 1990; P-compositionality, Horn and Kroening 2015).
 use std::ops::Range;
 
 use distlab_sim::Outcome;
@@ -7,12 +7,12 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 use super::subject::{Subject, is_refusal};
-use super::{Any, Spec, bank, cells, collections, locks, map, scalars};
+use super::{Any, Spec, bank, cells, collections, counter, locks, map};
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind};
 
-/// Rows in groups. Those that no search must look at (failed operations that do not say what they found, reads nobody got
-/// an answer of) are in none.
+/// The rows of a history, grouped into partitions. Operations that cannot affect a verdict are omitted:
+/// failures that are not refusals, and reads without a response.
 #[derive(Clone, Debug, Default)]
 pub struct Parts {
     rows: Vec<u32>,
@@ -21,34 +21,34 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// How many there are.
+    /// Returns the number of partitions.
     pub fn len(&self) -> usize {
         self.groups.len()
     }
 
-    /// The rows of a part, in the order of their invocation.
+    /// Returns the rows of a partition in order of invocation.
     pub fn rows(&self, part: usize) -> &[u32] {
         &self.rows[self.range(part)]
     }
 
-    /// All rows, part after part.
+    /// Returns the rows of all partitions, concatenated.
     pub fn all_rows(&self) -> &[u32] {
         &self.rows
     }
 
-    /// Where the rows of a part are among all.
+    /// Returns the range of a partition within [`all_rows`](Self::all_rows).
     pub fn range(&self, part: usize) -> Range<usize> {
         self.starts[part] as usize..self.starts[part + 1] as usize
     }
 
-    /// The number that the group had.
+    /// Returns the group ID from which a partition was built.
     pub fn group(&self, part: usize) -> u32 {
         self.groups[part]
     }
 
-    /// The parts of rows that are given with their groups; parts come in the order of the groups' numbers.
+    /// Builds the partitions from pairs of (group ID, row). They are sorted by group ID.
     ///
-    /// O(n + groups) if invocations come in the order of the rows and the groups' numbers are dense.
+    /// Takes O(n + groups) if the rows are in order of invocation and the group IDs are dense.
     pub fn of_groups(history: &History, grouped: Vec<(u32, u32)>) -> Self {
         let top = grouped.iter().map(|(group, _)| *group as usize + 1).max().unwrap_or(0);
         if top > 4 * grouped.len() + (1 << 16) {
@@ -68,9 +68,9 @@ impl Parts {
         }
         parts.rows = vec![0; grouped.len()];
         for (group, row) in &grouped {
-            let place = &mut ends[*group as usize];
-            parts.rows[*place as usize] = *row;
-            *place += 1;
+            let index = &mut ends[*group as usize];
+            parts.rows[*index as usize] = *row;
+            *index += 1;
         }
         parts.sorted(history)
     }
@@ -78,10 +78,10 @@ impl Parts {
     fn of_sparse_groups(history: &History, mut grouped: Vec<(u32, u32)>) -> Self {
         grouped.sort_by_key(|(group, _)| *group);
         let mut parts = Self::default();
-        for (place, (group, row)) in grouped.iter().enumerate() {
+        for (index, (group, row)) in grouped.iter().enumerate() {
             if parts.groups.last() != Some(group) {
                 parts.groups.push(*group);
-                parts.starts.push(place as u32);
+                parts.starts.push(index as u32);
             }
             parts.rows.push(*row);
         }
@@ -100,23 +100,23 @@ impl Parts {
     }
 }
 
-/// The independent parts of a history. Fails on operations that the specification does not have, or not so.
+/// Splits a history into independent partitions. Returns an error for an unsupported or invalid operation.
 pub fn parts(subject: &Subject<'_>) -> Result<Parts, Error> {
     let Subject { history, spec, .. } = *subject;
-    let one = match spec {
+    let is_single_object = match spec {
         Spec::Bank(_) => true,
         Spec::Mutex => locks::have_tokens(history),
         _ => false,
     };
     let mut grouped = Vec::with_capacity(history.len());
-    let mut beside = Vec::new();
+    let mut lock_rows = Vec::new();
     for row in 0..history.len() as u32 {
         let failed = history.status[row as usize] == Outcome::Fail;
-        if (!failed || is_refusal(history, spec, row)) && concerns(subject, row)? {
+        if (!failed || is_refusal(history, spec, row)) && constrains(subject, row)? {
             let key = history.key[row as usize];
             match spec {
-                Spec::Kv if locks::is_about_lock(history, row) => beside.push((key, row)),
-                _ => grouped.push((if one { 0 } else { key }, row)),
+                Spec::Kv if locks::is_lock_op(history, row) => lock_rows.push((key, row)),
+                _ => grouped.push((if is_single_object { 0 } else { key }, row)),
             }
         }
     }
@@ -127,15 +127,17 @@ pub fn parts(subject: &Subject<'_>) -> Result<Parts, Error> {
     if matches!(spec, Spec::Kv) && grouped.iter().any(|it| kind(it) == Kind::SCAN) {
         map::join(history, &mut grouped)?;
     }
-    if !beside.is_empty() {
-        // A lock may have the name of a key.
-        let (first, one) = (history.names.values.len() as u32, locks::have_tokens(history));
-        grouped.extend(beside.into_iter().map(|(key, row)| (first + if one { 0 } else { key }, row)));
+    if !lock_rows.is_empty() {
+        // Offset the groups of locks, because a lock may have the same name as a key.
+        let (first, is_single_object) = (history.names.values.len() as u32, locks::have_tokens(history));
+        grouped.extend(
+            lock_rows.into_iter().map(|(key, row)| (first + if is_single_object { 0 } else { key }, row)),
+        );
     }
     Ok(Parts::of_groups(history, grouped))
 }
 
-/// A set of which nobody reads the whole is many objects: one for each element.
+/// Gives each element its own group. This is valid for a set that is never read as a whole.
 fn split_by_element(history: &History, grouped: &mut [(u32, u32)]) {
     let mut numbers = IndexMap::with_hasher(FxBuildHasher);
     for (group, row) in grouped {
@@ -144,27 +146,27 @@ fn split_by_element(history: &History, grouped: &mut [(u32, u32)]) {
     }
 }
 
-/// Whether an operation says anything; whether it is possible at all.
-fn concerns(subject: &Subject<'_>, row: u32) -> Result<bool, Error> {
+/// Returns whether an operation constrains or changes the state, or an error if it is invalid.
+fn constrains(subject: &Subject<'_>, row: u32) -> Result<bool, Error> {
     let Subject { history, spec, .. } = *subject;
     match spec {
-        Spec::Kv if history.kind[row as usize] == Kind::SCAN => map::concerns(history, row),
-        Spec::Kv if locks::is_about_lock(history, row) => locks::concerns(history, row),
-        Spec::Register | Spec::CasRegister | Spec::Kv => cells::concerns(subject, row),
-        Spec::Set | Spec::Queue | Spec::Stack | Spec::List => collections::concerns(history, spec, row),
-        Spec::Counter => scalars::concerns(history, row),
-        Spec::Mutex => locks::concerns(history, row),
-        Spec::Bank(_) => bank::concerns(history, spec, row),
+        Spec::Kv if history.kind[row as usize] == Kind::SCAN => map::constrains(history, row),
+        Spec::Kv if locks::is_lock_op(history, row) => locks::constrains(history, row),
+        Spec::Register | Spec::CasRegister | Spec::Kv => cells::constrains(subject, row),
+        Spec::Set | Spec::Queue | Spec::Stack | Spec::List => collections::constrains(history, spec, row),
+        Spec::Counter => counter::constrains(history, row),
+        Spec::Mutex => locks::constrains(history, row),
+        Spec::Bank(_) => bank::constrains(history, spec, row),
     }
 }
 
 impl Subject<'_> {
-    /// The object that the rows of one part are about. [`parts`] has found them possible.
+    /// Builds the object for the rows of one partition, which [`parts`] has already validated.
     pub fn object(&self, rows: &[u32]) -> Result<Any, Error> {
         let history = self.history;
         let scanned = || rows.iter().any(|row| history.kind[*row as usize] == Kind::SCAN);
         Ok(match self.spec {
-            Spec::Kv if rows.first().is_some_and(|row| locks::is_about_lock(history, *row)) => {
+            Spec::Kv if rows.first().is_some_and(|row| locks::is_lock_op(history, *row)) => {
                 Any::Other(Box::new(locks::Locks::new(history, rows)?))
             }
             Spec::Kv if scanned() => Any::Other(Box::new(map::Map::new(self, rows)?)),
@@ -173,7 +175,7 @@ impl Subject<'_> {
             Spec::Queue => Any::Other(Box::new(collections::Queue::new(self, rows)?)),
             Spec::Stack => Any::Other(Box::new(collections::Stack::new(self, rows)?)),
             Spec::List => Any::Other(Box::new(collections::List::new(self, rows)?)),
-            Spec::Counter => Any::Other(Box::new(scalars::Counter::new(history, rows)?)),
+            Spec::Counter => Any::Other(Box::new(counter::Counter::new(history, rows)?)),
             Spec::Mutex => Any::Other(Box::new(locks::Locks::new(history, rows)?)),
             Spec::Bank(bank) => Any::Other(Box::new(bank::Accounts::new(self, bank, rows)?)),
         })

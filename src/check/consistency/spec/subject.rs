@@ -1,4 +1,4 @@
-//! What a history is about, before any of it is judged: the specification, and what holds for all of its objects.
+//! The context that all objects of a check share: the history, its specification and the initial state.
 use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
@@ -7,13 +7,13 @@ use super::Spec;
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind, number};
 
-/// What an order of the operations has to keep. Where it is real time, objects may rule out what comes too early or
-/// too late.
+/// The ordering constraints that a total order must respect. Under real-time order, objects may use event
+/// positions to prune states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keeps {
-    /// What was over before something else began comes first.
+pub enum Constraint {
+    /// Real-time order: an operation that completed before another was invoked comes first.
     RealTime,
-    /// Only the order of each process counts.
+    /// Only the program order of each process.
     Sessions,
 }
 
@@ -21,24 +21,25 @@ pub enum Keeps {
 pub struct Subject<'a> {
     pub history: &'a History,
     pub spec: &'a Spec,
-    pub keeps: Keeps,
-    /// Whether a `delete` returns what it removed, so that null means that there was nothing.
-    pub deletes_answer: bool,
-    /// The elements that a collection holds at first, by number.
+    pub constraint: Constraint,
+    /// Whether deletes return the removed value, so that null means that the key was empty.
+    pub deletes_return_value: bool,
+    /// The IDs of the initial elements of a collection.
     pub first: Vec<u32>,
     sorted_first: Vec<u32>,
-    /// Those of them that do not occur in the history on their own; their numbers follow those of the others.
+    /// The initial elements that are not in the history's table of values. Their IDs continue after those of
+    /// that table.
     pub unnamed: IndexSet<Value, FxBuildHasher>,
 }
 
 impl<'a> Subject<'a> {
-    /// Fails if the objects cannot begin as the history says. O(n).
-    pub fn new(history: &'a History, spec: &'a Spec, keeps: Keeps) -> Result<Self, Error> {
+    /// Creates the context in O(n). Returns an error if the initial value is invalid for the specification.
+    pub fn new(history: &'a History, spec: &'a Spec, constraint: Constraint) -> Result<Self, Error> {
         let mut subject = Self {
             history,
             spec,
-            keeps,
-            deletes_answer: deletes_answer(history),
+            constraint,
+            deletes_return_value: deletes_return_value(history),
             first: vec![],
             sorted_first: vec![],
             unnamed: IndexSet::default(),
@@ -51,7 +52,7 @@ impl<'a> Subject<'a> {
         }
         subject.sorted_first.clone_from(&subject.first);
         subject.sorted_first.sort_unstable();
-        match subject.refuses_initial() {
+        match subject.expected_initial() {
             None => Ok(subject),
             Some(allowed) => Err(Error::Initial {
                 spec: spec.name().to_owned(),
@@ -61,19 +62,20 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// The number of a value, if it is one of the history's or of those that a collection holds at first.
+    /// Returns the ID of a value that occurs in the history or among the initial elements.
     pub fn number(&self, value: &Value) -> Option<u32> {
         let values = &self.history.names.values;
         values.number(value).or_else(|| self.unnamed.get_index_of(value).map(|at| (values.len() + at) as u32))
     }
 
-    /// What the objects hold at first.
+    /// Returns the initial value of the objects.
     fn initial(&self) -> &'a Value {
         self.history.names.values.value(self.history.initial)
     }
 
-    /// Whether the objects hold nothing at first. Zero stands for nothing, too: notations begin with it.
-    pub fn begins_empty(&self) -> bool {
+    /// Returns `true` if the objects start empty. Zero also means empty, because it is the default of the
+    /// text notation.
+    pub fn starts_empty(&self) -> bool {
         match self.initial() {
             Value::Null | Value::Int(0) => true,
             Value::List(items) => items.is_empty(),
@@ -81,7 +83,7 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// The elements that a collection holds at first, or the accounts of a bank.
+    /// Returns the initial elements of a collection, or the initial accounts of a bank.
     pub fn initial_items(&self) -> &'a [Value] {
         match self.initial() {
             Value::List(items) => items,
@@ -89,43 +91,38 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// Whether a set holds an element at first. O(log elements).
-    pub fn holds_first(&self, item: u32) -> bool {
+    /// Returns `true` if `item` is an initial element. Takes O(log elements).
+    pub fn holds_initially(&self, item: u32) -> bool {
         self.sorted_first.binary_search(&item).is_ok()
     }
 
-    /// How the objects may begin, if they cannot do so as the history says.
-    fn refuses_initial(&self) -> Option<&'static str> {
+    /// Returns a description of the valid initial values if the actual one is invalid.
+    fn expected_initial(&self) -> Option<&'static str> {
         let initial = self.initial();
         let is_list = matches!(initial, Value::List(_));
         let (fine, allowed) = match self.spec {
             Spec::Register | Spec::CasRegister | Spec::Kv => (true, ""),
-            Spec::Counter => {
-                (*initial == Value::Null || number::as_whole(initial).is_some(), "a whole number")
-            }
+            Spec::Counter => (*initial == Value::Null || number::as_integer(initial).is_some(), "an integer"),
             Spec::Set | Spec::List => (is_list, "a list of its elements"),
-            Spec::Queue => (is_list, "a list of its elements, the first to come out first"),
-            Spec::Stack => (is_list, "a list of its elements, the first to come out last"),
-            Spec::Mutex => (false, "nothing: nobody holds a lock at first"),
+            Spec::Queue => (is_list, "a list of its elements, front first"),
+            Spec::Stack => (is_list, "a list of its elements, bottom first"),
+            Spec::Mutex => (false, "absent, because all locks start free"),
             Spec::Bank(_) => {
                 let balances = self.initial_items();
                 let fine = is_list && balances.iter().all(|it| balance(it).is_some());
-                (
-                    fine,
-                    "the balances: a mapping of accounts to whole numbers, or a list of [account, balance]",
-                )
+                (fine, "the balances: a mapping of accounts to integers, or a list of [account, balance]")
             }
         };
-        (!fine && !self.begins_empty()).then_some(allowed)
+        (!fine && !self.starts_empty()).then_some(allowed)
     }
 
-    /// The accounts of a bank at first, and what is in them.
+    /// Returns the initial accounts of a bank with their balances.
     pub fn initial_balances(&self) -> Vec<(Value, i64)> {
         self.initial_items().iter().filter_map(balance).collect()
     }
 }
 
-/// A pair of an account and what is in it.
+/// Parses a pair `[account, balance]`.
 fn balance(pair: &Value) -> Option<(Value, i64)> {
     match pair {
         Value::List(pair) => match &**pair {
@@ -136,17 +133,18 @@ fn balance(pair: &Value) -> Option<(Value, i64)> {
     }
 }
 
-/// Whether somebody was told what a `delete` removed.
-fn deletes_answer(history: &History) -> bool {
-    let tells = |value: &Value| !matches!(value, Value::Null | Value::Bool(_));
+/// Returns `true` if some successful `delete` returned the removed value.
+fn deletes_return_value(history: &History) -> bool {
+    let is_value = |value: &Value| !matches!(value, Value::Null | Value::Bool(_));
     (0..history.len()).any(|row| {
         history.kind[row] == Kind::DELETE
             && history.status[row] == Outcome::Ok
-            && tells(history.names.values.value(history.result[row]))
+            && is_value(history.names.values.value(history.result[row]))
     })
 }
 
-/// Whether an operation that failed says that it did so because of what it found: its result is false.
+/// Returns `true` if an operation was refused because of the state: its kind can be refused, and its result
+/// is false.
 pub fn is_refusal(history: &History, spec: &Spec, row: u32) -> bool {
     let at = row as usize;
     let may_be = match spec {

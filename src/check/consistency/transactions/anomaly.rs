@@ -1,17 +1,20 @@
-//! The names of cycles.
+//! Classifies dependency cycles as named anomalies.
 //!
-//! Adya's (*Weak Consistency*, 1999), refined as Elle does it: `G0` only overwrites; `G1c` also reads;
-//! `G-single` has one `rw`, `G-nonadjacent` several, but never two in a row, `G2-item` also two in a row. A
-//! suffix says what else the cycle needs: `-session` the order of a process, `-realtime` real time.
+//! The names are Adya's (*Weak Consistency*, 1999), with Elle's refinements. `G0` has only `ww` edges, and
+//! `G1c` also `wr` edges. `G-single` has exactly one anti-dependency (`rw`), `G-nonadjacent` several with no
+//! two adjacent, and `G2-item` two adjacent ones. The suffix `-session` or `-realtime` marks a cycle that
+//! also needs session order or real-time order.
 use Dependency::{ReadWrite, RealTime, Session, WriteRead, WriteWrite};
 
+#[doc(hidden)]
+pub use self::common_name as friendly;
 use super::graph::{Dependency, Link};
 
-/// The name of a cycle.
+/// Returns Adya's or Elle's name for a cycle, such as `G1c` or `G-single`.
 pub fn name(cycle: &[Link]) -> String {
     let has = |kind| cycle.iter().any(|link| link.kind == kind);
-    let overwrites = cycle.iter().filter(|link| link.kind == ReadWrite).count();
-    let name = match overwrites {
+    let anti_dependencies = cycle.iter().filter(|link| link.kind == ReadWrite).count();
+    let name = match anti_dependencies {
         0 if has(WriteRead) => "G1c",
         0 => "G0",
         1 => "G-single",
@@ -31,8 +34,8 @@ fn are_adjacent(cycle: &[Link]) -> bool {
     (0..cycle.len()).any(|i| cycle[i].kind == ReadWrite && next(i).kind == ReadWrite)
 }
 
-/// What people call it, if it has a name besides Adya's.
-pub fn friendly(cycle: &[Link]) -> Option<&'static str> {
+/// Returns the common name of a cycle, such as "write skew", if it has one.
+pub fn common_name(cycle: &[Link]) -> Option<&'static str> {
     let kinds: Vec<Dependency> = rotated(cycle).iter().map(|link| link.kind).collect();
     let cycle = rotated(cycle);
     let same_key = || cycle.iter().all(|link| link.key == cycle[0].key);
@@ -54,7 +57,7 @@ pub fn friendly(cycle: &[Link]) -> Option<&'static str> {
     })
 }
 
-/// The cycle, beginning with an `rw` if there is one.
+/// Rotates the cycle to start with an `rw` edge, if it has one.
 fn rotated(cycle: &[Link]) -> Vec<Link> {
     let first = cycle.iter().position(|link| link.kind == ReadWrite).unwrap_or(0);
     cycle[first..].iter().chain(&cycle[..first]).copied().collect()
@@ -96,9 +99,9 @@ mod tests {
             ),
             (&[(ReadWrite, 1), (ReadWrite, 2), (Session, 0)], "G2-item-session", None),
         ];
-        for (kinds, adya, people) in cases {
+        for (kinds, adya, common) in cases {
             let cycle = cycle(kinds);
-            assert_eq!((name(&cycle).as_str(), friendly(&cycle)), (adya, people), "{kinds:?}");
+            assert_eq!((name(&cycle).as_str(), common_name(&cycle)), (adya, common), "{kinds:?}");
         }
     }
 }

@@ -1,29 +1,29 @@
-//! The transactions that took effect, by small numbers.
+//! Numbers the committed transactions consecutively.
 use crate::consistency::history::{History, NEVER};
 
-/// The transactions that count, numbered from 0 in the order of their invocations, so that what happens at
-/// about the same time has numbers close to each other.
+/// The committed transactions, numbered from 0 in order of invocation, so that transactions close in time
+/// have close numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Committed {
-    /// Of each transaction, its row.
+    /// The row of each transaction.
     pub rows: Vec<u32>,
-    /// Of each row, its transaction; [`Committed::NONE`] if it does not count.
+    /// The transaction number of each row, or [`Committed::NONE`] if it is not committed.
     pub numbers: Vec<u32>,
 }
 
 impl Committed {
-    /// The number of a row that does not count.
+    /// The number of a row that is not committed.
     pub const NONE: u32 = u32::MAX;
 
-    /// The rows that are wanted. O(n).
+    /// Numbers the rows for which `wanted` returns `true`, in O(n).
     pub fn new(history: &History, wanted: impl Fn(usize) -> bool) -> Self {
-        // Places are below 2n in a whole history, and may have holes in a part of one.
+        // Event positions are below 2n in a whole history, but may have gaps in a sub-history.
         let end = history.invoked.iter().chain(&history.completed).filter(|it| **it != NEVER).max();
-        let mut at_place = vec![Self::NONE; end.map_or(0, |end| *end as usize + 1)];
+        let mut at_position = vec![Self::NONE; end.map_or(0, |end| *end as usize + 1)];
         for row in (0..history.len()).filter(|row| wanted(*row)) {
-            at_place[history.invoked[row] as usize] = row as u32;
+            at_position[history.invoked[row] as usize] = row as u32;
         }
-        let rows: Vec<u32> = at_place.into_iter().filter(|row| *row != Self::NONE).collect();
+        let rows: Vec<u32> = at_position.into_iter().filter(|row| *row != Self::NONE).collect();
         let mut numbers = vec![Self::NONE; history.len()];
         for (number, row) in rows.iter().enumerate() {
             numbers[*row as usize] = number as u32;
@@ -31,22 +31,22 @@ impl Committed {
         Self { rows, numbers }
     }
 
-    /// How many there are.
+    /// Returns the number of transactions.
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no transactions.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// The row of a transaction.
+    /// Returns the row of a transaction.
     pub fn row(&self, transaction: u32) -> usize {
         self.rows[transaction as usize] as usize
     }
 
-    /// The number of a row, if it counts.
+    /// Returns the transaction number of a row, if it is committed.
     pub fn number(&self, row: u32) -> Option<u32> {
         Some(self.numbers[row as usize]).filter(|it| *it != Self::NONE)
     }

@@ -1,38 +1,39 @@
-//! Cycles that are short and say much.
+//! Finds short, informative cycles in a dependency graph.
 use super::graph::{Components, Dependencies, Dependency, Graph, Layout, Link, Links, Part};
 use super::{Exhausted, Meter};
 
-/// Which cycles a level forbids.
+/// The class of cycles that an isolation level forbids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Forbidden {
-    /// Those without any `rw`: read committed to causal.
+    /// Cycles without an anti-dependency (`rw`), for the levels from read committed to causal.
     WithoutOverwriting,
-    /// Those in which each `rw` follows a `wr` or a session: prefix.
+    /// Cycles in which each `rw` edge follows a `wr` or session edge, for prefix consistency.
     Prefix,
-    /// Those in which no two `rw` follow each other: snapshot isolation.
+    /// Cycles without two adjacent `rw` edges, for snapshot isolation.
     Snapshot,
-    /// All: serializable.
+    /// All cycles, for serializability.
     All,
 }
 
 const WRITES: Dependencies = Dependencies::of(&[Dependency::WriteWrite]);
 const READS: Dependencies = Dependencies::of(&[Dependency::WriteWrite, Dependency::WriteRead]);
-const OVERWRITTEN: Dependencies = Dependencies::of(&[Dependency::ReadWrite]);
+const ANTI_DEPENDENCIES: Dependencies = Dependencies::of(&[Dependency::ReadWrite]);
 const SESSION: Dependencies = Dependencies::of(&[Dependency::Session]);
 const REAL_TIME: Dependencies = Dependencies::of(&[Dependency::RealTime]);
 
-/// How many edges to look at in search of a shorter cycle than the one that is known already.
-const EFFORT: u64 = 1 << 20;
+/// Maximum number of edges to visit while searching for a shorter cycle than the best one found.
+const MAX_EFFORT: u64 = 1 << 20;
 
-/// A forbidden cycle of a part, in the numbers of the whole, as links between transactions only; none if the
-/// part has none.
+/// Returns the most severe forbidden cycle in a subgraph, or `None` if there is none. The cycle uses the
+/// transaction numbers of the whole graph and has no helper nodes.
 ///
-/// What is worse comes first: overwritten writes (G0), circular information (G1c), a single `rw`, several;
-/// and of each sort those that need no real time, and then those that need no session order. Among cycles of
-/// a sort, a short one. O(nodes + edges) plus a bounded effort.
+/// In order of severity, the classes are write cycles (G0), circular information flow (G1c), cycles with one
+/// `rw` edge, and cycles with several. Cycles without real-time edges take precedence over all others, and
+/// within a class those without session edges come first. Among these, a short cycle is chosen. Takes
+/// O(nodes + edges) plus a bounded search.
 ///
 /// # Errors
-/// When the budget is spent.
+/// Returns [`Exhausted`] if the budget runs out.
 pub fn worst(
     part: &Part,
     forbidden: Forbidden,
@@ -45,11 +46,11 @@ pub fn worst(
     let orders: &[Dependencies] =
         if has(Dependency::Session) { &[Dependencies::NONE, SESSION] } else { &[Dependencies::NONE] };
     for time in times {
-        for sort in sorts(forbidden) {
+        for class in classes(forbidden) {
             for order in orders {
-                let kinds = sort.kinds().and(*time).and(*order);
-                if let Some(cycle) = sort.find(links, kinds, meter)? {
-                    return Ok(Some(whole(part, &cycle)));
+                let kinds = class.kinds().and(*time).and(*order);
+                if let Some(cycle) = class.find(links, kinds, meter)? {
+                    return Ok(Some(to_global(part, &cycle)));
                 }
             }
         }
@@ -58,55 +59,61 @@ pub fn worst(
 }
 
 #[derive(Clone, Copy)]
-enum Sort {
+enum CycleClass {
     Plain(Dependencies),
-    SingleOverwriting,
-    Laid(Layout),
+    SingleAntiDependency,
+    WithLayout(Layout),
 }
 
-fn sorts(forbidden: Forbidden) -> &'static [Sort] {
-    use Sort::*;
+fn classes(forbidden: Forbidden) -> &'static [CycleClass] {
+    use CycleClass::*;
     match forbidden {
         Forbidden::WithoutOverwriting => &[Plain(WRITES), Plain(READS)],
-        Forbidden::Prefix => &[Plain(WRITES), Plain(READS), Laid(Layout::Prefix)],
-        Forbidden::Snapshot => &[Plain(WRITES), Plain(READS), SingleOverwriting, Laid(Layout::Snapshot)],
-        Forbidden::All => {
-            &[Plain(WRITES), Plain(READS), SingleOverwriting, Laid(Layout::Snapshot), Laid(Layout::Single)]
+        Forbidden::Prefix => &[Plain(WRITES), Plain(READS), WithLayout(Layout::Prefix)],
+        Forbidden::Snapshot => {
+            &[Plain(WRITES), Plain(READS), SingleAntiDependency, WithLayout(Layout::Snapshot)]
         }
+        Forbidden::All => &[
+            Plain(WRITES),
+            Plain(READS),
+            SingleAntiDependency,
+            WithLayout(Layout::Snapshot),
+            WithLayout(Layout::Single),
+        ],
     }
 }
 
-impl Sort {
+impl CycleClass {
     fn kinds(self) -> Dependencies {
         match self {
             Self::Plain(kinds) => kinds,
-            Self::SingleOverwriting | Self::Laid(_) => READS.and(OVERWRITTEN),
+            Self::SingleAntiDependency | Self::WithLayout(_) => READS.and(ANTI_DEPENDENCIES),
         }
     }
 
-    /// A cycle, as indexes of links.
+    /// Finds a cycle of this class, as indices of links.
     fn find(
         self,
         links: &Links,
         kinds: Dependencies,
         meter: &mut Meter<'_>,
     ) -> Result<Option<Vec<u32>>, Exhausted> {
-        let layout = if let Self::Laid(layout) = self { layout } else { Layout::Single };
+        let layout = if let Self::WithLayout(layout) = self { layout } else { Layout::Single };
         let graph = Graph::new(links, layout, kinds);
         let components = graph.components(meter)?;
         if components.is_acyclic() {
             return Ok(None);
         }
-        let mut walk = Walk::new(&graph);
+        let mut bfs = Bfs::new(&graph);
         match self {
-            Self::SingleOverwriting => walk.single_overwriting(links, &components, meter),
-            _ => walk.shortest(&components, meter),
+            Self::SingleAntiDependency => bfs.single_anti_dependency(links, &components, meter),
+            _ => bfs.shortest(&components, meter),
         }
     }
 }
 
-/// In the numbers of the whole, without helpers.
-fn whole(part: &Part, cycle: &[u32]) -> Vec<Link> {
+/// Translates a cycle to the transaction numbers of the whole graph, and contracts its helper nodes.
+fn to_global(part: &Part, cycle: &[u32]) -> Vec<Link> {
     let reasons = cycle.iter().filter(|reason| **reason != Graph::INNER);
     let mut links: Vec<Link> = reasons.map(|reason| part.links.links[*reason as usize]).collect();
     let first = links.iter().position(|link| !part.links.is_helper(link.from)).unwrap_or(0);
@@ -125,10 +132,10 @@ fn whole(part: &Part, cycle: &[u32]) -> Vec<Link> {
     steps
 }
 
-/// Breadth-first searches in a graph.
-struct Walk<'a> {
+/// Reusable state for breadth-first searches in a graph.
+struct Bfs<'a> {
     graph: &'a Graph,
-    /// In which search each node was last reached.
+    /// For each node, the number of the last search that reached it.
     reached: Vec<u32>,
     search: u32,
     queue: Vec<Step>,
@@ -143,13 +150,13 @@ struct Step {
     depth: u32,
 }
 
-impl<'a> Walk<'a> {
+impl<'a> Bfs<'a> {
     fn new(graph: &'a Graph) -> Self {
         Self { graph, reached: vec![0; graph.nodes()], search: 0, queue: vec![], effort: 0 }
     }
 
-    /// A shortest cycle of the smallest component, if that can be found with bounded effort; some cycle at
-    /// least.
+    /// Returns the shortest cycle of the smallest cyclic component that can be found with bounded effort.
+    /// Always finds some cycle if there is one.
     fn shortest(
         &mut self,
         components: &Components,
@@ -161,18 +168,18 @@ impl<'a> Walk<'a> {
         let mut best: Option<Vec<u32>> = None;
         for node in nodes {
             let bound = best.as_ref().map_or(u32::MAX, |it| it.len() as u32);
-            if let Some(cycle) = self.around(node, bound, &|_, _| true, meter)? {
+            if let Some(cycle) = self.cycle_through(node, bound, &|_, _| true, meter)? {
                 best = Some(cycle);
             }
-            if self.effort > EFFORT || best.as_ref().is_some_and(|it| it.len() == 2) {
+            if self.effort > MAX_EFFORT || best.as_ref().is_some_and(|it| it.len() == 2) {
                 break;
             }
         }
         Ok(best)
     }
 
-    /// A short cycle with exactly one `rw`, if one is found with bounded effort.
-    fn single_overwriting(
+    /// Returns a short cycle with exactly one `rw` edge, if one can be found with bounded effort.
+    fn single_anti_dependency(
         &mut self,
         links: &Links,
         components: &Components,
@@ -187,22 +194,23 @@ impl<'a> Walk<'a> {
                 continue;
             }
             let bound = best.as_ref().map_or(u32::MAX, |it| it.len() as u32);
-            // From the start one `rw` is taken, through helpers if need be, and then no other.
+            // The first edge must be `rw`, possibly through helper nodes, and no later edge may be.
             let allowed = |from: u32, reason: u32| {
                 if from == *node { is_rw(reason) } else { links.is_helper(from) || !is_rw(reason) }
             };
-            if let Some(cycle) = self.around(*node, bound, &allowed, meter)? {
+            if let Some(cycle) = self.cycle_through(*node, bound, &allowed, meter)? {
                 best = Some(cycle);
             }
-            if self.effort > EFFORT || best.as_ref().is_some_and(|it| it.len() == 2) {
+            if self.effort > MAX_EFFORT || best.as_ref().is_some_and(|it| it.len() == 2) {
                 break;
             }
         }
         Ok(best)
     }
 
-    /// A shortest cycle through a node that is shorter than the bound.
-    fn around(
+    /// Returns a shortest cycle through `start` with fewer than `bound` edges, using only the edges that
+    /// `allowed` accepts.
+    fn cycle_through(
         &mut self,
         start: u32,
         bound: u32,
@@ -240,7 +248,7 @@ impl<'a> Walk<'a> {
         Ok(None)
     }
 
-    /// The reasons on the way to the last step, [`Graph::INNER`] among them.
+    /// Returns the link indices on the path to the last step. They may include [`Graph::INNER`].
     fn path(&self) -> Vec<u32> {
         let mut reasons = vec![];
         let mut at = self.queue.len() - 1;
@@ -253,22 +261,22 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// A short cycle of a graph that has one, as indexes of links, with [`Graph::INNER`] among them.
+/// Returns a short cycle of a cyclic graph, as indices of links. They may include [`Graph::INNER`].
 ///
 /// # Errors
-/// When the budget is spent.
+/// Returns [`Exhausted`] if the budget runs out.
 pub fn shortest(
     graph: &Graph,
     components: &Components,
     meter: &mut Meter<'_>,
 ) -> Result<Vec<u32>, Exhausted> {
-    Ok(Walk::new(graph).shortest(components, meter)?.unwrap_or_default())
+    Ok(Bfs::new(graph).shortest(components, meter)?.unwrap_or_default())
 }
 
-/// A shortest path between two transactions through the links of these kinds; none if there is none.
+/// Returns a shortest path from `from` to `to` along links of the given kinds, or `None` if there is none.
 ///
 /// # Errors
-/// When the budget is spent.
+/// Returns [`Exhausted`] if the budget runs out.
 pub fn path(
     part: &Part,
     kinds: Dependencies,
@@ -277,13 +285,13 @@ pub fn path(
     meter: &mut Meter<'_>,
 ) -> Result<Option<Vec<Link>>, Exhausted> {
     let mut links = part.links.clone();
-    // A cycle through this one link is a path without it.
+    // Add a back edge and search for a cycle through it. The rest of that cycle is the path.
     links.links.retain(|link| kinds.contains(link.kind));
     let closing = links.links.len() as u32;
     links.add(to, from, Dependency::ReadWrite, 0);
     let graph = Graph::new(&links, Layout::Single, Dependencies::ALL);
     let only = |node: u32, reason: u32| (node == to) == (reason == closing);
-    let found = Walk::new(&graph).around(to, u32::MAX, &only, meter)?;
+    let found = Bfs::new(&graph).cycle_through(to, u32::MAX, &only, meter)?;
     let part = Part { links, slots: part.slots.clone() };
-    Ok(found.map(|cycle| whole(&part, &cycle[1..])))
+    Ok(found.map(|cycle| to_global(&part, &cycle[1..])))
 }

@@ -1,37 +1,37 @@
-//! Graphs of transactions: who must come before whom, and why.
+//! Dependency graphs of transactions (Adya's serialization graph), and their strongly connected components.
 //!
-//! [`Links`] is the list of dependencies as they are found; a [`Graph`] is made of those of some kinds, in
-//! the layout that the level asks for:
+//! [`Links`] is the list of all inferred dependencies. A [`Graph`] is built from those of selected kinds, in
+//! the layout that the isolation level needs:
 //!
-//! | level | what must be acyclic | layout |
+//! | level | relation that must be acyclic | layout |
 //! |---|---|---|
-//! | read committed to causal, serializable | the links themselves | [`Layout::Single`]: a node a transaction |
-//! | snapshot isolation | `(so ∪ wr ∪ ww) ; rw?` | [`Layout::Snapshot`]: a beginning and a commit each; others see a commit only when they begin after it, and an overwriter commits after the reader began |
-//! | prefix | `((so ∪ wr) ; rw?) ∪ ww` | [`Layout::Prefix`]: the same, but overwriting only orders the commits |
+//! | read committed to causal, serializable | the links themselves | [`Layout::Single`]: one node per transaction |
+//! | snapshot isolation | `(so ∪ wr ∪ ww) ; rw?` | [`Layout::Snapshot`]: a begin and a commit node per transaction |
+//! | prefix | `((so ∪ wr) ; rw?) ∪ ww` | [`Layout::Prefix`]: the same nodes, but `ww` orders only the commits |
 //!
-//! Besides transactions, links may have *helpers* at their ends: nodes that stand for many links of one kind
-//! at once (everybody before a moment, everybody after it), so that their number stays linear.
+//! A link may also start or end at a *helper* node, which stands for many links of one kind, such as from all
+//! transactions before an instant to all after it. Helpers keep the number of links linear.
 use super::{Committed, Exhausted, Meter};
 use crate::consistency::history::{History, NULL};
 
-/// Why one transaction comes before another.
+/// The kind of a dependency from a first transaction to a second one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Dependency {
-    /// The other read what it wrote.
+    /// `wr`: the second read a value that the first wrote.
     WriteRead,
-    /// The other overwrote what it wrote.
+    /// `ww`: the second overwrote a value that the first wrote.
     WriteWrite,
-    /// The other overwrote what it read.
+    /// `rw`, an anti-dependency: the second overwrote a value that the first read.
     ReadWrite,
-    /// They are of one process, in this order.
+    /// Session order: the first precedes the second in the same process.
     Session,
-    /// It was answered before the other was asked.
+    /// Real-time order: the first completed before the second was invoked.
     RealTime,
 }
 
 impl Dependency {
-    /// Its short name.
+    /// Returns the short name, such as `wr`.
     pub fn name(self) -> &'static str {
         match self {
             Self::WriteRead => "wr",
@@ -43,17 +43,17 @@ impl Dependency {
     }
 }
 
-/// A set of dependencies.
+/// A set of dependency kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Dependencies(u8);
 
 impl Dependencies {
-    /// None of them.
+    /// The empty set.
     pub const NONE: Self = Self(0);
-    /// All of them.
+    /// The set of all kinds.
     pub const ALL: Self = Self(u8::MAX);
 
-    /// These.
+    /// Returns the set of the given kinds.
     pub const fn of(kinds: &[Dependency]) -> Self {
         let (mut set, mut i) = (0, 0);
         while i < kinds.len() {
@@ -63,62 +63,62 @@ impl Dependencies {
         Self(set)
     }
 
-    /// These and those.
+    /// Returns the union of two sets.
     #[must_use]
     pub const fn and(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Whether this is one of them.
+    /// Returns `true` if the set contains `kind`.
     pub const fn contains(self, kind: Dependency) -> bool {
         self.0 & 1 << kind as u8 != 0
     }
 }
 
-/// One transaction (or helper) must come before another.
+/// A dependency edge between two transactions or helper nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Link {
-    /// The earlier one,
+    /// The node that must come first.
     pub from: u32,
-    /// the later one,
+    /// The node that must come later.
     pub to: u32,
-    /// why,
+    /// The kind of the dependency.
     pub kind: Dependency,
-    /// and through which key; null if through none.
+    /// The key that causes the dependency, or null for session and real-time order.
     pub key: u32,
 }
 
-/// All that was found out about who must come before whom.
+/// The dependency edges among a set of transactions.
 #[derive(Clone, Debug, Default)]
 pub struct Links {
-    /// How many transactions there are: the ends of links below this number.
+    /// The number of transactions. They are the nodes `0..transactions`.
     pub transactions: u32,
-    /// How many helpers there are: the numbers that follow.
+    /// The number of helper nodes, which are numbered after the transactions.
     pub helpers: u32,
-    /// The links.
+    /// The edges.
     pub links: Vec<Link>,
 }
 
 impl Links {
-    /// None yet, between so many transactions.
+    /// Creates an empty list of links for the given number of transactions.
     pub fn new(transactions: usize) -> Self {
         Self { transactions: transactions as u32, helpers: 0, links: vec![] }
     }
 
-    /// A new helper. All links of a helper must be of one kind.
+    /// Adds a helper node and returns its number. All links of one helper must have the same kind.
     pub fn helper(&mut self) -> u32 {
         self.helpers += 1;
         self.transactions + self.helpers - 1
     }
 
-    /// Adds a link, unless it is from a transaction to itself.
+    /// Adds a link, unless it is a self-loop.
     pub fn add(&mut self, from: u32, to: u32, kind: Dependency, key: u32) {
         if from != to {
             self.links.push(Link { from, to, kind, key });
         }
     }
 
-    /// Adds the order of each process: a link from each transaction to the next one.
+    /// Adds session order: a link from each transaction to the next one of its process.
     pub fn add_sessions(&mut self, history: &History, committed: &Committed) {
         let mut latest = vec![Committed::NONE; history.names.processes.len()];
         for (number, row) in committed.rows.iter().enumerate() {
@@ -130,24 +130,26 @@ impl Links {
         }
     }
 
-    /// Whether a number is that of a helper.
+    /// Returns `true` if the node `slot` is a helper.
     pub fn is_helper(&self, slot: u32) -> bool {
         slot >= self.transactions
     }
 }
 
-/// The links among some transactions and helpers, which have numbers of their own here.
+/// A subgraph, whose transactions and helpers are renumbered from 0.
 #[derive(Clone, Debug, Default)]
 pub struct Part {
-    /// The links, in the numbers of the part.
+    /// The links, with local node numbers.
     pub links: Links,
-    /// Of each transaction and helper of the part, its number in the whole, ascending.
+    /// For each local node, its number in the whole graph, in ascending order.
     pub slots: Vec<u32>,
 }
 
 impl Part {
-    /// The parts that the components with cycles are, in their order. `components` are those of the graph of
-    /// all these links with a node each. O(transactions + links + size of the parts · its logarithm).
+    /// Returns one subgraph for each cyclic component, in the order of `components`.
+    ///
+    /// `components` must be those of the graph of all `links` in [`Layout::Single`]. Takes O(transactions +
+    /// links + m log m), where m is the total size of the subgraphs.
     pub fn cyclic(links: &Links, components: &Components) -> Vec<Self> {
         const NONE: u32 = u32::MAX;
         let slots = (links.transactions + links.helpers) as usize;
@@ -175,21 +177,21 @@ impl Part {
         parts
     }
 
-    /// The transactions of the part, by their numbers in the whole, ascending.
+    /// Returns the transactions of the subgraph by their numbers in the whole graph, in ascending order.
     pub fn transactions(&self) -> &[u32] {
         &self.slots[..self.links.transactions as usize]
     }
 }
 
-/// How transactions become nodes.
+/// The mapping from transactions to graph nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layout {
-    /// One node each.
+    /// One node per transaction.
     Single,
-    /// Beginning and commit; whoever depends begins after the commit; who overwrites what was read commits
-    /// after the reader began.
+    /// A begin and a commit node per transaction. An `rw` edge leads from the reader's begin to the writer's
+    /// commit, and all other edges from a commit to a begin.
     Snapshot,
-    /// The same, except that who overwrites only commits after the commit of the other.
+    /// Like [`Snapshot`](Self::Snapshot), except that a `ww` edge leads from commit to commit.
     Prefix,
 }
 
@@ -229,7 +231,7 @@ impl Layout {
     }
 }
 
-/// Successors of every node, one after the other.
+/// A directed graph in compressed sparse row form.
 #[derive(Clone, Debug)]
 pub struct Graph {
     layout: Layout,
@@ -240,10 +242,11 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// The reason of an edge from the beginning of a transaction to its commit.
+    /// The link index of the edge from the begin of a transaction to its commit, which corresponds to no
+    /// link.
     pub const INNER: u32 = u32::MAX;
 
-    /// The graph of the links of these kinds. O(nodes + links).
+    /// Builds the graph of the links of the given kinds, in O(nodes + links).
     pub fn new(links: &Links, layout: Layout, kinds: Dependencies) -> Self {
         let nodes = layout.nodes(links);
         let inner = if layout == Layout::Single { 0 } else { links.transactions };
@@ -275,23 +278,23 @@ impl Graph {
         Self { layout, transactions: links.transactions, starts, targets, reasons }
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn nodes(&self) -> usize {
         self.starts.len() - 1
     }
 
-    /// How many edges there are.
+    /// Returns the number of edges.
     pub fn edges(&self) -> usize {
         self.targets.len()
     }
 
-    /// The edges out of a node, as (node, index of the link that is the reason).
+    /// Returns the outgoing edges of a node, as (target node, index of the link).
     pub fn successors(&self, node: u32) -> impl Iterator<Item = (u32, u32)> + '_ {
         let range = self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize;
         self.targets[range.clone()].iter().copied().zip(self.reasons[range].iter().copied())
     }
 
-    /// The transaction that commits at a node.
+    /// Returns the transaction whose commit is `node`, if any.
     fn commits(&self, node: u32) -> Option<u32> {
         match self.layout {
             Layout::Single => (node < self.transactions).then_some(node),
@@ -299,18 +302,20 @@ impl Graph {
         }
     }
 
-    /// The strongly connected components. O(nodes + edges), by Pearce's form of Tarjan's algorithm (*A
-    /// Space-Efficient Algorithm for Finding Strongly Connected Components*, 2016), without recursion.
+    /// Returns the strongly connected components in O(nodes + edges).
+    ///
+    /// Uses an iterative version of Pearce's variant of Tarjan's algorithm (*A Space-Efficient Algorithm for
+    /// Finding Strongly Connected Components*, 2016).
     ///
     /// # Errors
-    /// When the budget is spent.
+    /// Returns [`Exhausted`] if the budget runs out.
     pub fn components(&self, meter: &mut Meter<'_>) -> Result<Components, Exhausted> {
         let mut search = Search {
             graph: self,
             rank: vec![0; self.nodes()],
             next_rank: 1,
             next_component: u32::MAX,
-            calls: vec![],
+            frames: vec![],
             waiting: vec![],
             found: Components { order: Vec::with_capacity(self.nodes()), cyclic: vec![] },
         };
@@ -322,7 +327,7 @@ impl Graph {
         Ok(search.found)
     }
 
-    /// The transactions in the order in which they commit, if there is no cycle.
+    /// Returns the transactions in a topological order of their commits. The graph must be acyclic.
     pub fn commit_order(&self, components: &Components) -> Vec<u32> {
         components.order.iter().rev().filter_map(|node| self.commits(*node)).collect()
     }
@@ -331,20 +336,20 @@ impl Graph {
 /// Strongly connected components.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Components {
-    /// All nodes, component by component, those that nothing follows first: a topological order, backwards.
+    /// All nodes grouped by component, with the components in reverse topological order.
     pub order: Vec<u32>,
-    /// Where in `order` the components of more than one node are.
+    /// The ranges in `order` of the components with more than one node.
     pub cyclic: Vec<std::ops::Range<usize>>,
 }
 
 impl Components {
-    /// Whether there is no cycle.
+    /// Returns `true` if the graph has no cycle.
     pub fn is_acyclic(&self) -> bool {
         self.cyclic.is_empty()
     }
 }
 
-struct Call {
+struct Frame {
     node: u32,
     edge: u32,
     is_root: bool,
@@ -352,11 +357,12 @@ struct Call {
 
 struct Search<'a> {
     graph: &'a Graph,
-    /// 0: not yet visited; small: visited, the smallest rank known to be reachable; large: in a component.
+    /// For each node: 0 if unvisited, the lowest rank known to be reachable while it is open, or a large
+    /// component number once it is assigned.
     rank: Vec<u32>,
     next_rank: u32,
     next_component: u32,
-    calls: Vec<Call>,
+    frames: Vec<Frame>,
     waiting: Vec<u32>,
     found: Components,
 }
@@ -364,25 +370,25 @@ struct Search<'a> {
 impl Search<'_> {
     fn visit(&mut self, start: u32, meter: &mut Meter<'_>) -> Result<(), Exhausted> {
         self.enter(start);
-        while let Some(call) = self.calls.last_mut() {
-            let node = call.node;
-            if call.edge < self.graph.starts[node as usize + 1] {
-                let next = self.graph.targets[call.edge as usize];
+        while let Some(frame) = self.frames.last_mut() {
+            let node = frame.node;
+            if frame.edge < self.graph.starts[node as usize + 1] {
+                let next = self.graph.targets[frame.edge as usize];
                 let rank = self.rank[next as usize];
                 if rank == 0 {
-                    // The edge is looked at again when the call returns.
+                    // The edge is examined again when the call returns.
                     self.enter(next);
                     continue;
                 }
-                call.edge += 1;
+                frame.edge += 1;
                 if rank < self.rank[node as usize] {
                     self.rank[node as usize] = rank;
-                    call.is_root = false;
+                    frame.is_root = false;
                 }
             } else {
-                let is_root = call.is_root;
-                meter.spend(1 + u64::from(call.edge - self.graph.starts[node as usize]))?;
-                self.calls.pop();
+                let is_root = frame.is_root;
+                meter.spend(1 + u64::from(frame.edge - self.graph.starts[node as usize]))?;
+                self.frames.pop();
                 if is_root { self.complete(node) } else { self.waiting.push(node) }
             }
         }
@@ -392,7 +398,7 @@ impl Search<'_> {
     fn enter(&mut self, node: u32) {
         self.rank[node as usize] = self.next_rank;
         self.next_rank += 1;
-        self.calls.push(Call { node, edge: self.graph.starts[node as usize], is_root: true });
+        self.frames.push(Frame { node, edge: self.graph.starts[node as usize], is_root: true });
     }
 
     fn complete(&mut self, root: u32) {
@@ -431,7 +437,7 @@ mod tests {
         links
     }
 
-    /// Which nodes reach which, by at least one edge.
+    /// Returns the reachability matrix for paths of at least one edge.
     fn reach(graph: &Graph) -> Vec<Vec<bool>> {
         let n = graph.nodes();
         let mut reach = vec![vec![false; n]; n];
@@ -449,14 +455,14 @@ mod tests {
     }
 
     #[test]
-    fn components_are_those_that_reach_each_other_in_topological_order() {
+    fn components_match_reachability_and_are_in_reverse_topological_order() {
         let budget = Budget::default();
         let mut cyclic = 0;
         for seed in 0..3_000 {
             let links = random(&mut Chance::new(seed));
             for layout in [Layout::Single, Layout::Snapshot, Layout::Prefix] {
                 let graph = Graph::new(&links, layout, Dependencies::ALL);
-                let found = graph.components(&mut Meter::new(&budget)).expect("there is enough");
+                let found = graph.components(&mut Meter::new(&budget)).expect("the budget is unlimited");
                 let reach = reach(&graph);
                 assert_eq!(found.is_acyclic(), (0..graph.nodes()).all(|node| !reach[node][node]));
                 cyclic += u32::from(!found.is_acyclic());
@@ -467,7 +473,7 @@ mod tests {
                     for (j, other) in found.order.iter().enumerate().skip(i + 1) {
                         let (one, other) = (*one as usize, *other as usize);
                         assert_eq!(together(i, j), reach[one][other] && reach[other][one]);
-                        assert!(together(i, j) || !reach[one][other], "what comes first follows");
+                        assert!(together(i, j) || !reach[one][other], "the order is reverse topological");
                     }
                 }
             }
@@ -486,7 +492,7 @@ mod tests {
             [Layout::Prefix, Layout::Snapshot, Layout::Single].map(|layout| {
                 let budget = Budget::default();
                 let graph = Graph::new(&links, layout, Dependencies::ALL);
-                !graph.components(&mut Meter::new(&budget)).expect("there is enough").is_acyclic()
+                !graph.components(&mut Meter::new(&budget)).expect("the budget is unlimited").is_acyclic()
             })
         };
         assert_eq!(forbidden(&[WriteWrite, WriteWrite]), [true, true, true]);

@@ -1,34 +1,35 @@
-//! What a transactional model asks for: how isolated transactions are, and whether they keep the order of sessions.
+//! Splits a transactional model into its isolation level and whether it requires session order.
 //!
-//! The plain names mean what Adya (*Weak Consistency*, 1999), Elle and Jepsen mean by them: nothing is said about the
-//! order of the transactions of a process. The `strong-session-` models (Daudjee and Salem 2004 and 2006) add it:
-//! the order of commits has to keep it, and what a process did before counts as seen. Biswas and Enea (2019) and
-//! those after them, whose algorithms are used here, always have it. Causality without it would be none to most who
-//! speak of it, so the exception is `transactional-causal`; without sessions it is Cerone's (2015).
+//! The plain names have the meaning that Adya (*Weak Consistency*, 1999), Elle and Jepsen give them: they do
+//! not constrain the order of the transactions of a process. The `strong-session-` models (Daudjee and Salem
+//! 2004 and 2006) do: the commit order must respect session order, and a transaction must see the earlier
+//! ones of its session. Biswas and Enea (2019) and later work, whose algorithms are used here, always assume
+//! session order. The one exception in naming is `transactional-causal`, which includes session order because
+//! causality is usually understood to. The variant without it is Cerone's (2015).
 use super::Model;
 
-/// How isolated, the weakest first.
+/// An isolation level, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Isolation {
-    /// Adya's PL-2: reads and overwriting make no cycle, and what is read was committed and final.
+    /// Adya's PL-2: only committed, final values are read, and `wr` and `ww` edges form no cycle.
     ReadCommitted,
-    /// Who has read from a transaction does not read afterwards what that has overwritten (Bailis et al. 2013; the
-    /// "read committed" of Biswas and Enea).
+    /// After reading from a transaction, a reader never reads a version that this transaction overwrote
+    /// (Bailis et al. 2013). Biswas and Enea call this "read committed".
     MonotonicAtomicView,
-    /// Nobody reads what has been overwritten by somebody from whom it reads too.
+    /// A transaction never reads a version that was overwritten by a transaction from which it also reads.
     ReadAtomic,
-    /// Nobody reads what has been overwritten in its causal past.
+    /// A transaction never reads a version that was overwritten in its causal past.
     Causal,
-    /// Everybody reads a prefix of one order of all.
+    /// Each transaction reads from a prefix of one total commit order.
     Prefix,
-    /// The same, and of two that write one key one has seen the other.
+    /// Prefix consistency, and of any two transactions that write the same key, one sees the other.
     Snapshot,
-    /// One after the other.
+    /// The history is equivalent to a serial execution.
     Serializable,
 }
 
 impl Isolation {
-    /// That of a transactional model.
+    /// Returns the isolation level of a transactional model.
     pub fn of(model: Model) -> Self {
         match model {
             Model::ReadCommitted | Model::StrongSessionReadCommitted => Self::ReadCommitted,
@@ -42,7 +43,7 @@ impl Isolation {
     }
 }
 
-/// Whether a transactional model keeps the order of the transactions of each process.
+/// Returns `true` if a transactional model requires session order.
 pub fn keeps_sessions(model: Model) -> bool {
     !matches!(
         model,

@@ -1,17 +1,17 @@
-//! What each key holds: a register or a list.
+//! Classifies each key as a register or a list.
 use distlab_sim::Outcome;
 
 use crate::consistency::Error;
 use crate::consistency::history::{Access, History, NULL};
 
-/// What the keys of a history hold.
+/// The types of the keys of a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Keys {
-    /// All hold registers.
+    /// All keys are registers.
     Registers,
-    /// All hold lists.
+    /// All keys are lists.
     Lists,
-    /// There are some of both.
+    /// Some keys are registers and some are lists.
     Mixed,
 }
 
@@ -19,7 +19,7 @@ pub(super) enum Keys {
 enum Use {
     Register,
     List,
-    /// A read of null or of something unknown fits both.
+    /// A read of null or of an unknown value is consistent with both types.
     Either,
 }
 
@@ -34,10 +34,10 @@ impl Use {
 }
 
 impl Keys {
-    /// Looks at all accesses. O(accesses + values).
+    /// Classifies the keys by their accesses, in O(accesses + values).
     ///
     /// # Errors
-    /// [`Error::BadOperation`], if a key is used as a list and as a register.
+    /// Returns [`Error::BadOperation`] if a key is used both as a list and as a register.
     pub(super) fn of(history: &History) -> Result<Self, Error> {
         let mut first: Vec<(Use, u32)> = vec![(Use::Either, 0); history.names.values.len()];
         let (mut lists, mut registers) = (false, false);
@@ -65,8 +65,10 @@ impl Keys {
     }
 }
 
-/// The history in which failed transactions have not done to a key what does not go with its use by others: a store refuses an
-/// append to a register, and that says nothing about it. `None`: there is no such access.
+/// Returns a copy of the history without the accesses of failed transactions that conflict with the type of
+/// their key, or `None` if there are none.
+///
+/// A store refuses an append to a register, so such an access says nothing about the type of the key.
 pub(super) fn without_refused(history: &History) -> Option<History> {
     let mut uses = vec![Use::Either; history.names.values.len()];
     let (failed, others): (Vec<_>, Vec<_>) =
@@ -91,7 +93,7 @@ fn clash(history: &History, row: usize, key: u32, other: usize) -> Error {
         row,
         what: history.describe_short(row),
         problem: format!(
-            "it uses {} in another way than operation {other} ({}): a key is either a list, with appends, or a \
+            "it uses {} differently from operation {other} ({}): a key is either a list, with appends, or a \
              register, with writes",
             history.show(key),
             history.describe_short(other)

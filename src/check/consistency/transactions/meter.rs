@@ -1,7 +1,7 @@
-//! What a check has spent of its budget.
+//! Tracks the cost of a check against its budget.
 use super::Budget;
 
-/// The budget is spent: the verdict is that there is none.
+/// The error returned when the budget runs out, so that no verdict is possible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exhausted;
 
@@ -10,44 +10,44 @@ pub struct Exhausted;
 pub struct Meter<'a> {
     budget: &'a Budget<'a>,
     spent: u64,
-    asked: u64,
+    last_poll: u64,
 }
 
 impl<'a> Meter<'a> {
-    /// How many steps pass between two questions whether to stop.
-    const PATIENCE: u64 = 4096;
+    /// Number of steps between two polls of the budget's `stop` function.
+    const POLL_INTERVAL: u64 = 4096;
 
-    /// Nothing spent yet.
+    /// Creates a meter with no steps spent.
     pub fn new(budget: &'a Budget<'a>) -> Self {
-        Self { budget, spent: 0, asked: 0 }
+        Self { budget, spent: 0, last_poll: 0 }
     }
 
-    /// Spends so many steps.
+    /// Adds `steps` to the count.
     ///
     /// # Errors
-    /// When that is more than there is, or somebody said stop.
+    /// Returns [`Exhausted`] if the count exceeds the state limit or the check was canceled.
     #[inline]
     pub fn spend(&mut self, steps: u64) -> Result<(), Exhausted> {
         self.spent += steps;
         if self.spent > self.budget.states {
             return Err(Exhausted);
         }
-        if self.spent - self.asked < Self::PATIENCE {
+        if self.spent - self.last_poll < Self::POLL_INTERVAL {
             return Ok(());
         }
-        self.asked = self.spent;
+        self.last_poll = self.spent;
         if (self.budget.stop)() { Err(Exhausted) } else { Ok(()) }
     }
 
-    /// Asks for so many bytes.
+    /// Checks a total memory use of `bytes` against the limit.
     ///
     /// # Errors
-    /// When that is more than there may be.
+    /// Returns [`Exhausted`] if it exceeds the limit.
     pub fn afford(&self, bytes: u64) -> Result<(), Exhausted> {
         if bytes > self.budget.memory_bytes { Err(Exhausted) } else { Ok(()) }
     }
 
-    /// How many steps were spent.
+    /// Returns the number of steps spent so far.
     pub fn spent(&self) -> u64 {
         self.spent
     }

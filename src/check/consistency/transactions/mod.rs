@@ -1,13 +1,14 @@
-//! Transactions: the levels from read committed to strict serializable (notes 2.6.1).
+//! Checks transaction isolation levels, from read committed to strict serializability (notes 2.6.1).
 //!
-//! A level is a condition on the *commit order*: a total order of the committed transactions that contains
-//! `wr` (who read from whom), and where the model [keeps sessions](isolation) the order of each process, as Biswas
-//! and Enea define it (*On the Complexity of Checking Transactional Consistency*, OOPSLA 2019). Where the order of the versions of each key is
-//! known, which lists tell by themselves, each level is a question about cycles in Adya's graph ([`lists`]);
-//! where it is not, it has to be found ([`registers`]).
+//! Each level is a condition on the *commit order*, as defined by Biswas and Enea (*On the Complexity of
+//! Checking Transactional Consistency*, OOPSLA 2019). This is a total order of the committed transactions
+//! that contains the reads-from relation `wr`, and also session order if the model [requires it](isolation).
+//! If the version order of each key is known, as it is for append-only lists, each level forbids certain
+//! cycles in Adya's dependency graph ([`lists`]). Otherwise the checker must search for a commit order
+//! ([`registers`]).
 //!
-//! What counts: transactions of status `ok`, and those `info` ones of which a committed transaction read
-//! something. Nothing else took effect that anybody could know of.
+//! A transaction counts as committed if its status is `ok`, or if it is indeterminate (`info`) and a
+//! committed transaction read one of its writes. No other transaction had an observable effect.
 use std::borrow::Cow;
 
 use distlab_sim::Value;
@@ -31,15 +32,16 @@ pub use self::committed::Committed;
 use self::keys::Keys;
 pub use self::meter::{Exhausted, Meter};
 
-/// Whether the transactions of a history are as isolated as a model asks for.
+/// Checks the transactions of a history against an isolation level.
 ///
-/// Plain reads and writes count as transactions of one access. A key is a list, if something is appended to
-/// it or a list is read from it, and otherwise a register.
+/// Plain reads and writes count as transactions of one access. A key is a list if it has an append or a read
+/// of a list, and otherwise a register.
 ///
 /// # Errors
-/// [`Error::NotDefined`] for a model that is not about transactions; [`Error::UnknownKind`] for operations
-/// that are neither transactions nor reads nor writes; [`Error::BadOperation`] for an access that does not
-/// fit its key; [`Error::Initial`] for lists that hold something at first.
+/// - [`Error::NotDefined`] if the model is not an isolation level, or the history mixes lists and registers.
+/// - [`Error::UnknownKind`] for operations other than transactions, reads and writes.
+/// - [`Error::BadOperation`] for an access that does not fit the type of its key.
+/// - [`Error::Initial`] if lists have a non-empty initial value.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
     on_transactions(history, model, |history| match Keys::of(history)? {
         Keys::Lists => match history.names.values.value(history.initial) {
@@ -48,24 +50,25 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
             initial => Err(Error::Initial {
                 spec: "transactions on lists".to_owned(),
                 value: initial.clone(),
-                allowed: "nothing: all lists are empty at first".to_owned(),
+                allowed: "absent, because all lists start empty".to_owned(),
             }),
         },
         Keys::Registers => registers::check(history, model, budget),
         Keys::Mixed => Err(Error::NotDefined {
             model,
             what: "transactions on both lists and registers".to_owned(),
-            hint: "give the orders of the versions, or use only one of them".to_owned(),
+            hint: "pass the version order of each key, or use only lists or only registers".to_owned(),
         }),
     })
 }
 
-/// The same for white-box tests: the order of the versions of each key is known from the store's own log, so
-/// that the hard levels need no search, for registers and for both in one history either. See
-/// [`lists::check_with_versions`] for what the orders may be.
+/// Like [`check`], but for white-box tests that take the version order of each key from the store's own log.
+///
+/// No level then needs a search, even for registers or for a mix of lists and registers. See
+/// [`lists::check_with_versions`] for the format of `orders`.
 ///
 /// # Errors
-/// Those of [`lists::check_with_versions`].
+/// Returns the errors of [`lists::check_with_versions`].
 pub fn check_with_versions(
     history: &History,
     model: Model,
@@ -75,24 +78,24 @@ pub fn check_with_versions(
     lists::check_with_versions(history, model, orders, budget)
 }
 
-/// Judges the history with nothing but transactions in it, if the model is about them.
+/// Validates the model, converts plain reads and writes to transactions, and runs `checker` on the result.
 fn on_transactions(
     history: &History,
     model: Model,
-    judge: impl Fn(&History) -> Result<Verdict, Error>,
+    checker: impl Fn(&History) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
-    let judge = |history: &History| match judge(history) {
+    let checker = |history: &History| match checker(history) {
         Err(error @ Error::BadOperation { .. }) => {
-            keys::without_refused(history).map_or(Err(error), |it| judge(&it))
+            keys::without_refused(history).map_or(Err(error), |it| checker(&it))
         }
         verdict => verdict,
     };
     match prepare(history, model)? {
-        Cow::Borrowed(history) => judge(history),
+        Cow::Borrowed(history) => checker(history),
         Cow::Owned(history) => {
-            let mut verdict = judge(&history)?;
+            let mut verdict = checker(&history)?;
             if let Some(flaw) = &mut verdict.flaw {
-                // They are those of another history.
+                // The access indices refer to the converted history.
                 flaw.accesses.clear();
             }
             Ok(verdict)
@@ -105,7 +108,7 @@ fn prepare(history: &History, model: Model) -> Result<Cow<'_, History>, Error> {
         return Err(Error::NotDefined {
             model,
             what: "transactions".to_owned(),
-            hint: "use one from read-committed to strict-serializable".to_owned(),
+            hint: "use an isolation level from read-committed to strict-serializable".to_owned(),
         });
     }
     let known = |kind: &Kind| matches!(*kind, Kind::TXN | Kind::READ | Kind::WRITE);

@@ -1,37 +1,39 @@
-//! Real time as links: whoever was answered comes before whoever was asked afterwards.
+//! Adds real-time order to a dependency graph.
 use super::graph::{Dependency, Links};
 use super::{Committed, History};
 use crate::consistency::history::{NEVER, NULL};
 
-/// Adds real time to the links. O(n): instead of a link for each pair there is a chain of helpers, moments
-/// between an answer and the next question; who was answered comes before the next moment, and who is asked
-/// comes after the latest one. Transactions that were never answered precede nobody. Those of one process that touch
-/// have links of their own.
+/// Adds links so that each transaction reaches all transactions that were invoked after it completed.
+///
+/// To need only O(n) links, they go through a chain of helper nodes, one for each point between a response
+/// and the next invocation. A transaction links to the first helper after its response, and is linked from
+/// the last helper before its invocation. A transaction without a response precedes no other. Transactions of
+/// one process that merely touch are ordered by session links instead.
 pub fn add_real_time(links: &mut Links, history: &History, committed: &Committed) {
-    let mut answers: Vec<(u32, u32)> = (0..committed.len() as u32)
+    let mut responses: Vec<(u32, u32)> = (0..committed.len() as u32)
         .map(|number| (history.completed[committed.row(number)], number))
-        .filter(|(place, _)| *place != NEVER)
-        .map(|(place, number)| (history.instant(place), number))
+        .filter(|(position, _)| *position != NEVER)
+        .map(|(position, number)| (history.instant(position), number))
         .collect();
-    answers.sort_unstable();
-    let mut answers = answers.into_iter().peekable();
+    responses.sort_unstable();
+    let mut responses = responses.into_iter().peekable();
     let mut moment = None;
-    for asked in 0..committed.len() as u32 {
-        let place = history.instant(history.invoked[committed.row(asked)]);
-        let mut answered = answers.next_if(|(answer, _)| *answer < place);
-        if answered.is_some() {
+    for invoked_txn in 0..committed.len() as u32 {
+        let position = history.instant(history.invoked[committed.row(invoked_txn)]);
+        let mut response = responses.next_if(|(instant_of_response, _)| *instant_of_response < position);
+        if response.is_some() {
             let next = links.helper();
             if let Some(previous) = moment {
                 links.add(previous, next, Dependency::RealTime, NULL);
             }
             moment = Some(next);
         }
-        while let (Some((_, earlier)), Some(moment)) = (answered, moment) {
+        while let (Some((_, earlier)), Some(moment)) = (response, moment) {
             links.add(earlier, moment, Dependency::RealTime, NULL);
-            answered = answers.next_if(|(answer, _)| *answer < place);
+            response = responses.next_if(|(instant_of_response, _)| *instant_of_response < position);
         }
         if let Some(moment) = moment {
-            links.add(moment, asked, Dependency::RealTime, NULL);
+            links.add(moment, invoked_txn, Dependency::RealTime, NULL);
         }
     }
 }
@@ -42,8 +44,8 @@ mod tests {
     use crate::consistency::arbitrary::{Chance, Shape, registers};
 
     #[test]
-    fn whoever_was_answered_reaches_whoever_was_asked_afterwards_and_nobody_else() {
-        let shape = Shape { processes: 4, operations: 12, keys: 1, values: 2, lies: 0, unknown: 30 };
+    fn reachability_equals_real_time_order() {
+        let shape = Shape { processes: 4, operations: 12, keys: 1, values: 2, bad_reads: 0, unknown: 30 };
         for seed in 0..500 {
             let history = registers(&mut Chance::new(seed), shape).coarser(1 + seed as u32 % 4);
             let committed = Committed::new(&history, |row| row % 5 > 0);

@@ -1,8 +1,9 @@
-//! Why a process has no view: the saturation once more, with a note of every reason.
+//! Explains why a process has no view, by repeating the saturation and recording the reason for each
+//! ordering.
 use std::collections::BTreeMap;
 
 use super::super::reads_from::order::{self, edge};
-use super::super::reads_from::past::{Past, Reasons, Watch, stamp};
+use super::super::reads_from::past::{Observer, Past, Reasons, stamp};
 use super::super::reads_from::{INITIAL, Run};
 use super::super::{Edge, Flaw};
 use super::saturate::{Entries, Forced, edges_within, members, take_segment};
@@ -12,43 +13,43 @@ struct Traced {
     reasons: Reasons,
 }
 
-impl Watch for Traced {
-    fn enters(&mut self, op: u32, segment: u32, stack: &mut Vec<(u32, u32)>) {
-        self.entries.enters(op, segment, stack);
+impl Observer for Traced {
+    fn on_add(&mut self, op: u32, segment: u32, stack: &mut Vec<(u32, u32)>) {
+        self.entries.on_add(op, segment, stack);
     }
 
-    fn because(&mut self, target: u32, parent: u32) {
-        self.reasons.because(target, parent);
+    fn on_dependency(&mut self, target: u32, parent: u32) {
+        self.reasons.on_dependency(target, parent);
     }
 }
 
-/// Why a write comes before another one in the view.
-struct Why {
-    /// The read that returned the later one,
+/// The reason why one write must precede another in the view.
+struct Justification {
+    /// The read that returned the later write.
     read: u32,
-    /// and how the earlier one comes before that read.
+    /// A path from the earlier write to that read.
     chain: Vec<u32>,
 }
 
 struct Explanation<'r> {
     run: &'r Run<'r>,
     links: &'r [u32],
-    place: &'r [u32],
+    position: &'r [u32],
     session: usize,
-    /// By (later write, earlier write).
-    whys: BTreeMap<(u32, u32), Why>,
+    /// The reasons, keyed by (later write, earlier write).
+    justifications: BTreeMap<(u32, u32), Justification>,
 }
 
-/// The flaw of a process that has no view.
-pub(super) fn explain(run: &Run<'_>, links: &[u32], place: &[u32], session: usize) -> Flaw {
-    let mut explanation = Explanation { run, links, place, session, whys: BTreeMap::new() };
+/// Builds the violation for a process that has no view.
+pub(super) fn explain(run: &Run<'_>, links: &[u32], position: &[u32], session: usize) -> Flaw {
+    let mut explanation = Explanation { run, links, position, session, justifications: BTreeMap::new() };
     let mut entries = Entries::new(run.len());
     loop {
         let mut traced = Traced { entries, reasons: Reasons::new(run) };
         traced.entries.segment.fill(0);
         match explanation.round(&mut traced) {
-            Ok(news) if news.is_empty() => return explanation.stuck(&traced),
-            Ok(mut news) => traced.entries.force(&mut news),
+            Ok(new_pairs) if new_pairs.is_empty() => return explanation.stuck(&traced),
+            Ok(mut new_pairs) => traced.entries.force(&mut new_pairs),
             Err(flaw) => return *flaw,
         }
         entries = traced.entries;
@@ -56,12 +57,12 @@ pub(super) fn explain(run: &Run<'_>, links: &[u32], place: &[u32], session: usiz
 }
 
 impl Explanation<'_> {
-    /// One round through the reads: the pairs that make pasts grow, or the flaw.
+    /// Runs one round over the reads. Returns the forced pairs that enlarge some past, or a violation.
     fn round(&mut self, traced: &mut Traced) -> Result<Vec<Forced>, Box<Flaw>> {
         let run = self.run;
-        let by_place = run.by_place(self.place);
-        let mut past = Past::new(run, self.links, self.place, None);
-        let mut news = Vec::new();
+        let by_position = run.by_position(self.position);
+        let mut past = Past::new(run, self.links, self.position, None);
+        let mut new_pairs = Vec::new();
         past.begin(self.session);
         for (op, segment) in run.of_session(self.session).zip(1..) {
             past.step(op, run.source_of(op), segment, traced);
@@ -74,9 +75,9 @@ impl Explanation<'_> {
             let source = run.source[op as usize];
             let initial = source == INITIAL;
             let entered = if initial { 0 } else { traced.entries.segment[source as usize] };
-            let floor = if initial { 0 } else { stamp(entered, self.place[source as usize]) };
+            let floor = if initial { 0 } else { stamp(entered, self.position[source as usize]) };
             for last in past.last[run.slots_of(op)].iter().filter(|last| **last > 0) {
-                let before = by_place[*last as u32 as usize - 1];
+                let before = by_position[*last as u32 as usize - 1];
                 let when = (last >> 32) as u32;
                 if before == source || (*last <= floor && when != entered) {
                     continue;
@@ -86,12 +87,12 @@ impl Explanation<'_> {
                     return Err(Box::new(self.initial(op, before, &chain)));
                 }
                 if when > entered {
-                    news.push(Forced { after: source, before, read: op });
+                    new_pairs.push(Forced { after: source, before, read: op });
                 }
-                self.whys.entry((source, before)).or_insert(Why { read: op, chain });
+                self.justifications.entry((source, before)).or_insert(Justification { read: op, chain });
             }
         }
-        Ok(news)
+        Ok(new_pairs)
     }
 
     fn initial(&self, read: u32, write: u32, chain: &[u32]) -> Flaw {
@@ -100,8 +101,8 @@ impl Explanation<'_> {
         let run = self.run;
         let reason = format!(
             "{} returns the initial value, but {} must come before it: {}.",
-            run.say(read),
-            run.say(write),
+            run.describe(read),
+            run.describe(write),
             self.words(chain, read)
         );
         self.flaw("stale read of the initial value", reason, &ops, vec![])
@@ -115,20 +116,20 @@ impl Explanation<'_> {
         let mut ops = vec![op, target];
         self.collect(&chain, &mut ops);
         let reason = format!(
-            "{} would have to come before {}, which {} did not later: {}.",
-            run.say(target),
-            run.say_short(op),
+            "{} would have to come before {}, but {} did not run it earlier: {}.",
+            run.describe(target),
+            run.describe_short(op),
             run.name(self.session),
             self.words(&chain, op)
         );
         self.flaw("impossible view", reason, &ops, vec![])
     }
 
-    /// The flaw if nothing has to grow: a cycle within a segment.
+    /// Builds the violation once saturation has reached a fixed point. It must be a cycle within one segment.
     fn stuck(&self, traced: &Traced) -> Flaw {
         let run = self.run;
         let mut pairs: Vec<Forced> = self
-            .whys
+            .justifications
             .iter()
             .map(|((after, before), why)| Forced { after: *after, before: *before, read: why.read })
             .collect();
@@ -138,10 +139,10 @@ impl Explanation<'_> {
         segments.dedup();
         pairs.sort_unstable_by_key(|it| (entered(it.after), *it));
         let mut rest = &pairs[..];
-        let members = members(run, self.place, &traced.entries, self.session, &segments);
+        let members = members(run, self.position, &traced.entries, self.session, &segments);
         for (segment, ops) in segments.into_iter().zip(members) {
-            let mine = take_segment(&traced.entries, &mut rest, segment);
-            let edges = edges_within(run, self.links, &ops, mine);
+            let segment_pairs = take_segment(&traced.entries, &mut rest, segment);
+            let edges = edges_within(run, self.links, &ops, segment_pairs);
             if let Err(cycle) = order::topological(ops.len(), &edges) {
                 let cycle: Vec<u32> = cycle.into_iter().map(|index| ops[index as usize]).collect();
                 return self.cyclic(&order::shorten(run, &cycle));
@@ -156,32 +157,33 @@ impl Explanation<'_> {
         for (i, from) in cycle.iter().copied().enumerate() {
             let to = cycle[(i + 1) % cycle.len()];
             let session = |op: u32| run.session[op as usize];
-            let based = run.source_of(to) == Some(from) || (session(from) == session(to) && from < to);
-            match self.whys.get(&(to, from)) {
-                Some(why) if !based => {
+            let is_base_edge = run.source_of(to) == Some(from) || (session(from) == session(to) && from < to);
+            match self.justifications.get(&(to, from)) {
+                Some(why) if !is_base_edge => {
                     ops.push(why.read);
                     self.collect(&why.chain, &mut ops);
-                    let why = format!("{} returned the latter in spite of the former", run.say(why.read));
+                    let why =
+                        format!("{} returned the latter with the former in its past", run.describe(why.read));
                     words.push(format!(
-                        "{} must come before {}, for {why}",
-                        run.say(from),
-                        run.say_short(to)
+                        "{} must come before {}, because {why}",
+                        run.describe(from),
+                        run.describe_short(to)
                     ));
                     let (from, to) = (run.rows[from as usize], run.rows[to as usize]);
                     edges.push(Edge { from, to, kind: "ww".to_owned(), why });
                 }
                 _ => {
-                    words.push(format!("{} comes before {}", run.say(from), run.say(to)));
+                    words.push(format!("{} comes before {}", run.describe(from), run.describe(to)));
                     edges.push(edge(run, from, to));
                 }
             }
         }
         let name = run.name(self.session);
-        let reason = format!("No order of the writes explains what {name} read: {}.", words.join("; "));
+        let reason = format!("No order of the writes explains the reads of {name}: {}.", words.join("; "));
         self.flaw("impossible view", reason, &ops, edges)
     }
 
-    /// Adds the operations of a chain and, where it relies on pairs of writes, those that force these.
+    /// Adds the operations of a path to `ops`, and recursively those that justify the forced pairs on it.
     fn collect(&self, chain: &[u32], ops: &mut Vec<u32>) {
         let mut seen: Vec<(u32, u32)> = Vec::new();
         let mut todo: Vec<&[u32]> = vec![chain];
@@ -189,7 +191,7 @@ impl Explanation<'_> {
             ops.extend(chain);
             for pair in chain.windows(2) {
                 let pair = (pair[1], pair[0]);
-                if let Some(why) = self.whys.get(&pair).filter(|_| !seen.contains(&pair)) {
+                if let Some(why) = self.justifications.get(&pair).filter(|_| !seen.contains(&pair)) {
                     seen.push(pair);
                     ops.push(why.read);
                     todo.push(&why.chain);
@@ -200,9 +202,9 @@ impl Explanation<'_> {
 
     fn words(&self, chain: &[u32], end: u32) -> String {
         let run = self.run;
-        let mut words: Vec<String> = chain.iter().map(|op| run.say(*op)).collect();
+        let mut words: Vec<String> = chain.iter().map(|op| run.describe(*op)).collect();
         if chain.last() != Some(&end) {
-            words.push(run.say(end));
+            words.push(run.describe(end));
         }
         words.join("; ")
     }

@@ -1,23 +1,27 @@
-//! PRAM and causal memory: every process has its own order of all writes and of its own reads (notes 2.5.4).
+//! Checks PRAM and causal memory, in which each process needs a *view*: a legal order of all writes and its
+//! own reads (notes 2.5.4).
 //!
-//! Source: Lipton and Sandberg 1988 (PRAM), Ahamad et al. 1995 (causal memory), and the saturation of Bouajjani,
-//! Enea, Guerraoui, Hamza (POPL 2017), of which PRAM is the case without causality between processes. For one
-//! process: what a read reads from is in the past of the read, with all before it (in its session; for causal
-//! memory, by causality). Of two writes to one key in the past of a read, the one that it did not return comes
-//! first. If that puts a write into the past of an earlier read, that past grows, and so on, until nothing
-//! changes. The process has a view exactly if no write to a key is then in the past of a read of its initial
-//! value, and there is no cycle.
+//! Sources: Lipton and Sandberg 1988 (PRAM); Ahamad et al. 1995 (causal memory). The algorithm is the
+//! saturation of Bouajjani, Enea, Guerraoui and Hamza (POPL 2017); PRAM is the case without causality between
+//! processes.
 //!
-//! A write enters the past of a process with one of its operations, its segment. Ordered by (segment, time),
-//! nearly all writes stand right; a pair of one segment that does not is sorted within its segment. O(n ·
-//! processes) small steps for each round; two or three rounds are usual. A process whose reads fit between the
-//! writes in the guessed order (see `reads_from/points.rs`) needs none of this: O(n log n) for all of them.
+//! For each process, the past of a read contains its source and all predecessors of that write, in session
+//! order for PRAM and in causal order for causal memory. Any other write to the same key in that past must
+//! precede the source. This can add a write to the past of an earlier read, so the rule is applied until a
+//! fixed point is reached. The process has a view if and only if there is then no cycle, and no read of an
+//! initial value has a write to its key in its past.
+//!
+//! The *segment* of a write is the operation of the process with which the write is added to its past.
+//! Sorting by (segment, time) orders nearly all writes correctly, and a segment with a misordered pair is
+//! sorted topologically. Each round takes O(n · processes) cheap steps, and two or three rounds are typical.
+//! A process whose reads fit into the heuristic order (see `reads_from/points.rs`) needs no saturation, and
+//! all such processes together take O(n log n).
 use self::explain::explain;
 use self::saturate::{Saturation, View};
 use super::reads_from::order;
 use super::reads_from::past::causal_links;
-use super::reads_from::points::{self, Following};
-use super::reads_from::{Finding, NONE, Run, for_each_session, judge};
+use super::reads_from::points::{self, NextWrites};
+use super::reads_from::{Finding, NONE, Run, check_run, for_each_session};
 use super::{Budget, Error, History, Model, Verdict, Witness};
 
 mod explain;
@@ -28,58 +32,59 @@ mod tests;
 const PRAM: &str = "saturation of each process's view (PRAM)";
 const MEMORY: &str = "saturation of each process's view (causal memory, Bouajjani et al. 2017)";
 
-/// The witness lists the view of every process, unless these are more entries than that together.
+/// Maximum total length of the views in a witness. Larger witnesses are omitted.
 const WITNESS_ENTRIES: usize = 1 << 22;
 
-/// Judges a history of reads and writes by [`Model::Pram`] or [`Model::CausalMemory`].
+/// Checks a history of reads and writes against [`Model::Pram`] or [`Model::CausalMemory`].
 ///
-/// The witness is an order for each process that reads: of all writes and of its own reads. It is left out
-/// ([`Witness::Absence`]) where it would take more than four million entries.
+/// The witness has a view for each process that reads: an order of all writes and its own reads. It is
+/// replaced by [`Witness::Absence`] if it would have more than about four million entries.
 ///
 /// # Errors
-/// [`Error::UnknownKind`] for other operations than reads and writes, [`Error::NotDefined`] for other models.
+/// Returns [`Error::UnknownKind`] for operations other than reads and writes, and [`Error::NotDefined`] for
+/// other models.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
     match model {
-        Model::Pram => judge(history, model, PRAM, budget, |run| views(run, Base::Sessions, budget)),
+        Model::Pram => check_run(history, model, PRAM, budget, |run| views(run, Base::Sessions, budget)),
         Model::CausalMemory => {
-            judge(history, model, MEMORY, budget, |run| views(run, Base::Causality, budget))
+            check_run(history, model, MEMORY, budget, |run| views(run, Base::Causality, budget))
         }
         _ => Err(Error::NotDefined {
             model,
-            what: "the checker of views".to_owned(),
-            hint: "it knows pram and causal-memory".to_owned(),
+            what: "the PRAM and causal memory checker".to_owned(),
+            hint: "it supports pram and causal-memory".to_owned(),
         }),
     }
 }
 
-/// What a view has to keep besides the reads of its process.
+/// The order that every view must respect.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Base {
-    /// The order of each session.
+    /// Session order, for PRAM.
     Sessions,
-    /// Causality.
+    /// Causal order, for causal memory.
     Causality,
 }
 
 fn views(run: &Run<'_>, base: Base, budget: &Budget<'_>) -> Finding {
-    let (links, place) = match base {
-        Base::Sessions => (run.slot.clone(), points::places(run).unwrap_or_else(|| run.place.clone())),
+    let (links, position) = match base {
+        Base::Sessions => (run.slot.clone(), points::positions(run).unwrap_or_else(|| run.position.clone())),
         Base::Causality => match order::causal(run) {
-            Ok(place) => (causal_links(run), place),
+            Ok(position) => (causal_links(run), position),
             Err(cycle) => return Some(Err(Box::new(order::cyclic(run, &cycle)))),
         },
     };
-    let by_place = run.by_place(&place);
+    let by_position = run.by_position(&position);
     let readers: Vec<usize> = (0..run.sessions()).filter(|session| reads(run, *session)).collect();
     let writes = run.slot.iter().filter(|slot| **slot != NONE).count();
     let wanted = readers.len().saturating_mul(writes) <= WITNESS_ENTRIES;
-    let following = Following::of(run, &by_place);
-    let tools = || Saturation::new(run, &links, &place, &by_place);
+    let next_writes = NextWrites::of(run, &by_position);
+    let tools = || Saturation::new(run, &links, &position, &by_position);
     let views: Vec<View> = for_each_session(run, &readers, tools, |saturation, session| {
-        if !following.explains(run, &place, session) {
+        if !next_writes.explains(run, &position, session) {
             saturation.view(session, wanted, budget)
         } else if wanted {
-            View::Possible(following.view(run, &place, &by_place, session))
+            View::Possible(next_writes.view(run, &position, &by_position, session))
         } else {
             View::Possible(vec![])
         }
@@ -88,7 +93,7 @@ fn views(run: &Run<'_>, base: Base, budget: &Budget<'_>) -> Finding {
     for (session, view) in readers.into_iter().zip(views) {
         match view {
             View::OutOfBudget => return None,
-            View::Impossible => return Some(Err(Box::new(explain(run, &links, &place, session)))),
+            View::Impossible => return Some(Err(Box::new(explain(run, &links, &position, session)))),
             View::Possible(order) => {
                 let row = run.rows[run.starts[session] as usize] as usize;
                 orders.push((run.history.process[row], order));

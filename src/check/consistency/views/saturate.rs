@@ -1,18 +1,18 @@
-//! The view of one process, saturated.
+//! Constructs the view of one process by saturation.
 use super::super::Budget;
 use super::super::reads_from::order;
-use super::super::reads_from::past::{FLAG, Past, Watch, stamp};
+use super::super::reads_from::past::{FLAG, Observer, Past, stamp};
 use super::super::reads_from::{INITIAL, NONE, Run};
 
-/// What became of a view.
+/// The result of constructing a view.
 pub(super) enum View {
-    /// An order of all writes and of the process's own reads; empty if it was not asked for.
+    /// An order of all writes and the process's own reads. Empty if no witness was requested.
     Possible(Vec<u32>),
     Impossible,
     OutOfBudget,
 }
 
-/// A write that must come before another one in the view, because of what a read returned.
+/// An ordering that a read forces in the view: `before` must precede `after`, which `read` returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Forced {
     pub after: u32,
@@ -20,13 +20,13 @@ pub(super) struct Forced {
     pub read: u32,
 }
 
-/// When each operation entered the past, and what has to enter with it.
+/// The segment in which each operation was added to the past, and the forced predecessors of each write.
 pub(super) struct Entries {
-    /// Of each operation, its segment (from 1 on); 0: it did not enter.
+    /// The segment of each operation, starting at 1, or 0 if it is not in the past.
     pub segment: Vec<u32>,
-    /// Sorted.
+    /// The forced pairs, sorted.
     pub forced: Vec<Forced>,
-    /// Of each operation, one bit: whether `forced` speaks of it.
+    /// One bit per operation, set if it is the later write of a forced pair.
     bits: Vec<u64>,
 }
 
@@ -35,79 +35,79 @@ impl Entries {
         Self { segment: vec![0; count], forced: vec![], bits: vec![0; count / 64 + 1] }
     }
 
-    fn forget(&mut self) {
+    fn clear(&mut self) {
         self.forced.drain(..).for_each(|it| self.bits[it.after as usize / 64] = 0);
     }
 
-    pub fn force(&mut self, news: &mut Vec<Forced>) {
-        news.iter().for_each(|it| self.bits[it.after as usize / 64] |= 1 << (it.after % 64));
-        self.forced.append(news);
+    pub fn force(&mut self, new_pairs: &mut Vec<Forced>) {
+        new_pairs.iter().for_each(|it| self.bits[it.after as usize / 64] |= 1 << (it.after % 64));
+        self.forced.append(new_pairs);
         self.forced.sort_unstable();
         self.forced.dedup_by_key(|it| (it.after, it.before));
     }
 }
 
-impl Watch for Entries {
-    fn enters(&mut self, op: u32, segment: u32, stack: &mut Vec<(u32, u32)>) {
+impl Observer for Entries {
+    fn on_add(&mut self, op: u32, segment: u32, stack: &mut Vec<(u32, u32)>) {
         self.segment[op as usize] = segment;
         if self.bits[op as usize / 64] >> (op % 64) & 1 == 1 {
             let first = self.forced.partition_point(|it| it.after < op);
-            let mine = self.forced[first..].iter().take_while(|it| it.after == op);
-            stack.extend(mine.map(|it| (it.before, op)));
+            let segment_pairs = self.forced[first..].iter().take_while(|it| it.after == op);
+            stack.extend(segment_pairs.map(|it| (it.before, op)));
         }
     }
 }
 
-/// Saturates views; its tables are used again for the next process.
+/// Reusable state for constructing the view of one process after another.
 pub(super) struct Saturation<'r> {
     run: &'r Run<'r>,
-    place: &'r [u32],
-    by_place: &'r [u32],
+    position: &'r [u32],
+    by_position: &'r [u32],
     past: Past<'r>,
     entries: Entries,
 }
 
-/// What one round through the reads of a process found.
+/// The result of one round over the reads of a process.
 enum Round {
     Impossible,
-    /// Pasts have to grow.
+    /// These new pairs enlarge some past, so another round is needed.
     Grow(Vec<Forced>),
-    /// Nothing has to grow. These segments have pairs that stand wrong.
-    Still(Vec<u32>),
+    /// The fixed point is reached. The listed segments contain misordered pairs.
+    FixedPoint(Vec<u32>),
     OutOfBudget,
 }
 
 impl<'r> Saturation<'r> {
-    pub fn new(run: &'r Run<'r>, links: &'r [u32], place: &'r [u32], by_place: &'r [u32]) -> Self {
+    pub fn new(run: &'r Run<'r>, links: &'r [u32], position: &'r [u32], by_position: &'r [u32]) -> Self {
         Self {
             run,
-            place,
-            by_place,
-            past: Past::new(run, links, place, None),
+            position,
+            by_position,
+            past: Past::new(run, links, position, None),
             entries: Entries::new(run.len()),
         }
     }
 
-    /// The view of a process.
+    /// Constructs the view of a session. Returns its order only if `wanted` is set.
     pub fn view(&mut self, session: usize, wanted: bool, budget: &Budget<'_>) -> View {
-        self.entries.forget();
-        let wrong = loop {
+        self.entries.clear();
+        let misordered = loop {
             self.entries.segment.fill(0);
             match self.round(session, budget) {
                 Round::Impossible => return View::Impossible,
                 Round::OutOfBudget => return View::OutOfBudget,
-                Round::Grow(mut news) => self.entries.force(&mut news),
-                Round::Still(wrong) => break wrong,
+                Round::Grow(mut new_pairs) => self.entries.force(&mut new_pairs),
+                Round::FixedPoint(misordered) => break misordered,
             }
         };
         let mut sorted = Vec::new();
-        if !wrong.is_empty() {
-            let pairs = self.pairs_within(session, &wrong);
+        if !misordered.is_empty() {
+            let pairs = self.pairs_within(session, &misordered);
             let mut rest = &pairs[..];
-            let members = members(self.run, self.place, &self.entries, session, &wrong);
-            for (segment, ops) in wrong.into_iter().zip(members) {
-                let mine = take_segment(&self.entries, &mut rest, segment);
-                match self.sort(&ops, mine) {
+            let members = members(self.run, self.position, &self.entries, session, &misordered);
+            for (segment, ops) in misordered.into_iter().zip(members) {
+                let segment_pairs = take_segment(&self.entries, &mut rest, segment);
+                match self.sort(&ops, segment_pairs) {
                     Some(order) => sorted.push((segment, order)),
                     None => return View::Impossible,
                 }
@@ -118,7 +118,7 @@ impl<'r> Saturation<'r> {
 
     fn round(&mut self, session: usize, budget: &Budget<'_>) -> Round {
         let run = self.run;
-        let (mut news, mut wrong) = (Vec::new(), Vec::new());
+        let (mut new_pairs, mut misordered) = (Vec::new(), Vec::new());
         self.past.begin(session);
         for (op, segment) in run.of_session(session).zip(1..) {
             if op & 0xfff == 0 && (budget.stop)() {
@@ -140,28 +140,28 @@ impl<'r> Saturation<'r> {
                 continue;
             }
             let entered = self.entries.segment[source as usize];
-            let floor = stamp(entered, self.place[source as usize]);
+            let floor = stamp(entered, self.position[source as usize]);
             if lasts.iter().all(|last| *last <= floor) {
                 continue;
             }
             for last in lasts.iter().filter(|last| **last > floor) {
-                let before = self.by_place[*last as u32 as usize - 1];
+                let before = self.by_position[*last as u32 as usize - 1];
                 if (last >> 32) as u32 > entered {
-                    news.push(Forced { after: source, before, read: op });
+                    new_pairs.push(Forced { after: source, before, read: op });
                 } else {
-                    wrong.push(entered);
+                    misordered.push(entered);
                 }
             }
         }
-        if !news.is_empty() {
-            return Round::Grow(news);
+        if !new_pairs.is_empty() {
+            return Round::Grow(new_pairs);
         }
-        wrong.sort_unstable();
-        wrong.dedup();
-        Round::Still(wrong)
+        misordered.sort_unstable();
+        misordered.dedup();
+        Round::FixedPoint(misordered)
     }
 
-    /// All pairs of writes with both in one of these segments of which the first must come first, by segment.
+    /// Returns all forced pairs whose writes are both in one of `segments`, sorted by segment.
     fn pairs_within(&mut self, session: usize, segments: &[u32]) -> Vec<Forced> {
         let run = self.run;
         let mut pairs = Vec::new();
@@ -175,7 +175,8 @@ impl<'r> Saturation<'r> {
             }
             let lasts = self.past.last[run.slots_of(op)].iter();
             let near = lasts.filter(|last| (**last >> 32) as u32 == entered);
-            let writes = near.map(|last| self.by_place[*last as u32 as usize - 1]).filter(|it| *it != after);
+            let writes =
+                near.map(|last| self.by_position[*last as u32 as usize - 1]).filter(|it| *it != after);
             pairs.extend(writes.map(|before| Forced { after, before, read: op }));
         }
         pairs.sort_unstable_by_key(|it| (self.entries.segment[it.after as usize], *it));
@@ -185,14 +186,15 @@ impl<'r> Saturation<'r> {
 }
 
 impl Saturation<'_> {
-    /// The operations of a segment so that all pairs stand right; nothing if they make a cycle.
+    /// Sorts the operations of a segment to respect all forced pairs. Returns `None` if they form a cycle.
     fn sort(&self, ops: &[u32], pairs: &[Forced]) -> Option<Vec<u32>> {
         let edges = edges_within(self.run, self.past.links(), ops, pairs);
         let sorted = order::topological(ops.len(), &edges).ok()?;
         Some(sorted.into_iter().map(|index| ops[index as usize]).collect())
     }
 
-    /// All writes and the process's own reads in the order of their stamps, those of sorted segments as sorted.
+    /// Returns all writes and the process's own reads in stamp order, using the given order within the
+    /// `sorted` segments.
     fn order(&self, session: usize, sorted: &[(u32, Vec<u32>)]) -> Vec<u32> {
         let own = self.run.of_session(session);
         let mut order: Vec<(u64, u32)> = Vec::new();
@@ -203,24 +205,24 @@ impl Saturation<'_> {
                 continue;
             }
             let entered = if segment == 0 { u32::MAX } else { segment };
-            let place = if own_read { u32::MAX } else { self.place[op as usize] };
-            order.push((stamp(entered, place), op));
+            let position = if own_read { u32::MAX } else { self.position[op as usize] };
+            order.push((stamp(entered, position), op));
         }
         order.sort_unstable();
         for (segment, ops) in sorted {
             let from = order.partition_point(|it| it.0 < stamp(*segment, 0));
             let view = ops.iter().filter(|op| self.run.is_write(**op) || own.contains(op));
-            order[from..].iter_mut().zip(view).for_each(|(place, op)| place.1 = *op);
+            order[from..].iter_mut().zip(view).for_each(|(position, op)| position.1 = *op);
         }
         order.into_iter().map(|(_, op)| op).collect()
     }
 }
 
-/// The operations that entered with each of some segments (ascending), by place; the process's own one is the
-/// last.
+/// Returns the operations of each of `segments`, which must be ascending. They are sorted by position, with
+/// the process's own read last.
 pub(super) fn members(
     run: &Run<'_>,
-    place: &[u32],
+    position: &[u32],
     entries: &Entries,
     own: usize,
     segments: &[u32],
@@ -235,20 +237,20 @@ pub(super) fn members(
     }
     let last = |op: u32| run.session[op as usize] as usize == own && !run.is_write(op);
     for ops in &mut members {
-        ops.sort_unstable_by_key(|op| (last(*op), place[*op as usize]));
+        ops.sort_unstable_by_key(|op| (last(*op), position[*op as usize]));
     }
     members
 }
 
-/// Takes the pairs of a segment off the front of pairs sorted by segment.
+/// Splits the pairs of `segment` off the front of `rest`, which is sorted by segment.
 pub(super) fn take_segment<'p>(entries: &Entries, rest: &mut &'p [Forced], segment: u32) -> &'p [Forced] {
     let count = rest.partition_point(|it| entries.segment[it.after as usize] <= segment);
-    let (mine, others) = rest.split_at(count);
+    let (segment_pairs, others) = rest.split_at(count);
     *rest = others;
-    mine
+    segment_pairs
 }
 
-/// What must come before what among some operations, as pairs of indices: sessions, links and forced pairs.
+/// Returns the session, link and forced edges among `ops`, as pairs of indices into it.
 pub(super) fn edges_within(run: &Run<'_>, links: &[u32], ops: &[u32], pairs: &[Forced]) -> Vec<(u32, u32)> {
     let mut sorted: Vec<(u32, u32)> = ops.iter().copied().zip(0..).collect();
     sorted.sort_unstable();

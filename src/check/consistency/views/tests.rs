@@ -1,23 +1,23 @@
-//! PRAM and causal memory against their definitions, with their views validated.
+//! Tests of PRAM and causal memory: comparison with the definitions, and validation of the views.
 use super::super::arbitrary::Chance;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Model, Verdict, Witness};
 
 const MODELS: [Model; 2] = [Model::Pram, Model::CausalMemory];
 
-fn judge(history: &History, model: Model) -> Verdict {
+fn verdict_of(history: &History, model: Model) -> Verdict {
     super::check(history, model, &Budget::default()).expect("reads and writes")
 }
 
 #[track_caller]
 fn expect(text: &str, expected: [bool; 2]) {
     let history = history(text);
-    let got = MODELS.map(|model| judge(&history, model).ok == Some(true));
+    let got = MODELS.map(|model| verdict_of(&history, model).ok == Some(true));
     assert_eq!(got, expected, "{text}: PRAM, causal memory");
 }
 
 #[test]
-fn figures_of_the_notes() {
+fn textbook_examples_have_their_known_verdicts() {
     expect("wx3 wx4 | rx4 rx3", [false; 2]);
     expect("wx4 rx0 rx4", [false; 2]);
     expect("wx1 wy1 | | ry1 rx0 | rx1 ry0", [false; 2]);
@@ -25,7 +25,7 @@ fn figures_of_the_notes() {
 }
 
 #[test]
-fn pram_knows_no_causality_between_processes() {
+fn pram_ignores_causality_between_processes() {
     expect("wx1 | rx1 wy1 | ry1 rx0", [true, false]);
     expect("rx1 wy1 | ry1 wx1", [true, false]);
     expect("rx1 wx1", [false; 2]);
@@ -34,15 +34,18 @@ fn pram_knows_no_causality_between_processes() {
 }
 
 #[test]
-fn a_late_read_can_reach_far_back() {
-    // That x is still 2 puts 1 before 2, hence y = 1 before the first read, which did not see it.
+fn late_read_enlarges_the_past_of_earlier_reads() {
+    // The last read of x = 2 orders 1 before 2. That puts y = 1 before the first read, so the read of y must
+    // return 1.
     expect("wy1 wx1 | wx2 | rx2 ry1 rx2", [true; 2]);
     expect("wy1 wx1 wz1 | wx2 | rx2 ry0 rz1 rx2", [false; 2]);
-    let flaw = judge(&history("wy1 wx1 wz1 | wx2 | rx2 ry0 rz1 rx2"), Model::Pram).flaw.expect("it fails");
+    let flaw =
+        verdict_of(&history("wy1 wx1 wz1 | wx2 | rx2 ry0 rz1 rx2"), Model::Pram).flaw.expect("it fails");
     assert_eq!(flaw.anomaly, "stale read of the initial value");
 }
 
-/// Whether each view replays, is complete and keeps the sessions; for causal memory, also causality.
+/// Returns `true` if each view is legal and complete, and respects session order or, if `causal` is set,
+/// causal order.
 fn validate(history: &History, views: &[(u32, Vec<u32>)], causal: bool) -> bool {
     let mut small = Small::all(history).swap_remove(0);
     let ops = small.ops.clone();
@@ -90,7 +93,7 @@ fn verdicts_agree_with_the_definitions() {
         apart += usize::from(definitions[0] != definitions[1]);
         for (i, expected) in definitions.into_iter().enumerate() {
             let model = MODELS[i];
-            let verdict = judge(&history, model);
+            let verdict = verdict_of(&history, model);
             assert_eq!(verdict.ok, Some(expected), "seed {seed}, {model}, {verdict:?}, {:?}", all.first());
             counts[i][usize::from(expected)] += 1;
             match (&verdict.witness, &verdict.flaw) {
@@ -99,14 +102,14 @@ fn verdicts_agree_with_the_definitions() {
                 }
                 (None, Some(flaw)) => {
                     assert!(!flaw.reason.is_empty(), "seed {seed}: {flaw:?}");
-                    let part = judge(&history.select(&flaw.culprits), model);
+                    let part = verdict_of(&history.select(&flaw.culprits), model);
                     assert_eq!(part.ok, Some(false), "seed {seed}, {model}: {flaw:?}, {all:?}");
                 }
                 other => panic!("seed {seed}: {other:?}"),
             }
         }
         if all.iter().any(testing::sequential) {
-            assert_eq!(judge(&history, Model::CausalMemory).ok, Some(true), "seed {seed}");
+            assert_eq!(verdict_of(&history, Model::CausalMemory).ok, Some(true), "seed {seed}");
         }
     }
     assert!(counts.iter().flatten().all(|count| *count > 5_000) && apart > 100, "{counts:?} {apart}");

@@ -1,4 +1,4 @@
-//! From Python's columns to a history.
+//! Builds histories from Python columns.
 use distlab_check::consistency::history::formats::rank;
 use distlab_check::consistency::history::{Access, Builder, Kind, Malformed, NULL};
 use distlab_sim::{Outcome, Value};
@@ -9,10 +9,10 @@ use pyo3::types::{PyDict, PyList, PySequence, PyString, PyTuple};
 use super::{HistoryError, Timed, Times};
 use crate::value::value_of;
 
-/// A column of keys, arguments or results, as numbers of values.
+/// A column of keys, arguments or results, as value IDs.
 pub(super) struct Column(Vec<u32>);
 
-/// What stands in a row.
+/// The converted columns.
 struct Rows {
     process: Vec<u32>,
     kind: Vec<Kind>,
@@ -20,19 +20,21 @@ struct Rows {
     argument: Column,
     result: Column,
     status: Vec<Outcome>,
-    moments: Moments,
+    event_times: EventTimes,
 }
 
-/// Times, and numbers in their order.
-struct Moments {
+/// The times for display, and for each row the integer ranks that define the order of its events.
+struct EventTimes {
     times: Times,
     ranks: Vec<(i64, Option<i64>)>,
 }
 
-/// A history from equally long columns: `process, kind, key, argument, result, status, invoked, completed`, and
-/// of transactions `accesses` (lists of `[function, key, value]`; None for other operations). Where `invoked_ns` and
-/// `completed_ns` are given, these are the times, exactly; where `invoked_index` and `completed_index` are, they say the
-/// order of events, whatever the times are.
+/// Builds a history from columns of equal length.
+///
+/// The required columns are `process`, `kind`, `key`, `argument`, `result`, `status`, `invoked` and
+/// `completed`. `accesses` has a list of `[function, key, value]` for each transaction, and None for other
+/// operations. If present, `invoked_ns` and `completed_ns` are the exact times, and `invoked_index` and
+/// `completed_index` define the order of events regardless of the times.
 pub(super) fn from_columns(
     columns: &Bound<'_, PyDict>,
     initial: &Bound<'_, PyAny>,
@@ -50,7 +52,7 @@ pub(super) fn from_columns(
         argument: values(&mut builder, &of("argument")?, length)?,
         result: values(&mut builder, &of("result")?, length)?,
         status: statuses(&of("status")?)?,
-        moments: moments(columns)?,
+        event_times: event_times(columns)?,
     };
     let words = match columns.get_item("word")? {
         _ if exact_kinds => vec![],
@@ -59,8 +61,8 @@ pub(super) fn from_columns(
     };
     let accesses = columns.get_item("accesses")?.filter(|it| !it.is_none());
     fill(&mut builder, &rows, accesses.as_ref(), exact_kinds)?;
-    let history = builder.finish().map_err(|it| refused(&it, &rows.moments.times))?;
-    Ok(Timed { history, times: rows.moments.times, words, questions: vec![], past: vec![] })
+    let history = builder.finish().map_err(|it| history_error(&it, &rows.event_times.times))?;
+    Ok(Timed { history, times: rows.event_times.times, words, questions: vec![], past: vec![] })
 }
 
 fn column<'py>(columns: &Bound<'py, PyDict>, name: &str) -> PyResult<Bound<'py, PyAny>> {
@@ -68,11 +70,12 @@ fn column<'py>(columns: &Bound<'py, PyDict>, name: &str) -> PyResult<Bound<'py, 
     columns.get_item(name)?.ok_or_else(missing)
 }
 
-/// A history that cannot be, with the times that say so as they were given.
-fn refused(error: &Malformed, times: &Times) -> PyErr {
+/// Converts the error for a malformed history, adding the original times if an operation completes before it
+/// starts.
+fn history_error(error: &Malformed, times: &Times) -> PyErr {
     let problem = match error {
         Malformed::Backwards { row, .. } if times.completed[*row] < times.invoked[*row] => {
-            format!("{error}: at {}, and invoked at {}", times.completed[*row], times.invoked[*row])
+            format!("{error}: completed at {}, invoked at {}", times.completed[*row], times.invoked[*row])
         }
         _ => error.to_string(),
     };
@@ -87,7 +90,7 @@ fn fill(
 ) -> PyResult<()> {
     for row in 0..rows.process.len() {
         let (process, kind, status) = (rows.process[row], rows.kind[row], rows.status[row]);
-        let (invoked, completed) = rows.moments.ranks[row];
+        let (invoked, completed) = rows.event_times.ranks[row];
         if kind == Kind::TXN && !exact_kinds {
             let given = accesses.map(|it| it.get_item(row)).transpose()?;
             let complete = status == Outcome::Ok && completed.is_some();
@@ -95,7 +98,8 @@ fn fill(
             builder.push_txn(process, accesses, status, invoked, completed);
             continue;
         }
-        // A numeric column cannot say null: what a plain read is given and a plain write returns is nothing.
+        // A numeric column cannot hold null, so ignore the argument of a plain read and the result of a plain
+        // write.
         let argument = if !exact_kinds
             && kind == Kind::READ
             && rows.argument.0[row] != NULL
@@ -105,9 +109,10 @@ fn fill(
         } else {
             rows.argument.0[row]
         };
-        // But it may say what it replaced.
-        let says = matches!(builder.value_of(rows.result.0[row]), Value::List(_));
-        let result = if !exact_kinds && kind == Kind::WRITE && !says { NULL } else { rows.result.0[row] };
+        // The exception is a write whose result lists the siblings that it replaced.
+        let lists_siblings = matches!(builder.value_of(rows.result.0[row]), Value::List(_));
+        let result =
+            if !exact_kinds && kind == Kind::WRITE && !lists_siblings { NULL } else { rows.result.0[row] };
         builder.push(process, kind, rows.key.0[row], argument, result, status, invoked, completed);
     }
     Ok(())
@@ -129,10 +134,10 @@ fn processes(builder: &mut Builder, column: &Bound<'_, PyAny>) -> PyResult<Vec<u
     Ok(found)
 }
 
-/// The kinds, by whatever words they are called where they need not be exact.
+/// Interns the kinds. Synonyms are merged unless `exact` is set.
 fn kinds(builder: &mut Builder, column: &Bound<'_, PyAny>, exact: bool) -> PyResult<Vec<Kind>> {
     let mut found = Vec::with_capacity(column.len()?);
-    let mut seen: Vec<(String, Kind)> = Vec::new(); // there are few, and looking through few is quick
+    let mut seen: Vec<(String, Kind)> = Vec::new(); // There are few kinds, so a linear search is fast.
     for (row, item) in column.try_iter()?.enumerate() {
         let item = item?;
         let name = item.cast::<PyString>().map_err(|_| {
@@ -154,7 +159,8 @@ fn kinds(builder: &mut Builder, column: &Bound<'_, PyAny>, exact: bool) -> PyRes
 }
 
 fn statuses(column: &Bound<'_, PyAny>) -> PyResult<Vec<Outcome>> {
-    let codes = integers(column).ok_or_else(|| super::unreadable("the status column holds codes 0, 1, 2"))?;
+    let codes = integers(column)
+        .ok_or_else(|| super::unreadable("the column status must hold the codes 0, 1 and 2"))?;
     let status = |(row, code): (usize, &i64)| match code {
         0 => Ok(Outcome::Ok),
         1 => Ok(Outcome::Fail),
@@ -166,7 +172,7 @@ fn statuses(column: &Bound<'_, PyAny>) -> PyResult<Vec<Outcome>> {
     codes.iter().enumerate().map(status).collect()
 }
 
-fn moments(columns: &Bound<'_, PyDict>) -> PyResult<Moments> {
+fn event_times(columns: &Bound<'_, PyDict>) -> PyResult<EventTimes> {
     let of = |name: &str| column(columns, name);
     let both = |begin: &str, end: &str| -> PyResult<Option<(Vec<i64>, Vec<i64>)>> {
         let (begin, end) = (columns.get_item(begin)?, columns.get_item(end)?);
@@ -195,25 +201,25 @@ fn moments(columns: &Bound<'_, PyDict>) -> PyResult<Moments> {
             let ranks = |times: &[f64]| times.iter().map(|it| rank(*it)).collect();
             (ranks(&times.invoked), ranks(&times.completed))
         });
-        let answered = |(time, rank): (&f64, i64)| time.is_finite().then_some(rank);
-        ranks = begin.into_iter().zip(times.completed.iter().zip(end).map(answered)).collect();
+        let if_completed = |(time, rank): (&f64, i64)| time.is_finite().then_some(rank);
+        ranks = begin.into_iter().zip(times.completed.iter().zip(end).map(if_completed)).collect();
     }
     let length = times.invoked.len();
     let fits = |it: &(Vec<i64>, Vec<i64>)| it.0.len() == length && it.1.len() == length;
     if ranks.len() != length || !times.nanoseconds.as_ref().is_none_or(fits) {
         return Err(super::unreadable("the columns of times are not equally long"));
     }
-    Ok(Moments { times, ranks })
+    Ok(EventTimes { times, ranks })
 }
 
 fn floats(column: &Bound<'_, PyAny>, name: &str) -> PyResult<Vec<f64>> {
     let array: PyReadonlyArray1<'_, f64> = column
         .extract()
-        .map_err(|_| super::unreadable(&format!("the column {name} holds times as float64")))?;
+        .map_err(|_| super::unreadable(&format!("the column {name} must hold times as float64")))?;
     Ok(array.as_array().iter().copied().collect())
 }
 
-/// The whole numbers of an array of any integer type.
+/// Converts a numpy array of integers, or returns `None` for any other column.
 fn integers(column: &Bound<'_, PyAny>) -> Option<Vec<i64>> {
     fn of<T: numpy::Element + Copy + Into<i64>>(column: &Bound<'_, PyAny>) -> Option<Vec<i64>> {
         let array = column.cast::<PyArray1<T>>().ok()?.try_readonly().ok()?;
@@ -228,7 +234,8 @@ fn integers(column: &Bound<'_, PyAny>) -> Option<Vec<i64>> {
         .or_else(|| of::<i8>(column))
 }
 
-/// Numbers for integers: by a table where they lie close together.
+/// A cache from integers to IDs. It is a lookup table if the integers span a small range, and disabled
+/// otherwise.
 struct Dense {
     first: i64,
     numbers: Vec<u32>,
@@ -282,13 +289,14 @@ fn transaction(
     complete: bool,
 ) -> PyResult<Vec<(u32, Access)>> {
     let mut accesses = Vec::new();
-    let refused = |what: &Bound<'_, PyAny>, allowed| {
+    let history_error = |what: &Bound<'_, PyAny>, allowed| {
         HistoryError::new_err((format!("row {row}: transaction"), what.clone().unbind(), allowed))
     };
-    let items = given.try_iter().map_err(|_| refused(given, "a list of accesses"))?;
+    let items = given.try_iter().map_err(|_| history_error(given, "a list of accesses"))?;
     for item in items {
         let item = item?;
-        let wrong = || refused(&item, "[\"r\", key, value], [\"w\", key, value] or [\"append\", key, value]");
+        let wrong =
+            || history_error(&item, "[\"r\", key, value], [\"w\", key, value] or [\"append\", key, value]");
         let parts = item.cast::<PySequence>().map_err(|_| wrong())?;
         let (2..=3) = parts.len()? else { return Err(wrong()) };
         let function = parts.get_item(0)?;
@@ -317,25 +325,25 @@ fn transaction(
     Ok(accesses)
 }
 
-/// A history of transactions from flat arrays: one row a transaction in the first group, one row an access in
-/// the second, one row an element of a list that was read in the third.
+/// Builds a history of transactions from three groups of flat arrays, which have one entry per transaction,
+/// per access, and per element of a list that was read.
 pub(super) fn from_transactions(columns: &Bound<'_, PyDict>, initial: &Bound<'_, PyAny>) -> PyResult<Timed> {
     let mut builder = Builder::default();
     builder.initial(value_of(initial)?);
     let of = |name: &str| column(columns, name);
     let numbers = |name: &str| -> PyResult<Vec<i64>> {
         integers(&of(name)?)
-            .ok_or_else(|| super::unreadable(&format!("the column {name} holds whole numbers")))
+            .ok_or_else(|| super::unreadable(&format!("the column {name} must hold integers")))
     };
     let process = processes(&mut builder, &of("process")?)?;
     let status = statuses(&of("status")?)?;
-    let moments = moments(columns)?;
+    let event_times = event_times(columns)?;
     let (starts, lists) = (numbers("starts")?, numbers("list_starts")?);
     let function = numbers("function")?;
     let key = values(&mut builder, &of("key")?, function.len())?.0;
     let value = numbers("value")?;
     let elements = values(&mut builder, &of("elements")?, 0)?.0;
-    let (rows, accesses) = (moments.ranks.len(), function.len());
+    let (rows, accesses) = (event_times.ranks.len(), function.len());
     for (name, got, wanted) in [
         ("process", process.len(), rows),
         ("status", status.len(), rows),
@@ -347,7 +355,7 @@ pub(super) fn from_transactions(columns: &Bound<'_, PyDict>, initial: &Bound<'_,
             return Err(HistoryError::new_err((
                 name,
                 format!("{got} rows"),
-                format!("{wanted} rows, as the others say"),
+                format!("{wanted} rows, to match the other columns"),
             )));
         }
     }
@@ -375,14 +383,14 @@ pub(super) fn from_transactions(columns: &Bound<'_, PyDict>, initial: &Bound<'_,
             };
             accesses.push((key[i], access));
         }
-        let (invoked, completed) = moments.ranks[row];
+        let (invoked, completed) = event_times.ranks[row];
         builder.push_txn(process[row], accesses, status[row], invoked, completed);
     }
-    let history = builder.finish().map_err(|it| refused(&it, &moments.times))?;
-    Ok(Timed { history, times: moments.times, words: vec![], questions: vec![], past: vec![] })
+    let history = builder.finish().map_err(|it| history_error(&it, &event_times.times))?;
+    Ok(Timed { history, times: event_times.times, words: vec![], questions: vec![], past: vec![] })
 }
 
-/// Where the `i`-th piece is, if starts and ends ascend within the length.
+/// Returns the range `starts[i]..starts[i + 1]`, or an error if it is not a valid range within `length`.
 fn span(starts: &[i64], i: usize, length: usize, name: &str) -> PyResult<std::ops::Range<usize>> {
     let ends = (starts.get(i), i.checked_add(1).and_then(|next| starts.get(next)));
     match ends {
@@ -390,7 +398,7 @@ fn span(starts: &[i64], i: usize, length: usize, name: &str) -> PyResult<std::op
             Ok(*begin as usize..*end as usize)
         }
         _ => {
-            let allowed = format!("ascending offsets, one more than pieces, up to {length}");
+            let allowed = format!("ascending offsets up to {length}, with one final offset for the end");
             Err(HistoryError::new_err((format!("{name}[{i}]"), starts.get(i).copied(), allowed)))
         }
     }

@@ -1,10 +1,10 @@
-//! Checks as Python asks for them: off the interpreter lock, with a clock, and with Ctrl-C.
+//! Runs checks for Python: without the interpreter lock, with a timeout, and cancelable by Ctrl+C.
 #![expect(clippy::disallowed_types, reason = "a time limit is about the wall clock")]
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use distlab_check::consistency::judge::{Judgement, Objects, judge, judge_and_shrink};
+use distlab_check::consistency::checker::{self, CheckOutcome, Objects, check_and_shrink};
 use distlab_check::consistency::spec::{Machine, Spec, StateMachine};
 use distlab_check::consistency::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 use distlab_components::store::MachineKind;
@@ -19,13 +19,13 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyMapping};
 
 use super::PyHistory;
-use super::own::Own;
+use super::custom::PySpec;
 use crate::value::value_of;
 
-/// The name for objects that have several values at a time.
+/// The name of the specification for multi-value stores.
 const SIBLINGS: &str = "siblings";
 
-/// What a check may spend.
+/// The resource limits and options of a check.
 #[derive(Clone, Copy)]
 pub(super) struct Limits {
     pub seconds: Option<f64>,
@@ -34,14 +34,14 @@ pub(super) struct Limits {
     pub shrink: bool,
 }
 
-/// What is known of the objects without asking Python: it may go to another thread.
-enum Known {
+/// A specification that needs no Python callbacks, and so can be sent to another thread.
+enum NativeSpec {
     Spec(Spec),
     Siblings,
     Versions(Vec<(u32, Vec<u32>)>),
 }
 
-impl Known {
+impl NativeSpec {
     fn objects(self) -> Objects<'static> {
         match self {
             Self::Spec(spec) => Objects::Spec(spec),
@@ -51,15 +51,16 @@ impl Known {
     }
 }
 
-/// The model of a name.
+/// Parses the name of a model.
 pub(super) fn model(name: &Bound<'_, PyAny>) -> PyResult<Model> {
     let text: String = name.extract()?;
     let names: Vec<_> = Model::ALL.iter().map(|it| it.name()).collect();
     Model::parse(&text).ok_or_else(|| bad_value("model", name, format!("one of {}", names.join(", "))))
 }
 
-/// What to check a history against: the specification, as [`PyHistory::check`](super::PyHistory) takes it, or a dict
-/// of that and what the objects hold at first, if not what the history says.
+/// Returns the specification and the history to check. `given` is a specification as
+/// [`PyHistory::check`](super::PyHistory) accepts it, or a dict with `spec` and an `initial` value that
+/// overrides the history's.
 fn subject<'py>(
     history: &PyHistory,
     given: &Bound<'py, PyAny>,
@@ -71,13 +72,14 @@ fn subject<'py>(
     let mut core = (*history.core).clone();
     let name = spec.extract::<String>().ok();
     let chosen = name.map_or_else(|| Some(Spec::infer(&core)), |name| Spec::parse(&name));
-    let initial = beginning(&initial, matches!(chosen, Some(Spec::Bank(_))))?;
+    let initial = initial_value(&initial, matches!(chosen, Some(Spec::Bank(_))))?;
     core.initial = Arc::make_mut(&mut core.names).values.intern(initial);
     Ok((spec, Arc::new(core)))
 }
 
-/// What objects hold at first: a mapping is the balances of a bank, or the same value for each register.
-fn beginning(given: &Bound<'_, PyAny>, is_bank: bool) -> PyResult<Value> {
+/// Converts an initial value. A mapping has the balances of a bank, or must give every register the same
+/// value.
+fn initial_value(given: &Bound<'_, PyAny>, is_bank: bool) -> PyResult<Value> {
     let Ok(mapping) = given.cast::<PyMapping>() else { return value_of(given) };
     let mut pairs: Vec<(Value, Value)> = vec![];
     for pair in mapping.items()?.try_iter()? {
@@ -93,11 +95,11 @@ fn beginning(given: &Bound<'_, PyAny>, is_bank: bool) -> PyResult<Value> {
     let first = pairs.first().map(|it| it.1.clone()).unwrap_or_default();
     match pairs.iter().all(|it| it.1 == first) {
         true => Ok(first),
-        false => Err(bad_value("initial", given, "one value with which every register begins")),
+        false => Err(bad_value("initial", given, "the same initial value for every register")),
     }
 }
 
-/// Holds the history against a model.
+/// Checks the history against a model and returns the verdict as a dict.
 pub(super) fn check<'py>(
     py: Python<'py>,
     history: &PyHistory,
@@ -107,42 +109,44 @@ pub(super) fn check<'py>(
     limits: Limits,
 ) -> PyResult<Bound<'py, PyDict>> {
     let (spec, core) = &subject(history, spec)?;
-    let judgement = if let Some(versions) = versions {
-        let versions = Known::Versions(read_versions(core, versions)?);
-        off_the_lock(py, core, model, versions, limits)?
+    let outcome = if let Some(versions) = versions {
+        let versions = NativeSpec::Versions(read_versions(core, versions)?);
+        run_without_gil(py, core, model, versions, limits)?
     } else if spec.extract::<String>().is_ok_and(|it| it == SIBLINGS) {
-        off_the_lock(py, core, model, Known::Siblings, limits)?
+        run_without_gil(py, core, model, NativeSpec::Siblings, limits)?
     } else if let Ok(name) = spec.extract::<String>() {
         let named = Spec::parse(&name).ok_or_else(|| {
             let names = Spec::NAMES.join(", ");
             bad_value("spec", spec, format!("one of {names}, {SIBLINGS}, or an object of your own"))
         })?;
-        off_the_lock(py, core, model, Known::Spec(named), limits)?
+        run_without_gil(py, core, model, NativeSpec::Spec(named), limits)?
     } else if spec.is_none() {
-        off_the_lock(py, core, model, Known::Spec(Spec::infer(core)), limits)?
+        run_without_gil(py, core, model, NativeSpec::Spec(Spec::infer(core)), limits)?
     } else if !matches!(model, Model::Linearizable | Model::Sequential) {
-        let allowed = format!("none for {model}: only linearizable and sequential take one");
+        let allowed =
+            format!("None for {model}: only linearizable and sequential accept a user-defined specification");
         return Err(bad_type("spec", spec, allowed));
     } else if let Ok((kind, questions)) = spec.extract::<(String, Vec<bool>)>() {
         let kind = MachineKind::Custom(kind.into());
         let mut machine = StateMachine::new(kind, core, &questions, fault::waits);
-        let judged = on_the_lock(core, model, &mut machine, limits)?;
+        let outcome = run_with_gil(core, model, &mut machine, limits)?;
         match fault::take() {
             Some(fault) => return Err(fault.error),
-            None => judged.map_err(|error| refused(&error))?,
+            None => outcome.map_err(|error| refused(&error))?,
         }
     } else {
-        let mut own = Own::new(spec.clone());
-        let judged = on_the_lock(core, model, &mut own, limits)?;
-        match own.raised() {
+        let mut custom = PySpec::new(spec.clone());
+        let outcome = run_with_gil(core, model, &mut custom, limits)?;
+        match custom.raised() {
             Some(raised) => return Err(raised),
-            None => judged.map_err(|error| refused(&error))?,
+            None => outcome.map_err(|error| refused(&error))?,
         }
     };
-    show(py, history, &judgement)
+    show(py, history, &outcome)
 }
 
-/// The numbers of a mapping of keys to values; what does not occur in the history says nothing about it.
+/// Converts a mapping from keys to version orders into IDs. Keys and values that do not occur in the history
+/// are skipped.
 fn read_versions(history: &History, given: &Bound<'_, PyAny>) -> PyResult<Vec<(u32, Vec<u32>)>> {
     let wrong = || bad_type("versions", given, "a mapping of keys to lists of values, the oldest first");
     let mapping = given.cast::<PyMapping>().map_err(|_| wrong())?;
@@ -160,28 +164,29 @@ fn read_versions(history: &History, given: &Bound<'_, PyAny>) -> PyResult<Vec<(u
 }
 
 /// Runs the checker in another thread, while this one handles signals.
-fn off_the_lock(
+fn run_without_gil(
     py: Python<'_>,
     core: &History,
     model: Model,
-    known: Known,
+    native: NativeSpec,
     limits: Limits,
-) -> PyResult<Judgement> {
+) -> PyResult<CheckOutcome> {
     let deadline = deadline(limits);
     let result = listening(py, move |cancelled| {
         let stop = || cancelled.load(Ordering::Relaxed) || deadline.is_some_and(|it| Instant::now() >= it);
-        guarded(None, || run(core, model, &mut known.objects(), &budget(limits, &stop), limits.shrink))
+        guarded(None, || run(core, model, &mut native.objects(), &budget(limits, &stop), limits.shrink))
     })??;
     result.map_err(|error| refused(&error))
 }
 
-/// What is written in Python needs the interpreter at every step.
-fn on_the_lock(
+/// Runs the checker on this thread with the interpreter lock held, because the specification is written in
+/// Python.
+fn run_with_gil(
     history: &History,
     model: Model,
     machine: &mut dyn Machine,
     limits: Limits,
-) -> PyResult<Result<Judgement, Error>> {
+) -> PyResult<Result<CheckOutcome, Error>> {
     let deadline = deadline(limits);
     let stop = || deadline.is_some_and(|it| Instant::now() >= it);
     let budget = budget(limits, &stop);
@@ -203,11 +208,11 @@ fn run(
     objects: &mut Objects<'_>,
     budget: &Budget<'_>,
     shrink: bool,
-) -> Result<Judgement, Error> {
+) -> Result<CheckOutcome, Error> {
     if shrink {
-        return judge_and_shrink(history, model, objects, budget);
+        return check_and_shrink(history, model, objects, budget);
     }
-    Ok(Judgement { verdict: judge(history, model, objects, budget)?, counterexample: None })
+    Ok(CheckOutcome { verdict: checker::check(history, model, objects, budget)?, counterexample: None })
 }
 
 pub(super) fn refused(error: &Error) -> PyErr {
@@ -219,8 +224,8 @@ pub(super) fn refused(error: &Error) -> PyErr {
     }
 }
 
-fn show<'py>(py: Python<'py>, history: &PyHistory, judged: &Judgement) -> PyResult<Bound<'py, PyDict>> {
-    let Verdict { ok, model, algorithm, states, witness, flaw } = &judged.verdict;
+fn show<'py>(py: Python<'py>, history: &PyHistory, outcome: &CheckOutcome) -> PyResult<Bound<'py, PyDict>> {
+    let Verdict { ok, model, algorithm, states, witness, flaw } = &outcome.verdict;
     let nothing = Flaw::default();
     let flaw = flaw.as_ref().unwrap_or(&nothing);
     let shown = PyDict::new(py);
@@ -245,7 +250,7 @@ fn show<'py>(py: Python<'py>, history: &PyHistory, judged: &Judgement) -> PyResu
     }
     shown.set_item("processes", history.core.names.processes.iter().map(|it| &**it).collect::<Vec<_>>())?;
     let part =
-        judged.counterexample.as_ref().map(|it| (&it.rows, history.part(&it.rows, it.history.clone())));
+        outcome.counterexample.as_ref().map(|it| (&it.rows, history.part(&it.rows, it.history.clone())));
     shown.set_item("rows", part.as_ref().map_or(&vec![], |(rows, _)| rows))?;
     shown.set_item("counterexample", part.map(|(_, it)| Py::new(py, it)).transpose()?)?;
     Ok(shown)

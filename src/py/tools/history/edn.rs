@@ -1,5 +1,5 @@
 //! Converts the columns of a history and Python values for the EDN writer.
-use distlab_check::consistency::history::formats::edn::DEEPEST;
+use distlab_check::consistency::history::formats::edn::MAX_DEPTH;
 use distlab_check::consistency::history::formats::writer::{Access, Datum, Error, Log, Operation, Text};
 use distlab_check::consistency::history::{Kind, number};
 use distlab_sim::Value;
@@ -80,9 +80,9 @@ fn optional(object: &Object<'_>) -> PyResult<Option<Datum>> {
     (!object.is_none()).then(|| datum(object, 0)).transpose()
 }
 
-/// Converts a Python value. An object of any other type than those of EDN and numpy becomes its `repr`.
+/// Converts a Python value. An object that is neither an EDN type nor a numpy value becomes its `repr`.
 fn datum(object: &Object<'_>, depth: usize) -> PyResult<Datum> {
-    if depth > DEEPEST {
+    if depth > MAX_DEPTH {
         return Err(too_deep());
     }
     let inner = |it: &Object<'_>| datum(it, depth + 1);
@@ -99,7 +99,7 @@ fn datum(object: &Object<'_>, depth: usize) -> PyResult<Datum> {
             (Value::Int(it), _) => Datum::Int(it),
             // Rust and Python differ in the exponent and in how they round the last digit. Logs have Python's digits.
             (_, Ok(float)) => Datum::Number(PyFloat::new(object.py(), float.value()).repr()?.extract()?),
-            (integer, _) => Datum::Number(number::words(&integer)),
+            (integer, _) => Datum::Number(number::format(&integer)),
         }
     } else if object.is_instance_of::<PyList>() || object.is_instance_of::<PyTuple>() {
         Datum::List(items()?)

@@ -1,18 +1,18 @@
-//! Histories as Python sees them, and the judges' verdicts on them.
+//! Python bindings for histories and consistency checking.
 mod build;
 mod check;
+mod custom;
 mod edn;
 mod events;
-mod own;
 mod show;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use distlab_check::consistency::history::formats::jepsen::Reading;
+use distlab_check::consistency::checker::applicable_models;
+use distlab_check::consistency::history::formats::jepsen::ReadOptions;
 use distlab_check::consistency::history::formats::{self, Timed, Times};
 use distlab_check::consistency::history::{History, Kind};
-use distlab_check::consistency::judge::ladder;
 use distlab_check::consistency::transactions::timestamps;
 use distlab_check::consistency::{Model, siblings};
 use distlab_py_convert::errors::class::HistoryError;
@@ -24,7 +24,7 @@ use pyo3::types::{PyDict, PyString};
 use super::checkers::{interruptible, out_of_memory};
 use super::value::value_of;
 
-/// A history that is well formed, with its times.
+/// A well-formed history with its timestamps.
 #[pyclass(frozen, module = "distlab._core", name = "History")]
 pub struct PyHistory {
     core: Arc<History>,
@@ -41,14 +41,15 @@ impl From<Timed> for PyHistory {
     }
 }
 
-/// A history that cannot be.
+/// Creates the `HistoryError` for an invalid history.
 fn unreadable(problem: &str) -> PyErr {
     HistoryError::new_err(("history", None::<()>, "", problem.to_owned()))
 }
 
 #[pymethods]
 impl PyHistory {
-    /// From columns; see `build.rs`. Where kinds are exact, no two words mean the same.
+    /// Builds a history from columns; see `build.rs`. With `exact_kinds`, synonyms such as `get` and `read`
+    /// stay distinct.
     #[staticmethod]
     fn from_columns(
         columns: &Bound<'_, PyDict>,
@@ -58,13 +59,13 @@ impl PyHistory {
         build::from_columns(columns, initial, exact_kinds).map(Self::from)
     }
 
-    /// From the flat arrays of many transactions; see `build.rs`.
+    /// Builds a history of transactions from flat arrays; see `build.rs`.
     #[staticmethod]
     fn from_transactions(columns: &Bound<'_, PyDict>, initial: &Bound<'_, PyAny>) -> PyResult<Self> {
         build::from_transactions(columns, initial).map(Self::from)
     }
 
-    /// From the notation of the notes' figures.
+    /// Parses the compact textbook notation.
     #[staticmethod]
     fn parse(py: Python<'_>, text: &str, initial: Option<&Bound<'_, PyAny>>) -> PyResult<Self> {
         let initial = initial.map(value_of).transpose()?;
@@ -72,7 +73,7 @@ impl PyHistory {
         read.map(Self::from).map_err(|it| unreadable(&it.to_string()))
     }
 
-    /// From a log of Jepsen, Knossos or Elle.
+    /// Parses a log of Jepsen, Knossos or Elle.
     #[staticmethod]
     fn from_edn(
         py: Python<'_>,
@@ -81,12 +82,12 @@ impl PyHistory {
         nil_is_unknown: bool,
         keyed: Option<bool>,
     ) -> PyResult<Self> {
-        let reading = Reading { initial: initial.map(value_of).transpose()?, nil_is_unknown, keyed };
+        let reading = ReadOptions { initial: initial.map(value_of).transpose()?, nil_is_unknown, keyed };
         let read = py.detach(|| formats::jepsen::read(text, &reading));
         read.map(Self::from).map_err(|it| unreadable(&it.to_string()))
     }
 
-    /// From the events of such a log as Python has read them, each with its place in the text.
+    /// Builds a history from Jepsen events that Python has already parsed, each with its offset in `text`.
     #[staticmethod]
     fn from_log(
         text: &Bound<'_, PyString>,
@@ -95,11 +96,11 @@ impl PyHistory {
         nil_is_unknown: bool,
         keyed: Option<bool>,
     ) -> PyResult<Self> {
-        let reading = Reading { initial: initial.map(value_of).transpose()?, nil_is_unknown, keyed };
+        let reading = ReadOptions { initial: initial.map(value_of).transpose()?, nil_is_unknown, keyed };
         events::read(text, events, &reading).map(Self::from)
     }
 
-    /// The same history with another initial value.
+    /// Returns a copy with another initial value.
     fn with_initial(&self, initial: &Bound<'_, PyAny>) -> PyResult<Self> {
         Ok(Self {
             core: Arc::new(self.core.with_initial(value_of(initial)?)),
@@ -110,7 +111,8 @@ impl PyHistory {
         })
     }
 
-    /// A key, argument or result as every history takes it: nothing but None, bool, numbers, str and lists.
+    /// Normalizes a key, argument or result to the types that a history stores: None, bool, numbers, str and
+    /// lists.
     #[staticmethod]
     fn plain<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
         super::value::object(value.py(), &value_of(value)?)
@@ -120,24 +122,24 @@ impl PyHistory {
         self.core.len()
     }
 
-    /// The columns, with names for numbers.
+    /// Returns the columns with their IDs resolved to Python objects.
     fn columns<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
         show::columns(py, self)
     }
 
-    /// The columns as numbers, where a million rows must not become a million objects.
+    /// Returns the columns as arrays of IDs, which avoids creating one Python object per row.
     fn numbers<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
         show::numbers(py, self)
     }
 
-    /// An operation in words.
+    /// Formats an operation, or returns `None` if the row is out of range.
     fn describe(&self, row: usize) -> Option<String> {
         (row < self.core.len()).then(|| self.core.describe_short(row))
     }
 
     /// Returns the name by which reasons refer to a transaction.
     fn name(&self, row: u32) -> Option<String> {
-        ((row as usize) < self.core.len()).then(|| self.core.who(row))
+        ((row as usize) < self.core.len()).then(|| self.core.transaction_name(row))
     }
 
     /// Returns whether any operation succeeded, and whether any observed an object.
@@ -146,7 +148,7 @@ impl PyHistory {
         (core.status.contains(&Outcome::Ok), (0..core.len()).any(|row| core.observes(row)))
     }
 
-    /// Some of the operations, as a history of their own.
+    /// Returns the sub-history of `rows`.
     fn select(&self, rows: Vec<u32>) -> PyResult<Self> {
         if let Some(row) = rows.iter().find(|row| **row as usize >= self.core.len()) {
             return Err(HistoryError::new_err(("rows", *row, format!("rows below {}", self.core.len()))));
@@ -154,8 +156,11 @@ impl PyHistory {
         Ok(self.part(&rows, self.core.select(&rows)))
     }
 
-    /// Holds it against a model; the specification is a name, None, an object with `initial`, `step`, `partition` that knows
-    /// operations by row, or a pair of the kind of a state machine and which rows are questions to it; versions are a mapping of keys to values, or None.
+    /// Checks the history against a model.
+    ///
+    /// `spec` is a name, None, an object with `initial`, `step` and `partition` that identifies operations by
+    /// row, or a pair of the kind of a state machine and a flag for each row that is a query. `versions` is a
+    /// mapping from keys to their values in version order, or None.
     #[expect(clippy::too_many_arguments, reason = "Python's facade gives them names and defaults")]
     fn check<'py>(
         &self,
@@ -171,7 +176,8 @@ impl PyHistory {
         check::check(model.py(), self, check::model(model)?, spec, versions, limits)
     }
 
-    /// Of a store that returns siblings: reads that miss writes which were answered before, each with those; by row.
+    /// Returns the stale reads of a multi-value store, each with the completed writes that it misses, as
+    /// rows.
     fn stale(&self, py: Python<'_>) -> PyResult<Vec<(u32, Vec<u32>)>> {
         let found = interruptible(py, |budget| siblings::stale(&self.core, budget))?;
         found.map(Option::unwrap_or_default).map_err(|error| check::refused(&error))
@@ -180,7 +186,7 @@ impl PyHistory {
     /// Returns the committed rows in the order of their timestamps, if that order proves serializability.
     fn serial_order(&self, py: Python<'_>, stamps: Vec<Option<i64>>) -> PyResult<Option<Vec<usize>>> {
         if stamps.len() != self.core.len() {
-            let allowed = format!("as many rows as process has: {}", self.core.len());
+            let allowed = format!("{} rows, as in the column process", self.core.len());
             return Err(HistoryError::new_err(("stamp", stamps.len(), allowed)));
         }
         interruptible(py, |budget| timestamps::serial_order(&self.core, &stamps, budget))?
@@ -202,32 +208,33 @@ impl PyHistory {
         edn::value(value)
     }
 
-    /// The names of the models that say something about it, and for every model the names of all it implies.
+    /// Returns the names of the models that apply to the history, and for every model the names of all that
+    /// it implies.
     fn ladder(&self) -> (Vec<&'static str>, BTreeMap<&'static str, Vec<&'static str>>) {
         let names = |models: Vec<Model>| models.into_iter().map(Model::name).collect::<Vec<_>>();
         let implied = Model::ALL.into_iter().map(|it| (it.name(), names(it.all_implied())));
-        (names(ladder(&self.core)), implied.collect())
+        (names(applicable_models(&self.core)), implied.collect())
     }
 
-    /// What registers hold before the first write.
+    /// The initial value of the registers.
     #[getter]
     fn initial<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         super::value::object(py, self.core.names.values.value(self.core.initial))
     }
 
-    /// Which operations only ask a state machine; None: none is known to.
+    /// For each operation, whether it is a read-only query to a state machine. None if no operation is.
     #[getter]
     fn questions<'py>(&self, py: Python<'py>) -> Option<Bound<'py, PyArray1<bool>>> {
         self.questions.contains(&true).then(|| PyArray1::from_slice(py, &self.questions))
     }
 
-    /// Which operations asked for the past; None: none did.
+    /// For each operation, whether it reads a past snapshot. None if no operation does.
     #[getter]
     fn past<'py>(&self, py: Python<'py>) -> Option<Bound<'py, PyArray1<bool>>> {
         self.past.contains(&true).then(|| PyArray1::from_slice(py, &self.past))
     }
 
-    /// Whether there are transactions in it.
+    /// Whether the history contains transactions.
     #[getter]
     fn is_transactional(&self) -> bool {
         self.core.is_transactional()
@@ -235,7 +242,7 @@ impl PyHistory {
 }
 
 impl PyHistory {
-    /// A part of it, made of these rows.
+    /// Wraps the sub-history `part` together with the metadata of its `rows`.
     fn part(&self, rows: &[u32], part: History) -> Self {
         let some =
             |of: &[bool]| rows.iter().filter_map(|row| of.get(*row as usize).copied()).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! From a history to Python's columns.
+//! Converts a history to Python columns.
 use distlab_check::consistency::history::{Access, History, Kind, NEVER};
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -9,14 +9,17 @@ use crate::value::object;
 
 type Objects<'py> = Vec<Bound<'py, PyAny>>;
 
-/// Every value once, as an object.
+/// Converts each interned value to a Python object, once.
 fn values<'py>(py: Python<'py>, history: &History) -> PyResult<Objects<'py>> {
     let table = &history.names.values;
     (0..table.len() as u32).map(|it| object(py, table.value(it))).collect()
 }
 
-/// `process, kind, key, argument, result` as lists, `status, invoked, completed` and, if known, the places of these events
-/// in the order of all as arrays, `accesses` as a list (left out: no transactions), and what else is known.
+/// Returns the columns of a history as a dict.
+///
+/// `process`, `kind`, `key`, `argument` and `result` are lists, and `status`, `invoked` and `completed` are
+/// arrays. The event positions, exact times, original function names and `accesses` are included where they
+/// apply.
 pub(super) fn columns<'py>(py: Python<'py>, it: &PyHistory) -> PyResult<Bound<'py, PyDict>> {
     let history = &*it.core;
     let values = values(py, history)?;
@@ -37,8 +40,8 @@ pub(super) fn columns<'py>(py: Python<'py>, it: &PyHistory) -> PyResult<Bound<'p
     columns.set_item("invoked", PyArray1::from_slice(py, &it.times.invoked))?;
     columns.set_item("completed", PyArray1::from_slice(py, &it.times.completed))?;
     if !history.is_coarse() {
-        columns.set_item("invoked_index", places(py, &history.invoked))?;
-        columns.set_item("completed_index", places(py, &history.completed))?;
+        columns.set_item("invoked_index", positions(py, &history.invoked))?;
+        columns.set_item("completed_index", positions(py, &history.completed))?;
     }
     if let Some((invoked, completed)) = &it.times.nanoseconds {
         columns.set_item("invoked_ns", PyArray1::from_slice(py, invoked))?;
@@ -54,10 +57,10 @@ pub(super) fn columns<'py>(py: Python<'py>, it: &PyHistory) -> PyResult<Bound<'p
     Ok(columns)
 }
 
-/// The places of events; -1 for what never happened.
-fn places<'py>(py: Python<'py>, column: &[u32]) -> Bound<'py, PyArray1<i64>> {
-    let place = |it: &u32| if *it == NEVER { -1 } else { i64::from(*it) };
-    PyArray1::from_vec(py, column.iter().map(place).collect())
+/// Converts event positions to an array, with -1 for a missing response.
+fn positions<'py>(py: Python<'py>, column: &[u32]) -> Bound<'py, PyArray1<i64>> {
+    let position = |it: &u32| if *it == NEVER { -1 } else { i64::from(*it) };
+    PyArray1::from_vec(py, column.iter().map(position).collect())
 }
 
 fn statuses<'py>(py: Python<'py>, history: &History) -> Bound<'py, PyArray1<u8>> {
@@ -95,7 +98,8 @@ fn value_of_key<'py>(values: &[Bound<'py, PyAny>], key: u32) -> Bound<'py, PyAny
     values[key as usize].clone()
 }
 
-/// `process, kind, key, status` and times as arrays of numbers, with the lists `processes, kinds` that they count into.
+/// Returns `process`, `kind`, `key`, `status` and the times as numeric arrays, with the lists `processes` and
+/// `kinds` that the first two index.
 pub(super) fn numbers<'py>(py: Python<'py>, it: &PyHistory) -> PyResult<Bound<'py, PyDict>> {
     let history = &*it.core;
     let columns = PyDict::new(py);
@@ -105,8 +109,8 @@ pub(super) fn numbers<'py>(py: Python<'py>, it: &PyHistory) -> PyResult<Bound<'p
     columns.set_item("status", statuses(py, history))?;
     columns.set_item("invoked", PyArray1::from_slice(py, &it.times.invoked))?;
     columns.set_item("completed", PyArray1::from_slice(py, &it.times.completed))?;
-    columns.set_item("invoked_index", places(py, &history.invoked))?;
-    columns.set_item("completed_index", places(py, &history.completed))?;
+    columns.set_item("invoked_index", positions(py, &history.invoked))?;
+    columns.set_item("completed_index", positions(py, &history.completed))?;
     columns.set_item("instants", PyArray1::from_slice(py, &history.instants))?;
     columns.set_item("processes", history.names.processes.iter().map(|it| &**it).collect::<Vec<_>>())?;
     columns.set_item("kinds", history.names.kinds.names().map(|it| &**it).collect::<Vec<_>>())?;

@@ -1,34 +1,37 @@
-//! Reading EDN, the data notation of Clojure, as `clojure.edn` does.
+//! Parses EDN, the data notation of Clojure, compatibly with `clojure.edn`.
 //!
-//! The parser is hand-written to save a dependency, with big integers and decimals, for the few kinds of values in a history.
+//! The parser is hand-written: histories use few kinds of values, and a library would pull in big integers
+//! and decimals.
 //!
-//! Source: <https://github.com/edn-format/edn>, and `EdnReader.java` of Clojure 1.12 for what it leaves open. Tags are
-//! read past (`#jepsen.independent.Tuple [k v]` is `[k v]`), as are metadata and what `#_` discards. Histories know
-//! whole numbers of 64 bits, text and lists; so other atoms are text: characters as themselves, symbols by their name,
-//! other numbers as they are written (`##Inf`, `1.5`, ratios in lowest terms).
+//! Source: <https://github.com/edn-format/edn>, and `EdnReader.java` of Clojure 1.12 where the specification
+//! is silent. Tags, metadata and forms discarded by `#_` are skipped, except that the tag of
+//! `jepsen.independent` marks a pair as a key and a value. Characters and symbols become text. Numbers other
+//! than 64-bit integers are kept as normalized digits (`inf`, `1.5`, ratios in lowest terms).
 use std::borrow::Cow;
 
-use super::Unreadable;
+#[doc(hidden)]
+pub use self::{Element as What, MAX_DEPTH as DEEPEST};
+use super::ParseError;
 
-/// A piece of EDN and where it began.
+/// An EDN value with its location in the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Form<'a> {
-    /// The byte where it begins.
+    /// The byte offset at which the form starts.
     pub at: usize,
-    /// What it is.
-    pub what: What<'a>,
+    /// The value.
+    pub what: Element<'a>,
 }
 
-/// A piece of EDN.
+/// An EDN value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What<'a> {
+pub enum Element<'a> {
     /// `nil`
     Nil,
     /// `true`, `false`
     Bool(bool),
-    /// A whole number within 64 bits.
+    /// An integer that fits into 64 bits.
     Int(i64),
-    /// Any other number, in digits.
+    /// Any other number, as text.
     Number(Cow<'a, str>),
     /// A string, a symbol or a character.
     Text(Cow<'a, str>),
@@ -40,12 +43,12 @@ pub enum What<'a> {
     Set(Vec<Form<'a>>),
     /// `#jepsen.independent.Tuple [key value]`
     Tuple(Box<(Form<'a>, Form<'a>)>),
-    /// `{…}`: keys and values in turn.
+    /// `{…}`, as pairs of key and value.
     Map(Vec<(Form<'a>, Form<'a>)>),
 }
 
-impl What<'_> {
-    /// The text of a keyword, symbol or string.
+impl Element<'_> {
+    /// Returns the text of a keyword, symbol or string.
     pub fn word(&self) -> Option<&str> {
         match self {
             Self::Text(it) | Self::Keyword(it) => Some(it),
@@ -54,11 +57,11 @@ impl What<'_> {
     }
 }
 
-/// How deep forms may be nested; deeper text is refused rather than overflowing the stack.
-pub const DEEPEST: usize = 200;
+/// The maximum nesting depth. Deeper input is rejected so that it cannot overflow the stack.
+pub const MAX_DEPTH: usize = 200;
 
-/// All forms of a text. O(length).
-pub fn read(text: &str) -> Result<Vec<Form<'_>>, Unreadable> {
+/// Parses all forms of a text, in linear time.
+pub fn read(text: &str) -> Result<Vec<Form<'_>>, ParseError> {
     let mut reader = Reader::new(text);
     let mut forms = Vec::new();
     while let Some(form) = reader.next()? {
@@ -67,7 +70,7 @@ pub fn read(text: &str) -> Result<Vec<Form<'_>>, Unreadable> {
     Ok(forms)
 }
 
-/// Reads one form after the other.
+/// A streaming parser that returns one form at a time.
 #[derive(Debug)]
 pub struct Reader<'a> {
     text: &'a str,
@@ -76,46 +79,47 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Reads from the beginning.
+    /// Creates a reader at the start of `text`.
     pub fn new(text: &'a str) -> Self {
         Self::from(text, 0)
     }
 
-    /// Reads from a byte on.
+    /// Creates a reader at the byte offset `at`.
     pub fn from(text: &'a str, at: usize) -> Self {
         Self { text, at, depth: 0 }
     }
 
-    /// The next form, or none at the end of the text.
+    /// Parses the next form. Returns `None` at the end of the text.
     #[expect(clippy::should_implement_trait, reason = "an iterator cannot fail between its items")]
-    pub fn next(&mut self) -> Result<Option<Form<'a>>, Unreadable> {
+    pub fn next(&mut self) -> Result<Option<Form<'a>>, ParseError> {
         self.skip()?;
         match self.peek() {
             None => Ok(None),
             Some(closing @ (b']' | b')' | b'}')) => {
-                Err(self.fault(format!("`{}` closes nothing", char::from(closing))))
+                Err(self.error(format!("unmatched `{}`", char::from(closing))))
             }
             Some(_) => self.form().map(Some),
         }
     }
 
-    /// Goes into the list that begins here, if one does: its items are then read by [`next_item`](Self::next_item).
-    pub fn enter_list(&mut self) -> Result<bool, Unreadable> {
+    /// Consumes the opening bracket of a list, and returns `true` if there was one. Read the items with
+    /// [`next_item`](Self::next_item).
+    pub fn enter_list(&mut self) -> Result<bool, ParseError> {
         self.skip()?;
         let enters = matches!(self.peek(), Some(b'[' | b'('));
         self.at += usize::from(enters);
         Ok(enters)
     }
 
-    /// The next item of the list that was entered, or none where it ends.
-    pub fn next_item(&mut self) -> Result<Option<Form<'a>>, Unreadable> {
+    /// Parses the next item of the list that was entered. Returns `None` at the end of the list.
+    pub fn next_item(&mut self) -> Result<Option<Form<'a>>, ParseError> {
         self.skip()?;
         match self.peek() {
             Some(b']' | b')') => {
                 self.at += 1;
                 Ok(None)
             }
-            None => Err(self.fault("the list is not closed: `]` is missing")),
+            None => Err(self.error("the list is not closed: `]` is missing")),
             Some(_) => self.form().map(Some),
         }
     }
@@ -128,27 +132,27 @@ impl<'a> Reader<'a> {
         &self.text[self.at..]
     }
 
-    fn fault(&self, problem: impl Into<String>) -> Unreadable {
-        Unreadable::at(self.text, self.at, problem)
+    fn error(&self, problem: impl Into<String>) -> ParseError {
+        ParseError::at(self.text, self.at, problem)
     }
 
-    fn deeper(&mut self) -> Result<(), Unreadable> {
+    fn descend(&mut self) -> Result<(), ParseError> {
         self.depth += 1;
-        if self.depth > DEEPEST {
-            return Err(self.fault(format!("nested more than {DEEPEST} levels deep")));
+        if self.depth > MAX_DEPTH {
+            return Err(self.error(format!("nested more than {MAX_DEPTH} levels deep")));
         }
         Ok(())
     }
 
-    /// Skips space, commas, comments and `#_` forms.
-    fn skip(&mut self) -> Result<(), Unreadable> {
+    /// Skips whitespace, commas, comments and `#_` forms.
+    fn skip(&mut self) -> Result<(), ParseError> {
         loop {
             match self.peek() {
                 Some(b' ' | b'\t' | b'\r' | b'\n' | b',' | 0x0b | 0x0c | 0x1c..=0x1f) => self.at += 1,
                 Some(b';') => self.at += self.rest().find('\n').unwrap_or(self.rest().len()),
                 Some(b'#') if self.rest().starts_with("#_") => {
                     self.at += 2;
-                    self.deeper()?;
+                    self.descend()?;
                     self.nested()?;
                     self.depth -= 1;
                 }
@@ -163,24 +167,24 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A form that must be there.
-    fn nested(&mut self) -> Result<Form<'a>, Unreadable> {
+    /// Parses a required form. The end of the text is an error.
+    fn nested(&mut self) -> Result<Form<'a>, ParseError> {
         self.skip()?;
         if self.peek().is_none() {
-            return Err(self.fault("the text ends where a value should be"));
+            return Err(self.error("expected a value, found the end of the text"));
         }
         self.form()
     }
 
-    fn form(&mut self) -> Result<Form<'a>, Unreadable> {
-        self.deeper()?;
+    fn form(&mut self) -> Result<Form<'a>, ParseError> {
+        self.descend()?;
         let at = self.at;
         let what = match self.peek() {
-            Some(b'[') => What::List(self.items(1, b']')?),
-            Some(b'(') => What::List(self.items(1, b')')?),
-            Some(b'{') => What::Map(self.pairs()?),
-            Some(b'"') => What::Text(self.string()?),
-            Some(b'\\') => What::Text(self.character()?),
+            Some(b'[') => Element::List(self.items(1, b']')?),
+            Some(b'(') => Element::List(self.items(1, b')')?),
+            Some(b'{') => Element::Map(self.pairs()?),
+            Some(b'"') => Element::Text(self.string()?),
+            Some(b'\\') => Element::Text(self.character()?),
             Some(b'^') => self.after_metadata(1)?,
             Some(b'#') => self.dispatched()?,
             _ => self.atom()?,
@@ -189,61 +193,61 @@ impl<'a> Reader<'a> {
         Ok(Form { at, what })
     }
 
-    /// What begins with `#`.
-    fn dispatched(&mut self) -> Result<What<'a>, Unreadable> {
+    /// Parses a form that starts with the dispatch character `#`.
+    fn dispatched(&mut self) -> Result<Element<'a>, ParseError> {
         let begin = self.at;
         match self.text.as_bytes().get(begin + 1) {
-            Some(b'{') => Ok(What::Set(self.items(2, b'}')?)),
+            Some(b'{') => Ok(Element::Set(self.items(2, b'}')?)),
             Some(b'^') => self.after_metadata(2),
             Some(b'#') => {
                 self.at += 2;
                 self.token();
                 match &self.text[begin..self.at] {
-                    "##Inf" => Ok(What::Number("inf".into())),
-                    "##-Inf" => Ok(What::Number("-inf".into())),
-                    "##NaN" => Ok(What::Number("NaN".into())),
-                    it => Err(Unreadable::at(
+                    "##Inf" => Ok(Element::Number("inf".into())),
+                    "##-Inf" => Ok(Element::Number("-inf".into())),
+                    "##NaN" => Ok(Element::Number("NaN".into())),
+                    it => Err(ParseError::at(
                         self.text,
                         begin,
-                        format!("`{it}`: there are ##Inf, ##-Inf, ##NaN"),
+                        format!("expected ##Inf, ##-Inf or ##NaN, found `{it}`"),
                     )),
                 }
             }
-            Some(b':') => self.map_of_names(),
+            Some(b':') => self.namespaced_map(),
             Some(it) if it.is_ascii_alphabetic() || *it >= 0x80 => {
                 self.at += 1;
                 let tag = self.token();
                 Ok(match self.nested()?.what {
-                    What::List(items) if items.len() == 2 && tag.starts_with("jepsen.independent") => {
+                    Element::List(items) if items.len() == 2 && tag.starts_with("jepsen.independent") => {
                         let mut items = items.into_iter();
-                        let pair = items.next().zip(items.next()).expect("there are two");
-                        What::Tuple(Box::new(pair))
+                        let pair = items.next().zip(items.next()).expect("the list has two items");
+                        Element::Tuple(Box::new(pair))
                     }
                     what => what,
                 })
             }
-            _ => Err(self.fault("`#` begins a set #{1 2}, a tag like #inst, or what is left out, #_")),
+            _ => Err(self.error("`#` must begin a set (#{1 2}), a tag (#inst) or a discarded form (#_)")),
         }
     }
 
-    /// `^metadata form`: the form alone.
-    fn after_metadata(&mut self, sign: usize) -> Result<What<'a>, Unreadable> {
+    /// Parses `^metadata form` and returns only the form.
+    fn after_metadata(&mut self, sign: usize) -> Result<Element<'a>, ParseError> {
         self.at += sign;
         self.nested()?;
         Ok(self.nested()?.what)
     }
 
-    /// `#:name{:key value}`: a map whose keywords belong to a name.
-    fn map_of_names(&mut self) -> Result<What<'a>, Unreadable> {
+    /// Parses a namespaced map, `#:name{:key value}`, and qualifies its keywords with the namespace.
+    fn namespaced_map(&mut self) -> Result<Element<'a>, ParseError> {
         self.at += 2;
         let name = self.token();
         self.skip()?;
         if self.peek() != Some(b'{') {
-            return Err(self.fault("a map should follow a name like #:person"));
+            return Err(self.error("expected a map after a namespace like #:person"));
         }
         let mut pairs = self.pairs()?;
         for (key, _) in &mut pairs {
-            if let What::Keyword(word) = &mut key.what {
+            if let Element::Keyword(word) = &mut key.what {
                 *word = match word.strip_prefix("_/") {
                     Some(bare) => bare.to_owned().into(),
                     None if word.contains('/') => continue,
@@ -251,10 +255,10 @@ impl<'a> Reader<'a> {
                 };
             }
         }
-        Ok(What::Map(pairs))
+        Ok(Element::Map(pairs))
     }
 
-    fn items(&mut self, opening: usize, closing: u8) -> Result<Vec<Form<'a>>, Unreadable> {
+    fn items(&mut self, opening: usize, closing: u8) -> Result<Vec<Form<'a>>, ParseError> {
         let begin = self.at;
         self.at += opening;
         let mut items = Vec::new();
@@ -267,35 +271,36 @@ impl<'a> Reader<'a> {
                 }
                 Some(wrong @ (b']' | b')' | b'}')) => {
                     let (wanted, wrong) = (char::from(closing), char::from(wrong));
-                    return Err(self.fault(format!("`{wrong}` where `{wanted}` should close")));
+                    return Err(self.error(format!("expected `{wanted}`, found `{wrong}`")));
                 }
                 None => {
-                    let problem = format!("never closed: `{}` is missing", char::from(closing));
-                    return Err(Unreadable::at(self.text, begin, problem));
+                    let problem =
+                        format!("this collection is never closed: `{}` is missing", char::from(closing));
+                    return Err(ParseError::at(self.text, begin, problem));
                 }
                 Some(_) => items.push(self.form()?),
             }
         }
     }
 
-    fn pairs(&mut self) -> Result<Vec<(Form<'a>, Form<'a>)>, Unreadable> {
+    fn pairs(&mut self) -> Result<Vec<(Form<'a>, Form<'a>)>, ParseError> {
         let begin = self.at;
         let mut items = self.items(1, b'}')?.into_iter();
         let mut pairs = Vec::with_capacity(items.len() / 2);
         while let Some(key) = items.next() {
             let Some(value) = items.next() else {
-                return Err(Unreadable::at(self.text, begin, "a map with a key that has no value"));
+                return Err(ParseError::at(self.text, begin, "this map has a key without a value"));
             };
             pairs.push((key, value));
         }
         Ok(pairs)
     }
 
-    fn string(&mut self) -> Result<Cow<'a, str>, Unreadable> {
+    fn string(&mut self) -> Result<Cow<'a, str>, ParseError> {
         let begin = self.at + 1;
-        let never = || Unreadable::at(self.text, begin - 1, "a string that never ends");
+        let unterminated = || ParseError::at(self.text, begin - 1, "this string has no closing quote");
         let body = &self.text[begin..];
-        let end = body.find(['"', '\\']).ok_or_else(never)?;
+        let end = body.find(['"', '\\']).ok_or_else(unterminated)?;
         if body.as_bytes()[end] == b'"' {
             self.at = begin + end + 1;
             return Ok(Cow::Borrowed(&body[..end]));
@@ -303,7 +308,7 @@ impl<'a> Reader<'a> {
         let mut text = String::from(&body[..end]);
         let mut rest = &body[end..];
         loop {
-            let plain = rest.find(['"', '\\']).ok_or_else(never)?;
+            let plain = rest.find(['"', '\\']).ok_or_else(unterminated)?;
             text.push_str(&rest[..plain]);
             if rest.as_bytes()[plain] == b'"' {
                 self.at = self.text.len() - rest.len() + plain + 1;
@@ -312,19 +317,19 @@ impl<'a> Reader<'a> {
             rest = &rest[plain + 1..];
             let (character, length) = escaped(rest).ok_or_else(|| {
                 let allowed =
-                    "in a string, \\ stands before t, r, n, b, f, \\, \", u and four digits, or up to three";
-                Unreadable::at(self.text, self.text.len() - rest.len() - 1, allowed)
+                    "invalid escape: expected \\t, \\r, \\n, \\b, \\f, \\\\, \\\", \\uXXXX or 1 to 3 octal digits";
+                ParseError::at(self.text, self.text.len() - rest.len() - 1, allowed)
             })?;
             text.push(character);
             rest = &rest[length..];
         }
     }
 
-    /// `\a`, `\newline`, `\u0041`, `\o101`
-    fn character(&mut self) -> Result<Cow<'a, str>, Unreadable> {
+    /// Parses a character literal: `\a`, `\newline`, `\u0041` or `\o101`.
+    fn character(&mut self) -> Result<Cow<'a, str>, ParseError> {
         let begin = self.at + 1;
         let Some(first) = self.text[begin..].chars().next() else {
-            return Err(self.fault("the text ends where a character should be"));
+            return Err(self.error("expected a character, found the end of the text"));
         };
         self.at = begin + first.len_utf8();
         self.token();
@@ -344,14 +349,14 @@ impl<'a> Reader<'a> {
                     _ => None,
                 };
                 let character = code.map(|code| char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER));
-                let wrong = || Unreadable::at(self.text, begin - 1, format!("`\\{name}` is no character"));
+                let wrong = || ParseError::at(self.text, begin - 1, format!("`\\{name}` is not a character"));
                 return Ok(character.ok_or_else(wrong)?.to_string().into());
             }
         };
         Ok(Cow::Borrowed(character))
     }
 
-    /// Everything up to a space or bracket.
+    /// Consumes and returns the text up to the next whitespace or delimiter.
     fn token(&mut self) -> &'a str {
         let rest = self.rest();
         let ends = |c: char| c.is_whitespace() || ",[](){}\";\\^".contains(c);
@@ -360,29 +365,30 @@ impl<'a> Reader<'a> {
         token
     }
 
-    fn atom(&mut self) -> Result<What<'a>, Unreadable> {
+    fn atom(&mut self) -> Result<Element<'a>, ParseError> {
         let token = self.token();
         Ok(match token {
             "" => {
                 let found = self.rest().chars().next().unwrap_or(' ');
-                return Err(self.fault(format!("`{found}` where a value should be")));
+                return Err(self.error(format!("expected a value, found `{found}`")));
             }
-            "nil" => What::Nil,
-            "true" => What::Bool(true),
-            "false" => What::Bool(false),
+            "nil" => Element::Nil,
+            "true" => Element::Bool(true),
+            "false" => Element::Bool(false),
             _ => match token.strip_prefix(':') {
                 Some("") => {
                     self.at -= 1;
-                    return Err(self.fault("`:` without a name (this may be JSON, which from_jsonl reads)"));
+                    return Err(self.error("`:` without a name (this may be JSON, which from_jsonl reads)"));
                 }
-                Some(word) => What::Keyword(word.into()),
-                None => number(token).unwrap_or(What::Text(token.into())),
+                Some(word) => Element::Keyword(word.into()),
+                None => number(token).unwrap_or(Element::Text(token.into())),
             },
         })
     }
 }
 
-/// What follows a backslash in a string, and its length.
+/// Decodes the escape sequence after a backslash. Returns the character and the length of the sequence in
+/// bytes.
 fn escaped(rest: &str) -> Option<(char, usize)> {
     let first = rest.chars().next()?;
     Some(match first {
@@ -401,7 +407,7 @@ fn escaped(rest: &str) -> Option<(char, usize)> {
     })
 }
 
-/// `u0041`, or the two halves of a character beyond 16 bits.
+/// Decodes an escape such as `u0041`, or a UTF-16 surrogate pair of two such escapes.
 fn utf16(rest: &str) -> Option<(char, usize)> {
     let unit = |at: usize| {
         let digits = rest.get(at..at + 4).filter(|it| it.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
@@ -416,16 +422,17 @@ fn utf16(rest: &str) -> Option<(char, usize)> {
     }
 }
 
-/// A number as Clojure writes it; none if this is a symbol. Equal numbers become equal.
-fn number(token: &str) -> Option<What<'static>> {
+/// Parses a number in Clojure's syntax and normalizes it. Returns `None` if the token is to be treated as a
+/// symbol.
+fn number(token: &str) -> Option<Element<'static>> {
     let digits = token.strip_prefix(['-', '+']).unwrap_or(token);
     if !digits.starts_with(|it: char| it.is_ascii_digit()) {
         return None;
     }
     let negative = token.starts_with('-');
     let whole = |number: i128| match i64::try_from(if negative { -number } else { number }) {
-        Ok(number) => What::Int(number),
-        Err(_) => What::Number(if negative { -number } else { number }.to_string().into()),
+        Ok(number) => Element::Int(number),
+        Err(_) => Element::Number(if negative { -number } else { number }.to_string().into()),
     };
     let bare = digits.strip_suffix(['N', 'M']).unwrap_or(digits);
     if let Some(hexadecimal) = bare.strip_prefix("0x").or_else(|| bare.strip_prefix("0X")) {
@@ -437,17 +444,18 @@ fn number(token: &str) -> Option<What<'static>> {
             return Some(whole(number));
         }
         let sign = if negative { "-" } else { "" };
-        return Some(What::Number(format!("{sign}{bare}").into()));
+        return Some(Element::Number(format!("{sign}{bare}").into()));
     }
-    if let Some((above, below)) = bare.split_once('/') {
-        let (above, below) = (above.parse::<i128>().ok()?, below.parse::<i128>().ok().filter(|it| *it > 0)?);
-        let common = common_divisor(above, below);
-        let (above, below) = (above / common, below / common);
+    if let Some((numerator, denominator)) = bare.split_once('/') {
+        let (numerator, denominator) =
+            (numerator.parse::<i128>().ok()?, denominator.parse::<i128>().ok().filter(|it| *it > 0)?);
+        let common = common_divisor(numerator, denominator);
+        let (numerator, denominator) = (numerator / common, denominator / common);
         let sign = if negative { "-" } else { "" };
-        return Some(if below == 1 {
-            whole(above)
+        return Some(if denominator == 1 {
+            whole(numerator)
         } else {
-            What::Number(format!("{sign}{above}/{below}").into())
+            Element::Number(format!("{sign}{numerator}/{denominator}").into())
         });
     }
     if let Some((base, number)) = bare.split_once(['r', 'R']) {
@@ -455,9 +463,9 @@ fn number(token: &str) -> Option<What<'static>> {
         return i128::from_str_radix(number, base).ok().map(whole);
     }
     if digits.ends_with('M') {
-        return None; // a decimal keeps all its digits: 1.50M is not 1.5M
+        return None; // A decimal keeps all its digits: 1.50M differs from 1.5M.
     }
-    token.parse::<f64>().ok().map(|it| What::Number(format!("{it:?}").into()))
+    token.parse::<f64>().ok().map(|it| Element::Number(format!("{it:?}").into()))
 }
 
 fn common_divisor(a: i128, b: i128) -> i128 {
@@ -470,42 +478,42 @@ mod tests {
 
     use super::*;
 
-    fn one(text: &str) -> What<'_> {
+    fn one(text: &str) -> Element<'_> {
         let mut forms = read(text).unwrap_or_else(|error| panic!("{text}: {error}"));
         assert_eq!(forms.len(), 1, "{text}");
         forms.remove(0).what
     }
 
-    fn text(it: &str) -> What<'_> {
-        What::Text(it.into())
+    fn text(it: &str) -> Element<'_> {
+        Element::Text(it.into())
     }
 
-    fn digits(it: &str) -> What<'_> {
-        What::Number(it.into())
+    fn digits(it: &str) -> Element<'_> {
+        Element::Number(it.into())
     }
 
     #[test]
-    fn every_atom_as_clojure_reads_it() {
+    fn atoms_are_parsed_as_in_clojure() {
         for (written, wanted) in [
-            ("nil", What::Nil),
-            ("false", What::Bool(false)),
-            ("-17", What::Int(-17)),
-            ("+3N", What::Int(3)),
-            ("0x1F", What::Int(31)),
-            ("017", What::Int(15)),
-            ("2r101", What::Int(5)),
-            ("4/2", What::Int(2)),
+            ("nil", Element::Nil),
+            ("false", Element::Bool(false)),
+            ("-17", Element::Int(-17)),
+            ("+3N", Element::Int(3)),
+            ("0x1F", Element::Int(31)),
+            ("017", Element::Int(15)),
+            ("2r101", Element::Int(5)),
+            ("4/2", Element::Int(2)),
             ("-6/4", digits("-3/2")),
             ("123456789012345678901234567890N", digits("123456789012345678901234567890")),
-            ("-9223372036854775808", What::Int(i64::MIN)),
+            ("-9223372036854775808", Element::Int(i64::MIN)),
             ("1.50", digits("1.5")),
             ("1e3", digits("1000.0")),
             ("1.50M", text("1.50M")),
             ("##-Inf", digits("-inf")),
             ("- ", text("-")),
             ("a/b", text("a/b")),
-            (":append", What::Keyword("append".into())),
-            (":jepsen/nemesis", What::Keyword("jepsen/nemesis".into())),
+            (":append", Element::Keyword("append".into())),
+            (":jepsen/nemesis", Element::Keyword("jepsen/nemesis".into())),
             (r#""a\"b\bc\u0041\101""#, text("a\"b\u{8}cAA")),
             (r#""\ud83d\ude00\ud83d""#, text("\u{1f600}\u{fffd}")),
             (r"\,", text(",")),
@@ -516,25 +524,27 @@ mod tests {
             (r"\é", text("é")),
             (r#"#inst "2024-01-01""#, text("2024-01-01")),
             ("^{:doc 1} ^:dynamic x", text("x")),
-            ("#_ #_ 1 2 3", What::Int(3)),
+            ("#_ #_ 1 2 3", Element::Int(3)),
         ] {
             assert_eq!(one(written), wanted, "{written}");
         }
     }
 
     #[test]
-    fn everything_that_holds_others() {
-        assert!(matches!(one("[1 2, (3) #{4} ##Inf 3]"), What::List(items) if items.len() == 6));
-        assert!(matches!(one("#jepsen.independent.Tuple [1 2]"), What::Tuple(_)));
-        assert!(matches!(one("#{1 2}"), What::Set(items) if items.len() == 2));
-        assert!(matches!(one("{:a 1 #_ :ignored :b ; a comment\n 2}"), What::Map(pairs) if pairs.len() == 2));
-        let What::Map(pairs) = one("#:op{:f 1 :_/g 2 :h/i 3}") else { panic!() };
+    fn collections_are_parsed() {
+        assert!(matches!(one("[1 2, (3) #{4} ##Inf 3]"), Element::List(items) if items.len() == 6));
+        assert!(matches!(one("#jepsen.independent.Tuple [1 2]"), Element::Tuple(_)));
+        assert!(matches!(one("#{1 2}"), Element::Set(items) if items.len() == 2));
+        assert!(
+            matches!(one("{:a 1 #_ :ignored :b ; a comment\n 2}"), Element::Map(pairs) if pairs.len() == 2)
+        );
+        let Element::Map(pairs) = one("#:op{:f 1 :_/g 2 :h/i 3}") else { panic!() };
         let names: Vec<_> = pairs.iter().filter_map(|(key, _)| key.what.word()).collect();
         assert_eq!(names, ["op/f", "g", "h/i"]);
     }
 
     #[test]
-    fn faults_name_line_and_column() {
+    fn errors_name_line_and_column() {
         for (text, line, column) in [
             ("[1 2", 1, 1),
             ("{:a\n 1]", 2, 3),
@@ -549,7 +559,7 @@ mod tests {
             ("##Info", 1, 1),
         ] {
             match read(text) {
-                Err(Unreadable::Syntax { line: l, column: c, .. }) => {
+                Err(ParseError::Syntax { line: l, column: c, .. }) => {
                     assert_eq!((l, c), (line, column), "{text}")
                 }
                 other => panic!("{text}: {other:?}"),
@@ -562,7 +572,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_makes_it_panic(text in r#"([\[\](){}#^:"\\_;/ ,0-9a-fnruxNM.+-]|##Inf|\\u|#_|é|\n){0,40}"#) {
+        fn parser_never_panics(text in r#"([\[\](){}#^:"\\_;/ ,0-9a-fnruxNM.+-]|##Inf|\\u|#_|é|\n){0,40}"#) {
             let _ = read(&text);
         }
     }

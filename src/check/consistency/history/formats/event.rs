@@ -1,25 +1,25 @@
-//! What one event of a log says.
+//! Parses one event of a Jepsen log.
 use std::borrow::Cow;
 
 use super::Fault;
-use super::edn::{Form, What};
+use super::edn::{Element, Form};
 
 /// An invocation or a completion, borrowed from its map.
 #[derive(Debug)]
 pub(super) struct Event<'f> {
-    /// Whose; none if it does not say.
+    /// The process, if the event names one.
     pub process: Option<Cow<'f, str>>,
     pub stage: Stage,
     pub function: Option<&'f str>,
     pub value: Option<&'f Form<'f>>,
-    /// The key, where it has a field of its own.
+    /// The key, if the event has a `:key` field.
     pub key: Option<&'f Form<'f>>,
-    /// In nanoseconds.
+    /// The timestamp in nanoseconds.
     pub time: Option<i64>,
     pub notes: Notes<'f>,
 }
 
-/// Where an operation stands.
+/// The `:type` of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     Invoke,
@@ -28,23 +28,24 @@ pub(super) enum Stage {
     Info,
 }
 
-/// What only our own logs say, in the field `:distlab`, so that nothing is lost on the way out and back.
+/// The `:distlab` field, in which distlab's own logs keep the information that Jepsen's format would lose.
 #[derive(Debug, Default)]
 pub(super) struct Notes<'f> {
-    /// There are notes, which name the key if there is one: nobody need guess.
+    /// Whether the field is present. If so, it names the key of a keyed operation, and nothing needs to be
+    /// inferred.
     pub given: bool,
-    /// The name of the client, of which the process is the number.
+    /// The name of the client. The `:process` field has only its number.
     pub client: Option<&'f str>,
     pub key: Option<&'f Form<'f>>,
     pub argument: Option<&'f Form<'f>>,
     pub result: Option<&'f Form<'f>>,
     pub initial: Option<&'f Form<'f>>,
-    /// The status, where others' words for it say less.
+    /// The original status, if `:type` had to differ from it to follow Jepsen's conventions.
     pub stage: Option<Stage>,
     pub question: bool,
-    /// It asked for the past.
+    /// Whether the operation reads a past snapshot.
     pub past: bool,
-    /// It happened at the same instant as the event before it: which came first is not known.
+    /// Whether the event is simultaneous with the previous one, so that their order is unknown.
     pub together: bool,
 }
 
@@ -58,18 +59,18 @@ impl Stage {
             Some(other) => {
                 return Err(Fault::at(
                     form,
-                    format!("`:type :{other}`: allowed are :invoke, :ok, :fail, :info"),
+                    format!("`:type :{other}`: expected one of :invoke, :ok, :fail, :info"),
                 ));
             }
-            None => return Err(Fault::at(form, "a `:type` is one of :invoke, :ok, :fail, :info")),
+            None => return Err(Fault::at(form, "`:type` must be one of :invoke, :ok, :fail, :info")),
         })
     }
 }
 
 impl<'f> Event<'f> {
-    /// What a map says; none if it is about no client, but the nemesis.
+    /// Parses the map of an event. Returns `None` for events of the nemesis.
     pub fn read(form: &'f Form<'f>) -> Result<Option<Self>, Fault> {
-        let What::Map(pairs) = &form.what else {
+        let Element::Map(pairs) = &form.what else {
             return Err(Fault::at(
                 form,
                 "a history is made of maps like {:process 0, :type :invoke, :f :read}",
@@ -86,21 +87,23 @@ impl<'f> Event<'f> {
                 Some("key") => key = Some(it),
                 Some("time") => time = nanoseconds(it)?,
                 Some("distlab") => notes = Notes::read(it)?,
-                _ => {} // as :index, :error, :node: for people
+                _ => {} // Other fields, such as :index, :error and :node, are ignored.
             }
         }
         let process = match process.map(|it| &it.what) {
-            None | Some(What::Nil) => None,
-            Some(What::Keyword(_)) => return Ok(None),
-            Some(What::Text(name)) if name == "nemesis" => return Ok(None),
-            Some(What::Text(name)) => Some(Cow::Borrowed(&**name)),
-            Some(What::Int(number)) => Some(Cow::Owned(number.to_string())),
-            Some(_) => return Err(Fault::at(form, "a `:process` is a number or a name")),
+            None | Some(Element::Nil) => None,
+            Some(Element::Keyword(_)) => return Ok(None),
+            Some(Element::Text(name)) if name == "nemesis" => return Ok(None),
+            Some(Element::Text(name)) => Some(Cow::Borrowed(&**name)),
+            Some(Element::Int(number)) => Some(Cow::Owned(number.to_string())),
+            Some(_) => return Err(Fault::at(form, "`:process` must be a number or a name")),
         };
-        let stage = stage.ok_or_else(|| Fault::at(form, "a map without :type"))?;
+        let stage = stage.ok_or_else(|| Fault::at(form, "the event has no :type"))?;
         let function = match function {
             None => None,
-            Some(it) => Some(it.what.word().ok_or_else(|| Fault::at(it, "an `:f` is a keyword, as :read"))?),
+            Some(it) => {
+                Some(it.what.word().ok_or_else(|| Fault::at(it, "`:f` must be a keyword, such as :read"))?)
+            }
         };
         let process = notes.client.map(Cow::Borrowed).or(process);
         Ok(Some(Self { process, stage, function, value, key, time, notes }))
@@ -109,8 +112,8 @@ impl<'f> Event<'f> {
 
 impl<'f> Notes<'f> {
     fn read(form: &'f Form<'f>) -> Result<Self, Fault> {
-        let What::Map(pairs) = &form.what else {
-            return Err(Fault::at(form, "`:distlab` is a map of notes"));
+        let Element::Map(pairs) = &form.what else {
+            return Err(Fault::at(form, "`:distlab` must be a map"));
         };
         let mut notes = Self { given: true, ..Self::default() };
         for (name, it) in pairs {
@@ -120,26 +123,28 @@ impl<'f> Notes<'f> {
                 Some("result") => notes.result = Some(it),
                 Some("initial") => notes.initial = Some(it),
                 Some("status") => notes.stage = Some(Stage::of(it)?),
-                Some("question") => notes.question = it.what == What::Bool(true),
-                Some("past") => notes.past = it.what == What::Bool(true),
-                Some("together") => notes.together = it.what == What::Bool(true),
+                Some("question") => notes.question = it.what == Element::Bool(true),
+                Some("past") => notes.past = it.what == Element::Bool(true),
+                Some("together") => notes.together = it.what == Element::Bool(true),
                 Some("client") => notes.client = it.what.word(),
-                _ => return Err(Fault::at(name, "a note in `:distlab` that this version does not know")),
+                _ => {
+                    return Err(Fault::at(name, "`:distlab` has a field that this version does not support"));
+                }
             }
         }
         Ok(notes)
     }
 }
 
-/// A time: whole numbers are nanoseconds, as Jepsen writes them, others seconds.
+/// Parses a timestamp into nanoseconds. Integers are nanoseconds, as in Jepsen; other numbers are seconds.
 fn nanoseconds(form: &Form<'_>) -> Result<Option<i64>, Fault> {
     match &form.what {
-        What::Nil => Ok(None),
-        What::Int(time) => Ok(Some(*time)),
-        What::Text(text) | What::Number(text) => match text.parse::<f64>() {
+        Element::Nil => Ok(None),
+        Element::Int(time) => Ok(Some(*time)),
+        Element::Text(text) | Element::Number(text) => match text.parse::<f64>() {
             Ok(seconds) if seconds.abs() < 9e9 => Ok(Some((seconds * 1e9).round() as i64)),
-            _ => Err(Fault::at(form, "a `:time` is a whole number of nanoseconds")),
+            _ => Err(Fault::at(form, "`:time` must be an integer number of nanoseconds")),
         },
-        _ => Err(Fault::at(form, "a `:time` is a whole number of nanoseconds")),
+        _ => Err(Fault::at(form, "`:time` must be an integer number of nanoseconds")),
     }
 }

@@ -1,4 +1,4 @@
-//! The histories of Jepsen, Knossos, Elle, Maelstrom and Porcupine: events, one map each.
+//! Reads the histories of Jepsen, Knossos, Elle, Maelstrom and Porcupine, which have one map for each event.
 //!
 //! ```text
 //! {:process 0, :type :invoke, :f :write, :value 3}
@@ -6,131 +6,136 @@
 //! {:process 1, :type :ok, :f :txn, :value [[:append :x 1] [:r :y [2 3]]]}
 //! ```
 //!
-//! One map after the other, or all of them in one vector; or Jepsen's `history.txt`, with process, type, function and
-//! value between tabs. The order of the events is the order of the log, whatever their times are. A completion ends the
-//! open operation of its process; one without a process ends the open operation that has none. A completion without an
-//! invocation is an operation of its own instant, as in Elle's hand-written histories. The nemesis is left out.
+//! The input is a sequence of maps, a vector of maps, or Jepsen's tab-separated `history.txt`. The order of
+//! the log is the order of the events, regardless of their timestamps. A completion belongs to the pending
+//! operation of its process, or to the pending operation without a process if it names none. A completion
+//! without an invocation is an instantaneous operation, as in Elle's hand-written histories. Events of the
+//! nemesis are skipped.
 //!
-//! - A value that is a list of accesses (`[:r k v]`, `[:w k v]`, `[:append k v]`) is a transaction, whatever `:f` says.
-//! - Keys have a field `:key`, or stand in the value, `[key value]`: see `keys.rs`.
-//! - A `:drain` is the dequeues of what it returned, in their order.
+//! - A value that is a list of accesses (`[:r k v]`, `[:w k v]`, `[:append k v]`) is a transaction,
+//!   regardless of `:f`.
+//! - A key is either in the field `:key` or part of the value, as `[key value]`: see `keys.rs`.
+//! - A `:drain` is expanded into one dequeue for each element that it returned, in order.
 use distlab_sim::{Outcome, Value};
 
-use super::edn::{Form, Reader, What};
+#[doc(hidden)]
+pub use self::ReadOptions as Reading;
+use super::edn::{Element, Form, Reader};
 use super::event::{Event, Stage};
 use super::keys::{self, Evidence};
-use super::{Fault, Timed, Times, Unreadable, tabs};
+use super::{Fault, ParseError, Timed, Times, tabs};
 use crate::consistency::history::{Access, Builder, Kind, Malformed, NULL, number};
 
-/// How a log is to be understood where it does not say.
+/// Options for interpreting a log.
 #[derive(Clone, Debug, Default)]
-pub struct Reading {
-    /// Whether a read of `nil` says nothing, as in Knossos, rather than that nothing was there.
+pub struct ReadOptions {
+    /// Whether a read of `nil` has an unknown result, as in Knossos, rather than the result null.
     pub nil_is_unknown: bool,
-    /// Whether values are `[key value]`; none: as the log shows.
+    /// Whether values have the form `[key value]`. If `None`, this is inferred from the log.
     pub keyed: Option<bool>,
-    /// What registers hold before the first write; none: null, or what the log says.
+    /// The initial value of the registers. If `None`, it is the value that the log records, or else null.
     pub initial: Option<Value>,
 }
 
-/// Reads a history. O(length).
-pub fn read(text: &str, reading: &Reading) -> Result<Timed, Unreadable> {
+/// Parses a log into a history.
+pub fn read(text: &str, reading: &ReadOptions) -> Result<Timed, ParseError> {
     let mut log = Log::new(reading);
-    let placed = |fault: Fault| fault.in_text(text);
+    let with_location = |fault: Fault| fault.in_text(text);
     if tabs::is_table(text) {
         tabs::read(text, |event| log.event(event))?;
     } else {
         let mut reader = Reader::new(text);
         if reader.enter_list()? {
             while let Some(form) = reader.next_item()? {
-                log.event(&form).map_err(placed)?;
+                log.event(&form).map_err(with_location)?;
             }
         }
         while let Some(form) = reader.next()? {
-            log.event(&form).map_err(placed)?;
+            log.event(&form).map_err(with_location)?;
         }
     }
     log.finish().map_err(|error| match error {
-        Unfinished::Fault(fault) => placed(fault),
+        Unfinished::Fault(fault) => with_location(fault),
         Unfinished::Malformed(error) => error.into(),
     })
 }
 
-/// Why a log is no history, once all of it has been seen.
+/// An error that is detected only after all events of a log have been read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unfinished {
-    /// An event cannot be understood.
+    /// An event is invalid or ambiguous.
     Fault(Fault),
-    /// No history is like that.
+    /// The events do not form a well-formed history.
     Malformed(Malformed),
 }
 
-/// An operation in the making.
+/// An operation that is being assembled from its events.
 struct Op {
     process: u32,
     kind: Kind,
-    /// By what word exactly.
+    /// The kind with exactly the name in `:f`, without resolving synonyms.
     word: Kind,
-    given: Said,
-    returned: Said,
+    given: Payload,
+    returned: Payload,
     argument: Option<u32>,
     result: Option<u32>,
     accesses: Vec<(u32, Access)>,
     status: Outcome,
     question: bool,
     past: bool,
-    /// Counted in events.
+    /// The time of the invocation, counted in events.
     invoked: i64,
     completed: Option<i64>,
     times: (i64, i64),
     drain: Option<Drain>,
 }
 
-/// An operation that empties a queue.
+/// A `:drain` operation, which dequeues until the queue is empty.
 #[derive(Clone, Copy)]
 struct Drain {
-    /// Where it stands in the log.
+    /// The byte offset of its invocation in the log.
     at: usize,
-    /// Nothing else happened meanwhile: its dequeues have places of their own.
-    undisturbed: bool,
+    /// Whether no other event occurred during the drain. If so, its dequeues become consecutive operations of
+    /// its process.
+    is_exclusive: bool,
 }
 
-/// A value that perhaps is `[key value]`.
+/// The `:value` of an event, split into key and value if that is already possible.
 #[derive(Clone, Copy, Default)]
-struct Said {
+struct Payload {
     key: u32,
     value: u32,
-    /// Nobody has said yet whether the value has a key.
-    whole: bool,
+    /// Whether it is still undecided if `value` is a pair `[key value]`.
+    is_undecided: bool,
 }
 
-/// Takes the events of a log, one after the other.
+/// Builds a history from the events of a log, one event at a time.
 pub struct Log {
-    reading: Reading,
+    reading: ReadOptions,
     builder: Builder,
     initial: Option<u32>,
     ops: Vec<Op>,
-    /// Of each process, the operation that is open.
+    /// The pending operation of each process, as an index into `ops`.
     open: Vec<Option<usize>>,
-    /// The open operation that has no process.
-    nameless: Option<usize>,
+    /// The pending operation without a process.
+    anonymous: Option<usize>,
     words: Vec<(String, Kind, Kind)>,
     evidence: Evidence,
     events: i64,
-    /// The last time that the log gave.
+    /// The most recent timestamp in the log, in nanoseconds.
     clock: Option<i64>,
 }
 
 impl Log {
-    /// An empty log.
-    pub fn new(reading: &Reading) -> Self {
+    /// Creates an empty log.
+    pub fn new(reading: &ReadOptions) -> Self {
         Self {
             reading: reading.clone(),
             builder: Builder::default(),
             initial: None,
             ops: vec![],
             open: vec![],
-            nameless: None,
+            anonymous: None,
             words: vec![],
             evidence: Evidence::default(),
             events: 0,
@@ -138,14 +143,14 @@ impl Log {
         }
     }
 
-    /// The next event.
+    /// Adds the next event.
     pub fn event(&mut self, form: &Form<'_>) -> Result<(), Fault> {
         let Some(event) = Event::read(form)? else { return Ok(()) };
         self.events += i64::from(!event.notes.together);
         self.clock = event.time.or(self.clock);
         let process = event.process.as_deref().map(|name| self.builder.process(name) as usize);
         let open = match process {
-            None => self.nameless.take(),
+            None => self.anonymous.take(),
             Some(process) => {
                 self.open.resize(self.open.len().max(process + 1), None);
                 self.open[process].take()
@@ -159,19 +164,23 @@ impl Log {
             return self.complete(index, &event, form);
         }
         if open.is_some() {
-            let who =
-                event.process.map_or("an operation without a process".into(), |it| format!("process {it}"));
-            return Err(Fault::at(form, format!("{who} begins while another one of it has not completed")));
+            let subject = event.process.map_or("an operation without a process".into(), |it| {
+                format!("an operation of process {it}")
+            });
+            return Err(Fault::at(
+                form,
+                format!("{subject} is invoked while the previous one has not completed"),
+            ));
         }
         let index = self.begin(process, &event, form)?;
         match process {
             Some(process) => self.open[process] = Some(index),
-            None => self.nameless = Some(index),
+            None => self.anonymous = Some(index),
         }
         Ok(())
     }
 
-    /// The kind that a word means, and the one of exactly this name.
+    /// Returns the kind for a function name, with and without resolving synonyms.
     fn word(&mut self, word: &str) -> (Kind, Kind) {
         if let Some((_, kind, exactly)) = self.words.iter().find(|(known, ..)| known == word) {
             return (*kind, *exactly);
@@ -186,22 +195,22 @@ impl Log {
         let function = match event.function {
             Some(function) => function,
             None if transactional => "txn",
-            None => return Err(Fault::at(form, "a map without :f")),
+            None => return Err(Fault::at(form, "the event has no :f")),
         };
         let (mut kind, word) = self.word(function);
-        let drain = (function == "drain").then_some(Drain { at: form.at, undisturbed: false });
+        let drain = (function == "drain").then_some(Drain { at: form.at, is_exclusive: false });
         if transactional || drain.is_some() {
             kind = if transactional { Kind::TXN } else { Kind::DEQUEUE };
         }
-        // Nobody knows whose it is, so it follows nothing but what was over before it began.
+        // An operation without a process gets a process of its own, so only real-time order constrains it.
         let process =
             process.map_or_else(|| self.builder.process(&format!("t{}", self.ops.len())), |it| it as u32);
         let mut op = Op {
             process,
             kind,
             word,
-            given: Said::default(),
-            returned: Said::default(),
+            given: Payload::default(),
+            returned: Payload::default(),
             argument: None,
             result: None,
             accesses: vec![],
@@ -216,12 +225,12 @@ impl Log {
         let completed_only = event.stage != Stage::Invoke;
         if kind == Kind::TXN {
             if completed_only && event.value.is_none() {
-                return Err(Fault::at(form, "a transaction without a :value"));
+                return Err(Fault::at(form, "the transaction has no :value"));
             }
             op.accesses = self.accesses(event.value, false)?;
         } else {
-            op.given = self.said(event);
-            if op.given.whole {
+            op.given = self.payload(event);
+            if op.given.is_undecided {
                 let value = self.builder.value_of(op.given.value);
                 self.evidence.see(kind, value, completed_only, form.at);
             }
@@ -230,7 +239,7 @@ impl Log {
         if let Some(initial) = event.notes.initial {
             let initial = self.number(initial);
             if self.initial.is_some_and(|it| it != initial) {
-                return Err(Fault::at(form, "another initial value than before: a history has one"));
+                return Err(Fault::at(form, "the initial value differs from that of an earlier event"));
             }
             self.initial = Some(initial);
         }
@@ -245,7 +254,10 @@ impl Log {
             && self.word(function).1 != self.ops[index].word
             && self.word(function).0 != self.ops[index].kind
         {
-            return Err(Fault::at(form, format!("completes :{function}, which its process did not invoke")));
+            return Err(Fault::at(
+                form,
+                format!("the event completes :{function}, which its process did not invoke"),
+            ));
         }
         let status = match event.notes.stage.unwrap_or(event.stage) {
             Stage::Ok => Outcome::Ok,
@@ -259,10 +271,11 @@ impl Log {
             }
             _ => None,
         };
-        let returned = if is_txn { Said::default() } else { self.said(event) };
+        let returned = if is_txn { Payload::default() } else { self.payload(event) };
         let result = event.notes.result.map(|it| self.number(it));
         let drain = self.ops[index].drain;
-        let drain = drain.map(|it| Drain { undisturbed: self.room_for(returned.value, index), ..it });
+        let drain =
+            drain.map(|it| Drain { is_exclusive: self.reserve_for_drain(returned.value, index), ..it });
         let time = self.time();
         let op = &mut self.ops[index];
         op.status = status;
@@ -275,9 +288,10 @@ impl Log {
         Ok(())
     }
 
-    /// Keeps places for the dequeues of a drain, if nothing else has happened since it began.
-    fn room_for(&mut self, value: u32, index: usize) -> bool {
-        let undisturbed = self.events <= self.ops[index].invoked + 1;
+    /// Reserves event positions for the dequeues of a drain. Returns `true` if no other event has occurred
+    /// since its invocation.
+    fn reserve_for_drain(&mut self, value: u32, index: usize) -> bool {
+        let is_exclusive = self.events <= self.ops[index].invoked + 1;
         let longest = |value: &Value| match value {
             Value::List(items) => items.len(),
             _ => 0,
@@ -288,7 +302,7 @@ impl Log {
             _ => 0,
         };
         self.events += 2 * longest(value).max(inner) as i64;
-        undisturbed
+        is_exclusive
     }
 
     fn time(&self) -> i64 {
@@ -299,13 +313,13 @@ impl Log {
         self.builder.value(plain(&form.what))
     }
 
-    /// The value of an event, and its key where that is known.
-    fn said(&mut self, event: &Event<'_>) -> Said {
+    /// Returns the value of an event, and its key if that is known.
+    fn payload(&mut self, event: &Event<'_>) -> Payload {
         let named = event.key.or(event.notes.key);
-        let told = event.notes.given || named.is_some() || self.reading.keyed.is_some();
+        let is_decided = event.notes.given || named.is_some() || self.reading.keyed.is_some();
         let parted = match event.value.map(|it| &it.what) {
-            Some(What::Tuple(pair)) => Some((&pair.0, &pair.1)),
-            Some(What::List(items)) if items.len() == 2 && told => {
+            Some(Element::Tuple(pair)) => Some((&pair.0, &pair.1)),
+            Some(Element::List(items)) if items.len() == 2 && is_decided => {
                 let is_keyed = match named {
                     Some(key) => plain(&key.what) == plain(&items[0].what),
                     None => !event.notes.given && self.reading.keyed == Some(true),
@@ -317,15 +331,17 @@ impl Log {
         let (key, value) = parted.unzip();
         let key = key.or(named).map_or(NULL, |it| self.number(it));
         let value = value.or(event.value).map_or(NULL, |it| self.number(it));
-        Said { key, value, whole: !told && parted.is_none() }
+        Payload { key, value, is_undecided: !is_decided && parted.is_none() }
     }
 
     fn accesses(&mut self, value: Option<&Form<'_>>, complete: bool) -> Result<Vec<(u32, Access)>, Fault> {
         let Some(value) = value else { return Ok(vec![]) };
         let items = match &value.what {
-            What::List(items) => items,
-            What::Nil => return Ok(vec![]),
-            _ => return Err(Fault::at(value, "a transaction is a list of accesses like [:r key value]")),
+            Element::List(items) => items,
+            Element::Nil => return Ok(vec![]),
+            _ => {
+                return Err(Fault::at(value, "a transaction must be a list of accesses like [:r key value]"));
+            }
         };
         let mut accesses = Vec::with_capacity(items.len());
         for item in items {
@@ -335,39 +351,39 @@ impl Log {
     }
 
     fn access(&mut self, form: &Form<'_>, complete: bool) -> Result<(u32, Access), Fault> {
-        let What::List(parts) = &form.what else {
+        let Element::List(parts) = &form.what else {
             return Err(Fault::at(
                 form,
-                "an access is [:r key value], [:w key value] or [:append key value]",
+                "an access must be [:r key value], [:w key value] or [:append key value]",
             ));
         };
         let (function, key, value) = match parts.as_slice() {
             [function, key, value] => (function, key, Some(&value.what)),
             [function, key] => (function, key, None),
-            _ => return Err(Fault::at(form, "an access has a function, a key and a value")),
+            _ => return Err(Fault::at(form, "an access must have a function, a key and a value")),
         };
         let key = self.number(key);
         let unknown = !complete || self.reading.nil_is_unknown;
         let access = match (function.what.word().unwrap_or_default(), value) {
             ("r" | "read", None) => Access::ReadUnknown,
-            ("r" | "read", Some(What::Nil)) if unknown => Access::ReadUnknown,
-            ("r" | "read", Some(What::List(elements) | What::Set(elements))) => {
+            ("r" | "read", Some(Element::Nil)) if unknown => Access::ReadUnknown,
+            ("r" | "read", Some(Element::List(elements) | Element::Set(elements))) => {
                 let elements: Vec<u32> = elements.iter().map(|it| self.number(it)).collect();
                 Access::ReadList(self.builder.list(elements))
             }
             ("r" | "read", Some(value)) => Access::Read(self.builder.value(plain(value))),
             ("w" | "write", Some(value)) => Access::Write(self.builder.value(plain(value))),
             ("append", Some(value)) => Access::Append(self.builder.value(plain(value))),
-            _ => return Err(Fault::at(function, "an access is :r, :w or :append (or :read, :write)")),
+            _ => return Err(Fault::at(function, "an access must be :r, :w or :append (or :read, :write)")),
         };
         Ok((key, access))
     }
 
-    /// The history, if it is one.
+    /// Returns the history, or an error if the log is ambiguous or malformed.
     pub fn finish(mut self) -> Result<Timed, Unfinished> {
         let keyed = match self.reading.keyed {
             Some(keyed) => keyed,
-            None => self.evidence.judge().map_err(Unfinished::Fault)?,
+            None => self.evidence.is_keyed().map_err(Unfinished::Fault)?,
         };
         if let Some(initial) = self.reading.initial.take() {
             self.builder.initial(initial);
@@ -387,7 +403,7 @@ impl Log {
     }
 }
 
-/// Operations as rows.
+/// Converts assembled operations into the rows of a history.
 struct Rows {
     builder: Builder,
     times: Vec<(i64, Option<i64>)>,
@@ -405,11 +421,11 @@ impl Rows {
         self.past.push(op.past);
     }
 
-    fn part(&mut self, said: Said) -> (u32, u32) {
-        if said.whole && self.keyed {
-            keys::part(self.builder.values(), said.value)
+    fn part(&mut self, payload: Payload) -> (u32, u32) {
+        if payload.is_undecided && self.keyed {
+            keys::part(self.builder.values(), payload.value)
         } else {
-            (said.key, said.value)
+            (payload.key, payload.value)
         }
     }
 
@@ -423,17 +439,17 @@ impl Rows {
             return self.drained(&op, key, returned, drain);
         }
         let ok = op.status == Outcome::Ok;
-        let argument = if keys::only_asks(op.kind) { NULL } else { given };
+        let argument = if keys::has_no_argument(op.kind) { NULL } else { given };
         let result = match op.kind {
             _ if !ok => NULL,
-            kind if answers(kind) => returned,
+            kind if completes_with_result(kind) => returned,
             Kind::WRITE => NULL,
-            _ if returned == given => NULL, // a completion repeats what was given, unless it has something to say
+            _ if returned == given => NULL, // A completion without a result repeats the argument.
             _ => returned,
         };
         let (argument, result) = (op.argument.unwrap_or(argument), op.result.unwrap_or(result));
-        let silent = nil_is_unknown && op.kind == Kind::READ && result == NULL && ok;
-        let status = if silent { Outcome::Fail } else { op.status };
+        let is_unknown_read = nil_is_unknown && op.kind == Kind::READ && result == NULL && ok;
+        let status = if is_unknown_read { Outcome::Fail } else { op.status };
         self.note(&op, status, op.word);
         if op.kind == Kind::TXN {
             self.builder.push_txn(op.process, op.accesses, status, op.invoked, op.completed);
@@ -443,24 +459,25 @@ impl Rows {
         Ok(())
     }
 
-    /// A drain as its dequeues. Where others did something meanwhile, each may have happened at any time of it.
+    /// Expands a drain into dequeues. If other events occurred during the drain, each dequeue spans the whole
+    /// drain and gets its own process.
     fn drained(&mut self, op: &Op, key: u32, elements: u32, drain: Drain) -> Result<(), Fault> {
         let elements = match (op.status, self.builder.value_of(elements)) {
             (Outcome::Fail, _) => return Ok(()),
             (Outcome::Ok, Value::List(elements)) => elements.clone(),
             (Outcome::Ok, Value::Null) => return Ok(()),
             _ => {
-                let problem = "a :drain of which nobody knows what it took: no checker can say anything about the queue";
+                let problem = "the result of this :drain is unknown, so the queue cannot be checked";
                 return Err(Fault { at: drain.at, problem: problem.to_owned() });
             }
         };
         let (begin, end) = (op.invoked, op.completed.unwrap_or(op.invoked));
-        for (place, element) in elements.iter().enumerate() {
+        for (location, element) in elements.iter().enumerate() {
             let result = self.builder.value(element.clone());
-            let (process, begin, end) = if drain.undisturbed {
-                (op.process, begin + 2 * place as i64, begin + 2 * place as i64 + 1)
+            let (process, begin, end) = if drain.is_exclusive {
+                (op.process, begin + 2 * location as i64, begin + 2 * location as i64 + 1)
             } else {
-                let name = format!("{}/drain{place}", self.builder.process_name(op.process));
+                let name = format!("{}/drain{location}", self.builder.process_name(op.process));
                 (self.builder.process(&name), begin, end)
             };
             self.note(op, op.status, Kind::DEQUEUE);
@@ -470,39 +487,42 @@ impl Rows {
     }
 }
 
-/// Whether the value of a completion is what came back, whatever was given.
-fn answers(kind: Kind) -> bool {
-    keys::only_asks(kind) || matches!(kind, Kind::SCAN | Kind::SWAP)
+/// Returns `true` if the value of a completion is always the result, even when it equals the argument.
+fn completes_with_result(kind: Kind) -> bool {
+    keys::has_no_argument(kind) || matches!(kind, Kind::SCAN | Kind::SWAP)
 }
 
-/// Whether a value is a list of accesses.
+/// Returns `true` if the value is a non-empty list of accesses.
 fn is_transaction(value: &Form<'_>) -> bool {
     let is_access = |it: &Form<'_>| match &it.what {
-        What::List(parts) if matches!(parts.len(), 2 | 3) => match &parts[0].what {
-            What::Keyword(it) | What::Text(it) => matches!(&**it, "r" | "w" | "append" | "read" | "write"),
+        Element::List(parts) if matches!(parts.len(), 2 | 3) => match &parts[0].what {
+            Element::Keyword(it) | Element::Text(it) => {
+                matches!(&**it, "r" | "w" | "append" | "read" | "write")
+            }
             _ => false,
         },
         _ => false,
     };
-    matches!(&value.what, What::List(items) if !items.is_empty() && items.iter().all(is_access))
+    matches!(&value.what, Element::List(items) if !items.is_empty() && items.iter().all(is_access))
 }
 
-/// EDN as one of our values. Sets and maps have an order, so that equal ones are equal; a map is a list of pairs.
-fn plain(what: &What<'_>) -> Value {
+/// Converts EDN to a [`Value`]. Sets become sorted lists, and maps sorted lists of pairs, so that equal
+/// collections give equal values.
+fn plain(what: &Element<'_>) -> Value {
     match what {
-        What::Nil => Value::Null,
-        What::Bool(it) => Value::Bool(*it),
-        What::Int(it) => Value::Int(*it),
-        What::Number(it) => number::number(it),
-        What::Text(it) | What::Keyword(it) => Value::from(&**it),
-        What::List(items) => items.iter().map(|it| plain(&it.what)).collect(),
-        What::Tuple(pair) => [&pair.0, &pair.1].map(|it| plain(&it.what)).into_iter().collect(),
-        What::Set(items) => {
+        Element::Nil => Value::Null,
+        Element::Bool(it) => Value::Bool(*it),
+        Element::Int(it) => Value::Int(*it),
+        Element::Number(it) => number::number(it),
+        Element::Text(it) | Element::Keyword(it) => Value::from(&**it),
+        Element::List(items) => items.iter().map(|it| plain(&it.what)).collect(),
+        Element::Tuple(pair) => [&pair.0, &pair.1].map(|it| plain(&it.what)).into_iter().collect(),
+        Element::Set(items) => {
             let mut items: Vec<Value> = items.iter().map(|it| plain(&it.what)).collect();
             items.sort();
             items.into_iter().collect()
         }
-        What::Map(pairs) => {
+        Element::Map(pairs) => {
             let pair = |(key, value): &(Form<'_>, Form<'_>)| {
                 [plain(&key.what), plain(&value.what)].into_iter().collect()
             };
@@ -520,12 +540,12 @@ mod tests {
     use super::*;
 
     fn described(text: &str) -> Vec<String> {
-        let history = read(text, &Reading::default()).unwrap().history;
+        let history = read(text, &ReadOptions::default()).unwrap().history;
         (0..history.len()).map(|row| history.describe(row)).collect()
     }
 
     #[test]
-    fn a_register_log_of_knossos() {
+    fn knossos_register_log_is_parsed() {
         let log = "{:process 0, :type :invoke, :f :write, :value 3}
             {:process 1, :type :invoke, :f :cas, :value [3 4]}
             {:process :nemesis, :type :info, :f :start}
@@ -545,16 +565,16 @@ mod tests {
         ];
         assert_eq!(described(log), wanted);
         assert_eq!(described(&format!("[{log}]")), wanted);
-        let history = read(log, &Reading::default()).unwrap().history;
+        let history = read(log, &ReadOptions::default()).unwrap().history;
         assert!(history.precedes(0, 2) && !history.precedes(0, 1));
     }
 
     #[test]
-    fn transactions_of_elle() {
+    fn elle_transactions_are_parsed() {
         let text = "[{:type :ok, :value [[:append :x 1] [:r :y nil] [:r :x [1]]]}
             {:index 3, :time 2000000000, :type :invoke, :process 4, :f :txn, :value [[:w 5 1] [:r 5 nil]]}
             {:time 3000000000, :type :info, :process 4, :f :txn, :value [[:w 5 1] [:r 5 nil]]}]";
-        let timed = read(text, &Reading::default()).unwrap();
+        let timed = read(text, &ReadOptions::default()).unwrap();
         assert_eq!(
             described(text),
             ["t0: txn[append(x, 1) r(y, null) r(x, [1])]", "4: txn[w(5, 1) r(5, ?)] unknown"]
@@ -564,15 +584,15 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_independent_registers() {
+    fn independent_tuples_give_keys() {
         let text = "{:process 0, :type :invoke, :f :read, :value #jepsen.independent.Tuple [7 nil]}
             {:process 0, :type :ok, :f :read, :value #jepsen.independent.Tuple [7 1]}";
         assert_eq!(described(text), ["0: read(7) -> 1"]);
     }
 
     #[test]
-    fn wrong_logs_are_named_by_line_and_column() {
-        for (text, place, part) in [
+    fn errors_name_line_and_column() {
+        for (text, location, part) in [
             ("{:process 0 :type :maybe :f :read}", "line 1, column 1", ":invoke, :ok, :fail, :info"),
             ("\n 5", "line 2, column 2", "made of maps"),
             (
@@ -587,13 +607,13 @@ mod tests {
                 "did not invoke",
             ),
         ] {
-            let error = read(text, &Reading::default()).unwrap_err().to_string();
-            assert!(error.contains(place) && error.contains(part), "{text}: {error}");
+            let error = read(text, &ReadOptions::default()).unwrap_err().to_string();
+            assert!(error.contains(location) && error.contains(part), "{text}: {error}");
         }
     }
 
     #[test]
-    fn keys_are_told_from_values_by_what_reads_are_given() {
+    fn keyed_logs_are_detected_from_the_arguments_of_reads() {
         let keyed = "{:process 0 :type :invoke :f :write :value [7 1]} {:process 0 :type :ok :f :write :value [7 1]}
             {:process 1 :type :invoke :f :cas :value [7 [1 2]]} {:process 1 :type :ok :f :cas :value [7 [1 2]]}
             {:process 0 :type :invoke :f :read :value [7 nil]} {:process 0 :type :ok :f :read :value [7 2]}";
@@ -601,18 +621,19 @@ mod tests {
         let plain = keyed.replace("[7 nil]", "nil").replace("[7 [1 2]]", "[7 2]");
         assert_eq!(described(&plain)[0], "0: write([7, 1])");
         let both = keyed.replace("[7 [1 2]]", "[7 2]");
-        let error = read(&both, &Reading::default()).unwrap_err().to_string();
+        let error = read(&both, &ReadOptions::default()).unwrap_err().to_string();
         assert!(error.contains("line 3") && error.contains("keyed="), "{error}");
         let bare = "{:process 0 :type :ok :f :read :value [7 1]}";
-        assert!(read(bare, &Reading::default()).is_err());
+        assert!(read(bare, &ReadOptions::default()).is_err());
         for (keyed, wanted) in [(true, "0: read(7) -> 1"), (false, "0: read() -> [7, 1]")] {
-            let history = read(bare, &Reading { keyed: Some(keyed), ..Reading::default() }).unwrap().history;
+            let history =
+                read(bare, &ReadOptions { keyed: Some(keyed), ..ReadOptions::default() }).unwrap().history;
             assert_eq!(history.describe(0), wanted);
         }
     }
 
     #[test]
-    fn a_key_of_its_own_field() {
+    fn key_field_gives_the_key() {
         let text = r#"{:process 0, :type :invoke, :f :get, :key "0", :value nil}
             {:process 0, :type :ok, :f :get, :key "0", :value "x 0"}"#;
         assert_eq!(described(text), ["0: read(0) -> x 0"]);
@@ -626,22 +647,22 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_is_its_dequeues() {
+    fn drain_is_expanded_into_dequeues() {
         let text = "{:process 0 :type :invoke :f :drain} {:process 0 :type :ok :f :drain :value [1 2]}";
-        let history = read(text, &Reading::default()).unwrap().history;
+        let history = read(text, &ReadOptions::default()).unwrap().history;
         assert_eq!(history.describe(1), "0: dequeue() -> 2");
         assert!(history.precedes(0, 1));
         let shared = format!(
             "{{:process 1 :type :invoke :f :drain}} {text} {{:process 1 :type :ok :f :drain :value [3]}}"
         );
-        let history = read(&shared, &Reading::default()).unwrap().history;
+        let history = read(&shared, &ReadOptions::default()).unwrap().history;
         assert!(!history.precedes(0, 1) && !history.precedes(0, 2) && history.precedes(1, 2));
         let lost = text.replace(":ok", ":info");
-        assert!(read(&lost, &Reading::default()).unwrap_err().to_string().contains("drain"));
+        assert!(read(&lost, &ReadOptions::default()).unwrap_err().to_string().contains("drain"));
     }
 
     #[test]
-    fn transfers_are_maps_and_balances_have_an_order() {
+    fn transfer_maps_become_lists_and_balances_are_sorted() {
         let text = "{:process 0 :type :invoke :f :transfer :value {:from 0 :to 1 :amount 5}}
             {:process 0 :type :ok :f :transfer :value {:from 0 :to 1 :amount 5}}
             {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value {1 15, 0 5}}";
@@ -649,25 +670,25 @@ mod tests {
     }
 
     #[test]
-    fn a_read_of_nil_may_say_nothing() {
+    fn nil_reads_can_be_treated_as_unknown() {
         let text = "{:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value nil}";
-        let unknown = Reading { nil_is_unknown: true, ..Reading::default() };
+        let unknown = ReadOptions { nil_is_unknown: true, ..ReadOptions::default() };
         assert_eq!(described(text), ["0: read() -> null"]);
         assert_eq!(read(text, &unknown).unwrap().history.describe(0), "0: read() failed");
     }
 
     #[test]
-    fn the_order_of_the_log_counts_and_not_its_times() {
+    fn log_order_overrides_timestamps() {
         let text = "{:process 0 :type :invoke :f :write :value 1 :time 9} {:process 0 :type :ok :f :write :value 1 :time -1}
             {:process 1 :type :invoke :f :read :time 5} {:process 1 :type :ok :f :read :value 1}";
-        let timed = read(text, &Reading::default()).unwrap();
+        let timed = read(text, &ReadOptions::default()).unwrap();
         assert!(timed.history.precedes(0, 1));
         assert_eq!(timed.times.invoked, [9e-9, 5e-9]);
     }
 
     proptest! {
         #[test]
-        fn no_log_makes_it_panic(events in prop::collection::vec((0_usize..3, 0_usize..5, 0_usize..8, 0_usize..9), 0..12)) {
+        fn reader_never_panics(events in prop::collection::vec((0_usize..3, 0_usize..5, 0_usize..8, 0_usize..9), 0..12)) {
             let mut text = String::new();
             for (process, stage, function, value) in events {
                 let process = [":process 0", ":process \"a\"", ""][process];
@@ -677,7 +698,7 @@ mod tests {
                 text += &format!("{{{process} :type :{stage} :f {function} :value {value}}}\n");
             }
             for keyed in [None, Some(true), Some(false)] {
-                let _ = read(&text, &Reading { keyed, ..Reading::default() });
+                let _ = read(&text, &ReadOptions { keyed, ..ReadOptions::default() });
             }
         }
     }

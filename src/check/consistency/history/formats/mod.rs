@@ -1,6 +1,8 @@
-//! Histories from text: the notation of the notes' figures, and the logs of Jepsen, Knossos and Elle.
+//! Text formats of histories: a compact textbook notation, and the logs of Jepsen, Knossos and Elle.
 use thiserror::Error;
 
+#[doc(hidden)]
+pub use self::ParseError as Unreadable;
 use self::edn::Form;
 use super::{History, Kind, Malformed};
 
@@ -12,30 +14,30 @@ pub mod notation;
 mod tabs;
 pub mod writer;
 
-/// Text that is no history.
+/// An error from parsing a history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum Unreadable {
-    /// The text does not have the form.
+pub enum ParseError {
+    /// The text has a syntax error.
     #[error("line {line}, column {column}: {problem}")]
     Syntax {
-        /// Which line, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// Which character of it, from 1.
+        /// The column in characters, starting at 1.
         column: usize,
-        /// What is wrong, and what would be right.
+        /// A description of the problem and of the expected input.
         problem: String,
     },
-    /// It has the form, but no history can be like that.
+    /// The syntax is valid, but the history is malformed.
     #[error(transparent)]
     Malformed(#[from] Malformed),
 }
 
-/// An event that cannot be understood.
+/// An error in one event of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Where its form begins.
+    /// The byte offset of the offending form.
     pub at: usize,
-    /// What is wrong, and what would be right.
+    /// A description of the problem and of the expected input.
     pub problem: String,
 }
 
@@ -44,42 +46,45 @@ impl Fault {
         Self { at: form.at, problem: problem.into() }
     }
 
-    fn in_text(self, text: &str) -> Unreadable {
-        Unreadable::at(text, self.at, self.problem)
+    fn in_text(self, text: &str) -> ParseError {
+        ParseError::at(text, self.at, self.problem)
     }
 }
 
-/// A history with what its text said besides.
+/// A parsed history with its timestamps and other metadata.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Timed {
     /// The history.
     pub history: History,
-    /// When everything happened.
+    /// The times of the invocations and responses.
     pub times: Times,
-    /// Of each operation, the kind that has exactly the name it was called by.
+    /// For each operation, the kind with exactly the name in the text, without resolving synonyms.
     pub words: Vec<Kind>,
-    /// Which operations are questions to a state machine, rather than commands; of those beyond the last, none is.
+    /// For each operation, whether it is a read-only query to a state machine rather than a command. Missing
+    /// entries are `false`.
     pub questions: Vec<bool>,
-    /// Which operations asked for the past, and so keep to no real time; of those beyond the last, none did.
+    /// For each operation, whether it reads a past snapshot, and so is exempt from real-time order. Missing
+    /// entries are `false`.
     pub past: Vec<bool>,
 }
 
-/// When operations were asked and answered. They are for people; what counts is the order that a history knows.
+/// The times of invocations and responses, for display. Checkers use only the order of events in the
+/// [`History`].
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Times {
-    /// When each operation was asked, in the unit of the text.
+    /// The invocation time of each operation, in the unit of the text.
     pub invoked: Vec<f64>,
-    /// When each operation was answered; NaN if it was not.
+    /// The response time of each operation, or NaN if it has no response.
     pub completed: Vec<f64>,
-    /// Both in nanoseconds, where floating point cannot tell them apart; -1 for what was not answered.
+    /// Both columns in exact nanoseconds, if they are too large for floating point. A missing response is -1.
     pub nanoseconds: Option<(Vec<i64>, Vec<i64>)>,
 }
 
 impl Times {
-    /// Up to here, nanoseconds become seconds and come back the same.
+    /// Nanosecond values up to this magnitude survive a round trip through floating-point seconds.
     const EXACT: u64 = 1 << 50;
 
-    /// Of whole nanoseconds, in seconds.
+    /// Converts integer nanoseconds to seconds, keeping the exact values if precision would be lost.
     fn nanoseconds(times: Vec<(i64, Option<i64>)>) -> Self {
         let large = |time: i64| time.unsigned_abs() > Self::EXACT;
         let exact = times.iter().any(|(begin, end)| large(*begin) || end.is_some_and(large));
@@ -92,7 +97,7 @@ impl Times {
         }
     }
 
-    /// Of the numbers of events.
+    /// Uses event counts as times, for logs without timestamps.
     fn counted(times: Vec<(i64, Option<i64>)>) -> Self {
         Self {
             invoked: times.iter().map(|(begin, _)| *begin as f64).collect(),
@@ -101,7 +106,7 @@ impl Times {
         }
     }
 
-    /// Those of some rows.
+    /// Returns the times of the given rows.
     pub fn select(&self, rows: &[u32]) -> Self {
         fn pick<T: Copy>(column: &[T], rows: &[u32]) -> Vec<T> {
             rows.iter().map(|row| column[*row as usize]).collect()
@@ -114,14 +119,15 @@ impl Times {
     }
 }
 
-/// A number for each time, in the same order. (Times are compared, never calculated with.)
+/// Maps a time to an integer, preserving order. The results are only suitable for comparison, not for
+/// arithmetic.
 pub fn rank(time: f64) -> i64 {
-    let bits = (time + 0.0).to_bits() as i64; // + 0.0: there is one zero
+    let bits = (time + 0.0).to_bits() as i64; // Adding 0.0 turns -0.0 into 0.0.
     if bits < 0 { i64::MIN - bits } else { bits }
 }
 
-impl Unreadable {
-    /// A fault at a byte of the text.
+impl ParseError {
+    /// Creates a syntax error at a byte offset of `text`.
     fn at(text: &str, offset: usize, problem: impl Into<String>) -> Self {
         let before = &text[..offset.min(text.len())];
         let line_start = before.rfind('\n').map_or(0, |it| it + 1);
@@ -147,13 +153,13 @@ mod tests {
     }
 
     #[test]
-    fn faults_are_where_they_are() {
-        let Unreadable::Syntax { line, column, .. } = Unreadable::at("ab\ncd", 4, "no") else { panic!() };
+    fn byte_offsets_become_lines_and_columns() {
+        let ParseError::Syntax { line, column, .. } = ParseError::at("ab\ncd", 4, "no") else { panic!() };
         assert_eq!((line, column), (2, 2));
     }
 
     #[test]
-    fn seconds_say_which_nanosecond_it_was_or_the_nanoseconds_stay() {
+    fn nanoseconds_are_kept_when_seconds_would_lose_precision() {
         for time in [0, 1, 99_286_665_244, (1 << 50) - 1, 1 << 50, -(1 << 50)] {
             let times = Times::nanoseconds(vec![(time, None)]);
             assert_eq!((times.invoked[0] * 1e9).round() as i64, time);

@@ -1,25 +1,25 @@
-//! The notation of the notes' figures: one line a client.
+//! Parses a compact textbook notation for histories, with one line for each client.
 //!
 //! ```text
 //! C1: W(x,1)@[0,3] W(x,2)@[5,8]     write 1 to x between times 0 and 3
-//! C2: Rx1 Wx2? Rx7!                 as the figures write it; ? nobody knows, ! failed
+//! C2: Rx1 Wx2? Rx7!                 short form; ? is indeterminate, ! failed
 //! C3: L(m) R(x,2) U(m)              lock and unlock
 //! C4: [R(x,0) W(y,1)]               a transaction
-//! C5: enqueue(q,1) dequeue(q)=1     any kind, with its result
-//! P1: W(x)a R(x)NIL                 as textbooks write it
+//! C5: enqueue(q,1) dequeue(q)=1     any kind of operation, with its result
+//! P1: W(x)a R(x)NIL                 the value may follow the parentheses
 //! ```
 //!
-//! Lines may also be separated by `|`, names may be left out. An operation without an interval occupies
-//! `[2i, 2i+1]` where i is its column, or begins one after the operation before it, whichever is later. Registers
-//! begin as 0 unless said, and `nil` is the initial value.
+//! Clients may also be separated by `|`, and their names are optional. The i-th operation of a client
+//! occupies `[2i, 2i+1]` by default, or starts one time unit after the previous operation ends if that is
+//! later. The default initial value is 0, and a read of `nil` returns the initial value.
 use distlab_sim::{Outcome, Value};
 
-use super::edn::DEEPEST;
-use super::{Timed, Times, Unreadable, rank};
+use super::edn::MAX_DEPTH;
+use super::{ParseError, Timed, Times, rank};
 use crate::consistency::history::{Access, Builder, Kind, NULL, number};
 
-/// Reads a history; without another initial value, registers begin as 0.
-pub fn read(text: &str, initial: Option<Value>) -> Result<Timed, Unreadable> {
+/// Parses a history. If `initial` is `None`, the initial value of the registers is 0.
+pub fn read(text: &str, initial: Option<Value>) -> Result<Timed, ParseError> {
     let mut builder = Builder::default();
     builder.initial(initial.unwrap_or(Value::Int(0)));
     let whole = has_large_number(text);
@@ -34,7 +34,8 @@ pub fn read(text: &str, initial: Option<Value>) -> Result<Timed, Unreadable> {
     Ok(Timed { history: builder.finish()?, times, words: vec![], questions: vec![], past: vec![] })
 }
 
-/// Whether there is a number that floating point cannot tell from the next one: nanoseconds since 1970, say.
+/// Returns `true` if an interval has a time too large for floating point to represent exactly, such as
+/// nanoseconds since 1970.
 fn has_large_number(text: &str) -> bool {
     let intervals = text.split('@').skip(1);
     let mut numbers = intervals.flat_map(|it| it.split(|c: char| !c.is_ascii_digit()).take(5));
@@ -47,19 +48,19 @@ struct Reader<'a> {
     depth: usize,
     builder: Builder,
     times: Times,
-    /// Whether times are whole numbers, which floating point cannot hold.
+    /// Whether times are parsed as integers, because they are too large for floating point.
     whole: bool,
 }
 
-/// A time as people see it, and a number in the same order.
+/// A time for display, and an integer with the same order for comparison.
 #[derive(Clone, Copy)]
-struct Moment {
+struct Time {
     shown: f64,
     rank: i64,
 }
 
-/// An operation before it has its times.
-enum Said {
+/// A parsed operation without its times and status.
+enum Operation {
     Plain { kind: Kind, key: u32, argument: u32, result: u32 },
     Txn(Vec<(u32, Access)>),
 }
@@ -73,23 +74,23 @@ impl<'a> Reader<'a> {
         self.rest().chars().next()
     }
 
-    fn fault(&self, problem: impl Into<String>) -> Unreadable {
-        Unreadable::at(self.text, self.at, problem)
+    fn fault(&self, problem: impl Into<String>) -> ParseError {
+        ParseError::at(self.text, self.at, problem)
     }
 
-    fn take(&mut self, wanted: char) -> bool {
+    fn consume(&mut self, wanted: char) -> bool {
         let there = self.peek() == Some(wanted);
         self.at += if there { wanted.len_utf8() } else { 0 };
         there
     }
 
-    fn expect(&mut self, wanted: char, why: &str) -> Result<(), Unreadable> {
+    fn expect(&mut self, wanted: char, why: &str) -> Result<(), ParseError> {
         self.skip_blank();
-        if self.take(wanted) {
+        if self.consume(wanted) {
             return Ok(());
         }
         let found = self.peek().map_or("the end".to_owned(), |it| format!("`{it}`"));
-        Err(self.fault(format!("`{wanted}` {why}, but there is {found}")))
+        Err(self.fault(format!("expected `{wanted}` {why}, found {found}")))
     }
 
     fn skip_while(&mut self, skip: impl Fn(char) -> bool) {
@@ -103,17 +104,17 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Goes to the next lane; false: there is none.
+    /// Skips to the line of the next client. Returns `false` at the end of the text.
     fn skip_between(&mut self) -> bool {
         loop {
             self.skip_blank();
-            if !self.take('\n') && !self.take('|') {
+            if !self.consume('\n') && !self.consume('|') {
                 return self.peek().is_some();
             }
         }
     }
 
-    fn lane(&mut self, number: usize) -> Result<(), Unreadable> {
+    fn lane(&mut self, number: usize) -> Result<(), ParseError> {
         let label = self.label().unwrap_or_else(|| format!("C{}", number + 1));
         let process = self.builder.process(&label);
         let (mut column, mut before) = (0, None);
@@ -122,20 +123,20 @@ impl<'a> Reader<'a> {
             if matches!(self.peek(), None | Some('\n' | '|')) {
                 return Ok(());
             }
-            let said = self.operation()?;
+            let operation = self.operation()?;
             let status = match () {
-                () if self.take('?') => Outcome::Info,
-                () if self.take('!') => Outcome::Fail,
+                () if self.consume('?') => Outcome::Info,
+                () if self.consume('!') => Outcome::Fail,
                 () => Outcome::Ok,
             };
             let (invoked, completed) = self.interval(2 * column, before)?;
-            self.push(process, said, status, invoked, completed);
+            self.push(process, operation, status, invoked, completed);
             before = Some(completed);
             column += 1;
         }
     }
 
-    /// `C1:` at the beginning of a lane.
+    /// Parses the optional name of a client, such as `C1:`.
     fn label(&mut self) -> Option<String> {
         let end = self.rest().find(|c: char| !(c.is_alphanumeric() || "_-/.".contains(c)))?;
         let label = &self.rest()[..end];
@@ -144,11 +145,11 @@ impl<'a> Reader<'a> {
         }
         self.at += end;
         self.skip_blank();
-        self.take(':');
+        self.consume(':');
         Some(label.to_owned())
     }
 
-    fn push(&mut self, process: u32, said: Said, status: Outcome, invoked: Moment, completed: Moment) {
+    fn push(&mut self, process: u32, operation: Operation, status: Outcome, invoked: Time, completed: Time) {
         let answered = status != Outcome::Info;
         self.times.invoked.push(invoked.shown);
         self.times.completed.push(if answered { completed.shown } else { f64::NAN });
@@ -156,25 +157,25 @@ impl<'a> Reader<'a> {
         begins.push(invoked.rank);
         ends.push(if answered { completed.rank } else { -1 });
         let (begin, end) = (invoked.rank, Some(completed.rank));
-        match said {
-            Said::Txn(accesses) => self.builder.push_txn(process, accesses, status, begin, end),
-            Said::Plain { kind, key, argument, result } => {
+        match operation {
+            Operation::Txn(accesses) => self.builder.push_txn(process, accesses, status, begin, end),
+            Operation::Plain { kind, key, argument, result } => {
                 self.builder.push(process, kind, key, argument, result, status, begin, end);
             }
         }
     }
 
-    fn moment(&self, shown: f64) -> Moment {
-        Moment { shown, rank: if self.whole { shown as i64 } else { rank(shown) } }
+    fn moment(&self, shown: f64) -> Time {
+        Time { shown, rank: if self.whole { shown as i64 } else { rank(shown) } }
     }
 
-    fn after(&self, it: Moment) -> Moment {
+    fn after(&self, it: Time) -> Time {
         let next = self.moment(it.shown + 1.0);
-        if self.whole { Moment { rank: it.rank.saturating_add(1), ..next } } else { next }
+        if self.whole { Time { rank: it.rank.saturating_add(1), ..next } } else { next }
     }
 
-    fn interval(&mut self, column: u32, before: Option<Moment>) -> Result<(Moment, Moment), Unreadable> {
-        if !self.take('@') {
+    fn interval(&mut self, column: u32, before: Option<Time>) -> Result<(Time, Time), ParseError> {
+        if !self.consume('@') {
             let usual = self.moment(column.into());
             let begin = match before.map(|it| self.after(it)) {
                 Some(next) if next.rank > usual.rank => next,
@@ -182,48 +183,51 @@ impl<'a> Reader<'a> {
             };
             return Ok((begin, self.after(begin)));
         }
-        self.expect('[', "begins an interval, as in @[0,3]")?;
+        self.expect('[', "at the start of an interval, as in @[0,3]")?;
         let begin = self.number()?;
-        self.expect(',', "parts the ends of an interval")?;
+        self.expect(',', "between the ends of an interval")?;
         let end = self.number()?;
-        self.expect(']', "ends an interval")?;
+        self.expect(']', "at the end of an interval")?;
         Ok((begin, end))
     }
 
-    fn number(&mut self) -> Result<Moment, Unreadable> {
+    fn number(&mut self) -> Result<Time, ParseError> {
         self.skip_blank();
         let begin = self.at;
         self.skip_while(|c| c.is_ascii_digit() || "+-.eE".contains(c));
         let number = &self.text[begin..self.at];
         if self.whole {
-            let problem = "a whole number within 64 bits, since others here are too large for a fraction";
-            let whole: i64 = number.parse().map_err(|_| Unreadable::at(self.text, begin, problem))?;
-            return Ok(Moment { shown: whole as f64, rank: whole });
+            let problem = "expected a 64-bit integer, because other times are too large for floating point";
+            let whole: i64 = number.parse().map_err(|_| ParseError::at(self.text, begin, problem))?;
+            return Ok(Time { shown: whole as f64, rank: whole });
         }
         let time = number.parse().ok().filter(|it: &f64| it.is_finite());
-        time.map(|it| self.moment(it)).ok_or_else(|| Unreadable::at(self.text, begin, "a time, as in @[0,3]"))
+        time.map(|it| self.moment(it))
+            .ok_or_else(|| ParseError::at(self.text, begin, "expected a time, as in @[0,3]"))
     }
 
-    fn operation(&mut self) -> Result<Said, Unreadable> {
-        if self.take('[') {
+    fn operation(&mut self) -> Result<Operation, ParseError> {
+        if self.consume('[') {
             return self.transaction();
         }
         let (kind, key, value, result) = self.call()?;
         Ok(match kind {
-            Kind::READ => Said::Plain { kind, key, argument: NULL, result: result.or(value).unwrap_or(NULL) },
+            Kind::READ => {
+                Operation::Plain { kind, key, argument: NULL, result: result.or(value).unwrap_or(NULL) }
+            }
             _ => {
                 let argument = value.unwrap_or(NULL);
-                Said::Plain { kind, key, argument, result: result.unwrap_or(NULL) }
+                Operation::Plain { kind, key, argument, result: result.unwrap_or(NULL) }
             }
         })
     }
 
-    fn transaction(&mut self) -> Result<Said, Unreadable> {
+    fn transaction(&mut self) -> Result<Operation, ParseError> {
         let mut accesses = Vec::new();
         loop {
             self.skip_blank();
-            if self.take(']') {
-                return Ok(Said::Txn(accesses));
+            if self.consume(']') {
+                return Ok(Operation::Txn(accesses));
             }
             let begin = self.at;
             let (kind, key, value, result) = self.call()?;
@@ -239,43 +243,38 @@ impl<'a> Reader<'a> {
                 (Kind::WRITE, Some(value)) => Access::Write(value),
                 (Kind::APPEND, Some(value)) => Access::Append(value),
                 _ => {
-                    let problem =
-                        "in a transaction there are reads, writes and appends: [R(x,0) W(y,1) append(z,2)]";
-                    return Err(Unreadable::at(self.text, begin, problem));
+                    let problem = "expected a read, write or append in a transaction, as in [R(x,0) W(y,1) append(z,2)]";
+                    return Err(ParseError::at(self.text, begin, problem));
                 }
             };
             accesses.push((key, access));
         }
     }
 
-    /// `W(x,1)`, `dequeue(q)=1`, or `Wx1`: kind, key, value and result.
-    fn call(&mut self) -> Result<(Kind, u32, Option<u32>, Option<u32>), Unreadable> {
+    /// Parses `W(x,1)`, `dequeue(q)=1` or `Wx1`. Returns the kind, key, value and result.
+    fn call(&mut self) -> Result<(Kind, u32, Option<u32>, Option<u32>), ParseError> {
         let begin = self.at;
         self.skip_while(|c| c.is_alphanumeric() || c == '_');
         let word = &self.text[begin..self.at];
         if word.is_empty() {
-            return Err(self.fault("an operation, as in W(x,1) or R(x,0)"));
+            return Err(self.fault("expected an operation, as in W(x,1) or R(x,0)"));
         }
-        if !self.take('(') {
+        if !self.consume('(') {
             return self.terse(begin, word);
         }
         let kind = self.builder.kind(word);
         let mut given = Vec::new();
-        while !self.take(')') {
+        while !self.consume(')') {
             if !given.is_empty() {
-                self.expect(',', "parts what is given")?;
+                self.expect(',', "between arguments")?;
             }
             given.push(self.value()?);
             self.skip_blank();
             if self.peek().is_none() {
-                return Err(Unreadable::at(
-                    self.text,
-                    begin,
-                    "an operation that is not closed: `)` is missing",
-                ));
+                return Err(ParseError::at(self.text, begin, "the operation is not closed: `)` is missing"));
             }
         }
-        let result = if self.takes_result() { Some(self.value_number()?) } else { None };
+        let result = if self.consume_result_arrow() { Some(self.value_number()?) } else { None };
         let mut numbers: Vec<u32> = given.into_iter().map(|it| self.builder.value(it)).collect();
         let key = if numbers.is_empty() { NULL } else { numbers.remove(0) };
         let value = match numbers.as_slice() {
@@ -290,10 +289,10 @@ impl<'a> Reader<'a> {
         Ok((kind, key, value, result))
     }
 
-    /// Whether `=` or `->` follows, and what came back.
-    fn takes_result(&mut self) -> bool {
+    /// Consumes the `=` or `->` that precedes a result. Returns `true` if there was one.
+    fn consume_result_arrow(&mut self) -> bool {
         let begin = self.at;
-        if self.take('=') {
+        if self.consume('=') {
             return true;
         }
         self.skip_blank();
@@ -307,8 +306,8 @@ impl<'a> Reader<'a> {
         false
     }
 
-    /// The `a` of `W(x)a` and `R(x)a`, unless it begins the next operation.
-    fn textbook_value(&mut self, kind: Kind) -> Result<Option<u32>, Unreadable> {
+    /// Parses the value `a` of `W(x)a` or `R(x)a`, unless that word starts the next operation.
+    fn textbook_value(&mut self, kind: Kind) -> Result<Option<u32>, ParseError> {
         let rest = self.rest();
         let word = rest.find(|c: char| !(c.is_alphanumeric() || "_-.".contains(c))).unwrap_or(rest.len());
         if !matches!(kind, Kind::READ | Kind::WRITE) || word == 0 || rest[word..].starts_with('(') {
@@ -317,14 +316,14 @@ impl<'a> Reader<'a> {
         self.value_number().map(Some)
     }
 
-    /// `Wx1`, `Rx0`: as the notes' figures write it.
+    /// Parses the short form `Wx1` or `Rx0`.
     fn terse(
         &mut self,
         begin: usize,
         word: &str,
-    ) -> Result<(Kind, u32, Option<u32>, Option<u32>), Unreadable> {
-        let problem = "an operation, as in W(x,1), R(x,0), Wx1 or Rx0";
-        let fault = || Unreadable::at(self.text, begin, problem);
+    ) -> Result<(Kind, u32, Option<u32>, Option<u32>), ParseError> {
+        let problem = "expected an operation, as in W(x,1), R(x,0), Wx1 or Rx0";
+        let fault = || ParseError::at(self.text, begin, problem);
         let (function, rest) = word.split_at_checked(1).ok_or_else(fault)?;
         let digits = rest.find(|c: char| c.is_ascii_digit()).ok_or_else(fault)?;
         let (key, value) = rest.split_at(digits);
@@ -337,22 +336,22 @@ impl<'a> Reader<'a> {
         Ok((kind, key, Some(value), None))
     }
 
-    fn value_number(&mut self) -> Result<u32, Unreadable> {
+    fn value_number(&mut self) -> Result<u32, ParseError> {
         let value = self.value()?;
         Ok(self.builder.value(value))
     }
 
-    fn value(&mut self) -> Result<Value, Unreadable> {
+    fn value(&mut self) -> Result<Value, ParseError> {
         self.skip_blank();
-        if self.take('[') {
+        if self.consume('[') {
             self.depth += 1;
-            if self.depth > DEEPEST {
-                return Err(self.fault(format!("nested more than {DEEPEST} levels deep")));
+            if self.depth > MAX_DEPTH {
+                return Err(self.fault(format!("nested more than {MAX_DEPTH} levels deep")));
             }
             let mut items = Vec::new();
             loop {
                 self.skip_while(|c| c == ' ' || c == ',');
-                if self.take(']') {
+                if self.consume(']') {
                     self.depth -= 1;
                     return Ok(items.into_iter().collect());
                 }
@@ -362,7 +361,7 @@ impl<'a> Reader<'a> {
         let begin = self.at;
         self.skip_while(|c| c.is_alphanumeric() || "_-.".contains(c));
         Ok(match &self.text[begin..self.at] {
-            "" => return Err(self.fault("a value: a number, a word, nil, true, false or [1 2 3]")),
+            "" => return Err(self.fault("expected a value: a number, a word, nil, true, false or [1 2 3]")),
             "nil" | "null" | "None" | "-" | "NIL" | "Nil" | "NULL" => Value::Null,
             "true" => true.into(),
             "false" => false.into(),
@@ -372,7 +371,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Whether a word is a number: digits, perhaps with a sign and a point.
+/// Returns `true` if `word` consists of digits with an optional sign and decimal point.
 fn is_number(word: &str) -> bool {
     let digits = word.strip_prefix('-').unwrap_or(word);
     digits.bytes().all(|it| it.is_ascii_digit() || it == b'.') && digits.parse::<f64>().is_ok()
@@ -420,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn textbooks_put_the_value_behind() {
+    fn value_may_follow_the_parentheses() {
         assert_eq!(
             described("P1: W(x)a W(x)b\nP2: R(x)NIL R(x)a read(x) -> b"),
             [
@@ -438,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn nanoseconds_since_1970_are_told_apart() {
+    fn epoch_nanoseconds_keep_their_precision() {
         let text = "a: W(x,1)@[1700000000000000100,1700000000000000300] | b: R(x,0)@[1700000000000000350,1700000000000000400]";
         let timed = read(text, None).unwrap();
         assert!(timed.history.precedes(0, 1));
@@ -458,8 +457,8 @@ mod tests {
     }
 
     #[test]
-    fn wrong_text_is_named_by_line_and_column() {
-        for (text, place) in [
+    fn errors_name_line_and_column() {
+        for (text, location) in [
             ("W(x,1", "line 1, column 1"),
             ("C1: W(x,1)\nC2: frob", "line 2, column 5"),
             ("W(x,1)@[0;3]", "line 1, column 10"),
@@ -470,7 +469,7 @@ mod tests {
             (";", "line 1, column 1"),
         ] {
             let error = read(text, None).unwrap_err().to_string();
-            assert!(error.contains(place), "{text}: {error}");
+            assert!(error.contains(location), "{text}: {error}");
         }
         assert!(read(&format!("W(x,{}", "[".repeat(100_000)), None).is_err());
         let error = read("W(x,1)@[0,4] W(x,2)@[3,5]", None).unwrap_err();
@@ -479,7 +478,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_makes_it_panic(text in r"([RWLU](\(x)?|[\[\](){}@,:=|!?.0-9a-cx \n-]|->|é|1700000000000000100){0,30}") {
+        fn parser_never_panics(text in r"([RWLU](\(x)?|[\[\](){}@,:=|!?.0-9a-cx \n-]|->|é|1700000000000000100){0,30}") {
             let _ = read(&text, None);
         }
     }

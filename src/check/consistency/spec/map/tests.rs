@@ -1,14 +1,15 @@
-//! Scans against a judge that tries all orders, and one example each of what they can tell.
+//! Tests of scans: differential tests against a brute-force checker, and one example of each anomaly that a
+//! scan can reveal.
 use super::*;
 use crate::consistency::arbitrary::{Chance, Shape};
 use crate::consistency::budget::Budget;
 use crate::consistency::history::Builder;
 use crate::consistency::shrink::smallest;
-use crate::consistency::spec::{Keeps, Spec, naive, parts};
+use crate::consistency::spec::{Constraint, Spec, naive, parts};
 use crate::consistency::verdict::{Flaw, Verdict, Witness};
 use crate::consistency::{linearizable, sequential};
 
-/// Holds a verdict against the definition; says what it is.
+/// Asserts that a verdict agrees with the brute-force checker. Returns `true` if the model holds.
 fn agree(history: &History, verdict: &Verdict, before: &dyn Fn(usize, usize) -> bool, seed: u64) -> bool {
     let words = || (0..history.len()).map(|row| history.describe(row)).collect::<Vec<_>>().join("\n");
     let want = naive::exists_order(history, &Spec::Kv, before);
@@ -31,7 +32,7 @@ fn random(seed: u64) -> History {
         operations: 3 + chance.below(4) as usize + usize::from(chance.percent(10)),
         keys: 2 + chance.below(3),
         values: chance.below(4),
-        lies: [0, 10, 30][chance.below(3) as usize],
+        bad_reads: [0, 10, 30][chance.below(3) as usize],
         unknown: [0, 30][chance.below(2) as usize],
     };
     let kinds: &[Kind] = match chance.below(3) {
@@ -68,7 +69,7 @@ fn scans_agree_with_the_definition_of_sequential_consistency() {
     assert!((2_000..9_500).contains(&held), "{held}");
 }
 
-/// What a client does: process, kind, key, argument, result, from, to.
+/// An operation, as (process, kind, key, argument, result, invoked, completed).
 type Row<'a> = (&'a str, Kind, &'a str, Value, Value, i64, i64);
 
 fn history(rows: &[Row]) -> History {
@@ -96,12 +97,12 @@ fn scan<'a>(process: &'a str, first: &'a str, limit: i64, pairs: &[(&str, i64)],
     (process, Kind::SCAN, first, limit.into(), pairs.iter().map(pair).collect(), at.0, at.1)
 }
 
-fn judge(rows: &[Row]) -> Verdict {
+fn verdict_of(rows: &[Row]) -> Verdict {
     linearizable::check(&history(rows), &Spec::Kv, &Budget::default()).unwrap()
 }
 
 fn flaw(rows: &[Row]) -> Flaw {
-    judge(rows).flaw.expect("it fails")
+    verdict_of(rows).flaw.expect("it fails")
 }
 
 #[test]
@@ -111,16 +112,17 @@ fn a_scan_that_misses_a_completed_write_is_stale() {
     assert_eq!((&*flaw.anomaly, flaw.culprits[0]), ("stale read", 2));
     assert_eq!(
         flaw.reason,
-        "scan(x, 9) -> [[\"x\", 1]] by b cannot be explained: write(y, 2) by a had overwritten what it returned by \
-         then."
+        "scan(x, 9) -> [[\"x\", 1]] by b cannot be explained: write(y, 2) by a had already overwritten \
+         the value."
     );
-    assert_eq!(judge(&rows((2, 5))).ok, Some(true), "it may have come before the second write");
+    assert_eq!(verdict_of(&rows((2, 5))).ok, Some(true), "it may have come before the second write");
 }
 
 #[test]
-fn a_scan_of_a_mixture_that_never_was_is_a_flaw() {
+fn scan_of_a_state_that_never_existed_is_a_violation() {
     let old = [write("a", "x", 1, 0, 1), write("a", "x", 2, 2, 3), write("a", "y", 3, 4, 5)];
-    let all = |pairs: &[(&str, i64)]| judge(&[&old[..], &[scan("b", "x", 9, pairs, (0, 9))]].concat()).ok;
+    let all =
+        |pairs: &[(&str, i64)]| verdict_of(&[&old[..], &[scan("b", "x", 9, pairs, (0, 9))]].concat()).ok;
     assert_eq!(all(&[("x", 1), ("y", 3)]), Some(false), "x was overwritten before y was written");
     for fine in [&[][..], &[("x", 1)], &[("x", 2)], &[("x", 2), ("y", 3)]] {
         assert_eq!(all(fine), Some(true), "{fine:?}");
@@ -132,50 +134,51 @@ fn two_scans_that_see_two_writes_in_two_orders_are_a_flaw() {
     let both = |second: &[(&str, i64)]| {
         let writes = [write("a", "x", 1, 0, 9), write("b", "y", 2, 0, 9)];
         let scans = [scan("c", "x", 9, &[("x", 1)], (1, 8)), scan("d", "x", 9, second, (1, 8))];
-        judge(&[writes, scans].concat()).ok
+        verdict_of(&[writes, scans].concat()).ok
     };
     assert_eq!(both(&[("y", 2)]), Some(false), "each key on its own is fine");
     assert_eq!(both(&[("x", 1), ("y", 2)]), Some(true));
 }
 
 #[test]
-fn a_scan_returns_no_more_than_it_was_asked_for_and_all_of_that() {
+fn scan_returns_all_keys_up_to_its_limit() {
     let writes = [write("a", "x", 1, 0, 1), write("a", "y", 2, 2, 3), write("a", "z", 3, 4, 5)];
-    let ask = |limit, pairs: &[(&str, i64)]| {
-        judge(&[&writes[..], &[scan("b", "x", limit, pairs, (6, 7))]].concat()).ok
+    let check_scan = |limit, pairs: &[(&str, i64)]| {
+        verdict_of(&[&writes[..], &[scan("b", "x", limit, pairs, (6, 7))]].concat()).ok
     };
-    assert_eq!(ask(2, &[("x", 1), ("y", 2)]), Some(true));
-    assert_eq!(ask(2, &[("x", 1), ("z", 3)]), Some(false), "y was left out");
-    assert_eq!(ask(2, &[("x", 1)]), Some(false), "one is missing");
-    assert_eq!(ask(1, &[("x", 1), ("y", 2)]), Some(false), "one too many");
-    assert_eq!(ask(2, &[("y", 2), ("x", 1)]), Some(false), "out of order");
-    assert_eq!(ask(0, &[]), Some(true));
+    assert_eq!(check_scan(2, &[("x", 1), ("y", 2)]), Some(true));
+    assert_eq!(check_scan(2, &[("x", 1), ("z", 3)]), Some(false), "y was left out");
+    assert_eq!(check_scan(2, &[("x", 1)]), Some(false), "one is missing");
+    assert_eq!(check_scan(1, &[("x", 1), ("y", 2)]), Some(false), "one too many");
+    assert_eq!(check_scan(2, &[("y", 2), ("x", 1)]), Some(false), "out of order");
+    assert_eq!(check_scan(0, &[]), Some(true));
 }
 
 #[test]
 fn a_scan_returns_nothing_before_its_first_key() {
     let writes = [write("a", "x", 1, 0, 1), write("a", "z", 3, 4, 5)];
-    let ask = |first, pairs: &[(&str, i64)]| {
-        judge(&[&writes[..], &[scan("b", first, 9, pairs, (6, 7))]].concat()).ok
+    let check_scan = |first, pairs: &[(&str, i64)]| {
+        verdict_of(&[&writes[..], &[scan("b", first, 9, pairs, (6, 7))]].concat()).ok
     };
-    assert_eq!(ask("y", &[("z", 3)]), Some(true), "the first key need not hold anything");
-    assert_eq!(ask("y", &[("x", 1), ("z", 3)]), Some(false));
-    assert_eq!(ask("zz", &[]), Some(true));
+    assert_eq!(check_scan("y", &[("z", 3)]), Some(true), "the first key need not hold anything");
+    assert_eq!(check_scan("y", &[("x", 1), ("z", 3)]), Some(false));
+    assert_eq!(check_scan("zz", &[]), Some(true));
 }
 
 #[test]
-fn a_scan_leaves_out_what_was_deleted() {
+fn scan_omits_deleted_keys() {
     let delete = ("a", Kind::DELETE, "x", Value::Null, Value::Null, 4, 5);
     let rows = [write("a", "x", 1, 0, 1), write("a", "y", 2, 2, 3), delete];
-    let ask = |pairs: &[(&str, i64)], at| judge(&[&rows[..], &[scan("b", "x", 1, pairs, at)]].concat()).ok;
-    assert_eq!(ask(&[("y", 2)], (6, 7)), Some(true));
-    assert_eq!(ask(&[("x", 1)], (6, 7)), Some(false));
-    assert_eq!(ask(&[("x", 1)], (4, 7)), Some(true));
+    let check_scan =
+        |pairs: &[(&str, i64)], at| verdict_of(&[&rows[..], &[scan("b", "x", 1, pairs, at)]].concat()).ok;
+    assert_eq!(check_scan(&[("y", 2)], (6, 7)), Some(true));
+    assert_eq!(check_scan(&[("x", 1)], (6, 7)), Some(false));
+    assert_eq!(check_scan(&[("x", 1)], (4, 7)), Some(true));
 }
 
 #[test]
 fn a_scan_may_return_the_initial_value_or_leave_it_out_but_never_null() {
-    let ask = |initial: Value, pairs: &[(&str, Value)]| {
+    let check_scan = |initial: Value, pairs: &[(&str, Value)]| {
         let pair =
             |(key, value): &(&str, Value)| [(*key).into(), value.clone()].into_iter().collect::<Value>();
         let result = pairs.iter().map(pair).collect();
@@ -183,12 +186,12 @@ fn a_scan_may_return_the_initial_value_or_leave_it_out_but_never_null() {
         linearizable::check(&history_from(initial, &rows), &Spec::Kv, &Budget::default()).unwrap().ok
     };
     let x = ("x", 1.into());
-    assert_eq!(ask(0.into(), &[x.clone(), ("y", 0.into())]), Some(true));
-    assert_eq!(ask(0.into(), &[("w", 0.into()), x.clone()]), Some(true));
-    assert_eq!(ask(0.into(), std::slice::from_ref(&x)), Some(true));
-    assert_eq!(ask(0.into(), &[]), Some(false), "x was written");
-    assert_eq!(ask(Value::Null, &[x.clone(), ("y", 0.into())]), Some(false));
-    assert_eq!(ask(Value::Null, &[x, ("y", Value::Null)]), Some(false));
+    assert_eq!(check_scan(0.into(), &[x.clone(), ("y", 0.into())]), Some(true));
+    assert_eq!(check_scan(0.into(), &[("w", 0.into()), x.clone()]), Some(true));
+    assert_eq!(check_scan(0.into(), std::slice::from_ref(&x)), Some(true));
+    assert_eq!(check_scan(0.into(), &[]), Some(false), "x was written");
+    assert_eq!(check_scan(Value::Null, &[x.clone(), ("y", 0.into())]), Some(false));
+    assert_eq!(check_scan(Value::Null, &[x, ("y", Value::Null)]), Some(false));
 }
 
 #[test]
@@ -204,19 +207,19 @@ fn a_counterexample_keeps_the_writes_that_a_scan_saw() {
 }
 
 #[test]
-fn a_scan_of_what_nobody_wrote_is_a_flaw_that_says_so() {
+fn scan_of_an_unwritten_value_is_reported_as_such() {
     let rows = [write("a", "x", 1, 0, 1), scan("b", "x", 9, &[("x", 1), ("y", 7)], (2, 3))];
     let unwritten = flaw(&rows);
     assert_eq!(
         (&*unwritten.anomaly, &*unwritten.reason),
-        ("read from nowhere", "b reads 7 from y, which nobody wrote.")
+        ("read from nowhere", "b reads 7 from y, which was never written.")
     );
     let failed = flaw(&[write("a", "x", 1, 0, 1), scan("b", "x", 9, &[("x", 2)], (2, 3))]);
-    assert_eq!(&*failed.reason, "b reads 2 from x, which nobody wrote.");
+    assert_eq!(&*failed.reason, "b reads 2 from x, which was never written.");
 }
 
 #[test]
-fn scans_that_returned_no_pairs_are_no_scans() {
+fn malformed_scans_are_errors() {
     let bad = |argument: Value, result: Value| {
         let rows = history(&[("a", Kind::SCAN, "x", argument, result, 0, 1)]);
         linearizable::check(&rows, &Spec::Kv, &Budget::default()).unwrap_err().to_string()
@@ -229,23 +232,23 @@ fn scans_that_returned_no_pairs_are_no_scans() {
 }
 
 #[test]
-fn keys_that_no_scan_looked_at_together_are_judged_on_their_own() {
+fn keys_that_no_scan_connects_are_checked_independently() {
     let writes = ["a", "b", "c", "d", "e"].map(|key| write(key, key, 1, 0, 9));
     let one = scan("s", "b", 2, &[("b", 1), ("c", 1)], (1, 8));
     let two = scan("t", "e", 9, &[("e", 1)], (1, 8));
     let history = history(&[&writes[..], &[one, two]].concat());
-    let parts = parts(&Subject::new(&history, &Spec::Kv, Keeps::RealTime).unwrap()).unwrap();
+    let parts = parts(&Subject::new(&history, &Spec::Kv, Constraint::RealTime).unwrap()).unwrap();
     let mut rows: Vec<&[u32]> = (0..parts.len()).map(|part| parts.rows(part)).collect();
     rows.sort_unstable();
     assert_eq!(rows, [&[0][..], &[1, 2, 5], &[3], &[4, 6]]);
 }
 
-/// What a cluster's clients do: scans among reads, writes and read-modify-writes of a hundred keys.
-fn long(seed: u64, values: u64, lies: u64, unknown: u64) -> History {
+/// Generates a realistic workload: scans mixed with reads, writes and read-modify-writes on a hundred keys.
+fn long(seed: u64, values: u64, bad_reads: u64, unknown: u64) -> History {
     let mut kinds = vec![Kind::SCAN];
     kinds.extend([Kind::READ, Kind::WRITE].repeat(8));
     kinds.extend([Kind::SWAP; 3]);
-    let shape = Shape { processes: 8, operations: 2_000, keys: 100, values, lies, unknown };
+    let shape = Shape { processes: 8, operations: 2_000, keys: 100, values, bad_reads, unknown };
     naive::random(&mut Chance::new(seed), &Spec::Kv, &kinds, shape)
 }
 

@@ -1,18 +1,18 @@
-//! The links that known versions make: Adya's graph.
+//! Builds Adya's dependency graph from known version orders.
 use super::super::graph::{Dependency, Links};
 use super::versions::Versions;
 use crate::consistency::history::History;
 
-/// How many links between the readers of the last version of a key and those who overwrote it unseen are made
-/// one by one, for each of them.
-const FEW: usize = 4;
+/// Readers of the last version of a key are linked directly to its unread writers if either group has at most
+/// this many members.
+const MAX_DIRECT_LINKS: usize = 4;
 
-/// All `wr`, `ww` and `rw` links, and those of sessions, if these count. O(accesses).
+/// Returns all `wr`, `ww` and `rw` links, and the session links if `sessions` is set. Takes O(accesses).
 ///
-/// A link to each next version is enough, because later ones are linked from there. What nobody read comes
-/// after the last version of its key, in an unknown order: every acyclic graph without that order can be
-/// completed by the order of commits, since nobody read any of these versions and so no other link depends on
-/// it. (Only snapshot isolation has more to say about them, see [`super::snapshot`].)
+/// A link to the next version suffices, because later versions are reachable from it. Unread writes come
+/// after the last known version of their key, in an unknown order. No other link depends on that order, so
+/// any acyclic graph stays acyclic if they are ordered by commit. Only snapshot isolation constrains them
+/// further: see [`super::snapshot`].
 pub(super) fn links(history: &History, versions: &Versions, sessions: bool) -> Links {
     let mut links = Links::new(versions.committed.len());
     links.links.reserve(2 * history.accesses.key.len() + versions.committed.len());
@@ -46,7 +46,7 @@ pub(super) fn links(history: &History, versions: &Versions, sessions: bool) -> L
     last_readers.dedup();
     for group in last_readers.chunk_by(|one, other| one.0 == other.0) {
         let cell = group[0].0 as usize;
-        overwritten_unseen(&mut links, group, versions.unread(cell), versions.keys[cell]);
+        link_to_unread_writers(&mut links, group, versions.unread(cell), versions.keys[cell]);
     }
     if sessions {
         links.add_sessions(history, &versions.committed);
@@ -54,13 +54,13 @@ pub(super) fn links(history: &History, versions: &Versions, sessions: bool) -> L
     links
 }
 
-/// Links all readers of the last version to all who overwrote it unseen, but nobody to itself.
+/// Adds an `rw` path from each reader of the last version to each unread writer other than itself.
 ///
-/// If there are many of both, through two chains of helpers: one stands for the first `i` of the writers, the
-/// other for all from the `i`-th on.
-fn overwritten_unseen(links: &mut Links, readers: &[(u32, u32)], writers: &[u32], key: u32) {
+/// If both groups are large, the paths go through two chains of helper nodes: `until[i]` reaches the writers
+/// up to `i`, and `since[i]` those from `i` on.
+fn link_to_unread_writers(links: &mut Links, readers: &[(u32, u32)], writers: &[u32], key: u32) {
     let kind = Dependency::ReadWrite;
-    if readers.len().min(writers.len()) <= FEW {
+    if readers.len().min(writers.len()) <= MAX_DIRECT_LINKS {
         for (_, reader) in readers {
             writers.iter().for_each(|writer| links.add(*reader, *writer, kind, key));
         }
@@ -96,11 +96,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn readers_reach_all_who_overwrote_unseen_but_not_themselves() {
+    fn readers_reach_all_unread_writers_except_themselves() {
         let writers: Vec<u32> = (0..20).filter(|it| it % 3 > 0).collect();
         let readers: Vec<(u32, u32)> = (5..25).map(|reader| (0, reader)).collect();
         let mut links = Links::new(25);
-        overwritten_unseen(&mut links, &readers, &writers, 1);
+        link_to_unread_writers(&mut links, &readers, &writers, 1);
         assert!(links.links.len() < readers.len() * writers.len() / 2, "{}", links.links.len());
         for (_, reader) in readers {
             let mut reached = vec![reader];

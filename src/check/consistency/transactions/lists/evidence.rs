@@ -1,11 +1,11 @@
-//! Which operations, and which of their accesses, a flaw speaks of.
+//! Collects the operations and accesses that prove a violation.
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
 use crate::consistency::Flaw;
 use crate::consistency::history::{Access, History};
 
-/// Rows and accesses, each once, the first mentioned first.
+/// Sets of rows and accesses, in order of first mention.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
     rows: IndexSet<u32, FxBuildHasher>,
@@ -13,18 +13,18 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    /// An operation, whatever it accessed.
+    /// Adds an operation without any of its accesses.
     pub(super) fn row(&mut self, row: u32) {
         self.rows.insert(row);
     }
 
-    /// An access of an operation.
+    /// Adds an access and its operation.
     pub(super) fn access(&mut self, row: u32, access: u32) {
         self.rows.insert(row);
         self.accesses.insert(access);
     }
 
-    /// All writes of an operation to a key.
+    /// Adds all writes of an operation to a key.
     pub(super) fn writes(&mut self, history: &History, row: u32, key: u32) {
         for access in history.accesses.range(row as usize) {
             let written = matches!(history.accesses.access[access], Access::Append(_) | Access::Write(_));
@@ -34,7 +34,7 @@ impl Evidence {
         }
     }
 
-    /// All that is mentioned here, as part of a flaw.
+    /// Builds a violation with the collected rows and accesses.
     pub(super) fn into_flaw(self, anomaly: &str, reason: String) -> Flaw {
         let mut accesses: Vec<u32> = self.accesses.into_iter().collect();
         accesses.sort_unstable();
@@ -48,7 +48,7 @@ impl Evidence {
     }
 }
 
-/// A list in words: its end, if it is long.
+/// Formats a list, showing only the last few elements of a long one.
 pub(super) fn show_list(history: &History, list: &[u32]) -> String {
     const SHOWN: usize = 4;
     let skipped = list.len().saturating_sub(SHOWN);

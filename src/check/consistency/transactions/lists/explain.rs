@@ -1,4 +1,4 @@
-//! Cycles in words, and what is needed to see that they are there.
+//! Explains dependency cycles, and collects the accesses that prove them.
 use super::super::anomaly;
 use super::super::graph::{Dependency, Link};
 use super::evidence::{Evidence, show_list};
@@ -7,7 +7,7 @@ use super::versions::{NOWHERE, Versions};
 use crate::consistency::history::{Access, History};
 use crate::consistency::{Edge, Flaw};
 
-/// Makes flaws of cycles.
+/// Converts cycles into violations.
 pub(super) struct Explainer<'a> {
     pub history: &'a History,
     pub versions: &'a Versions,
@@ -19,31 +19,32 @@ impl<'a> Explainer<'a> {
         Self { history, versions, evidence: Evidence::default() }
     }
 
-    /// The flaw that a cycle of transactions is.
+    /// Builds the violation for a dependency cycle.
     pub(super) fn cycle(mut self, cycle: &[Link]) -> Flaw {
         cycle.iter().for_each(|link| self.evidence.row(self.row(link.from)));
         let edges: Vec<Edge> = cycle.iter().map(|link| self.edge(link)).collect();
-        let reason = format!("{}.", in_words(cycle, &edges));
+        let reason = format!("{}.", describe_cycle(cycle, &edges));
         Flaw { cycle: edges, ..self.evidence.into_flaw(&anomaly::name(cycle), reason) }
     }
 
-    /// The flaw that there is a cycle in either order of two writes that nobody read.
+    /// Builds the violation for two unread writes, each order of which creates a cycle.
     pub(super) fn either_way(mut self, one: &[Link], other: &[Link]) -> Flaw {
         one.iter().chain(other).for_each(|link| self.evidence.row(self.row(link.from)));
         let edges: Vec<Edge> = one.iter().map(|link| self.edge(link)).collect();
         let otherwise: Vec<Edge> = other.iter().map(|link| self.edge(link)).collect();
-        let reason = format!("{}. The other way round: {}.", in_words(one, &edges), clauses(&otherwise));
+        let reason =
+            format!("{}. The other way round: {}.", describe_cycle(one, &edges), clauses(&otherwise));
         Flaw { cycle: edges, ..self.evidence.into_flaw(&anomaly::name(one), reason) }
     }
 
-    /// The flaw that there is a cycle in every order of the writes that nobody read, of which this is one.
+    /// Builds the violation for unread writes, every order of which creates a cycle. `cycle` is one example.
     pub(super) fn any_order(mut self, cycle: &[Link], transactions: &[u32]) -> Flaw {
         cycle.iter().for_each(|link| self.evidence.row(self.row(link.from)));
         transactions.iter().for_each(|it| self.evidence.row(self.row(*it)));
         let edges: Vec<Edge> = cycle.iter().map(|link| self.edge(link)).collect();
         let reason = format!(
-            "{}. In every other order of what nobody read there is such a cycle, too.",
-            in_words(cycle, &edges)
+            "{}. Every other order of the unread writes also has such a cycle.",
+            describe_cycle(cycle, &edges)
         );
         let flaw = self.evidence.into_flaw(&anomaly::name(cycle), reason);
         Flaw { cycle: edges, accesses: vec![], ..flaw }
@@ -55,7 +56,7 @@ impl<'a> Explainer<'a> {
 
     fn edge(&mut self, link: &Link) -> Edge {
         let (from, to) = (self.row(link.from), self.row(link.to));
-        let (one, other) = (self.history.who(from), self.history.who(to));
+        let (one, other) = (self.history.transaction_name(from), self.history.transaction_name(to));
         let why = match link.kind {
             Dependency::WriteRead => self.write_read(link),
             Dependency::WriteWrite => self.write_write(link),
@@ -64,26 +65,29 @@ impl<'a> Explainer<'a> {
                 let process = &self.history.names.processes[self.history.process[to as usize] as usize];
                 format!("{one} comes before {other} in process {process}")
             }
-            Dependency::RealTime => format!("{one} was answered before {other} was asked"),
+            Dependency::RealTime => format!("{one} completed before {other} was invoked"),
         };
         Edge { from, to, kind: link.kind.name().to_owned(), why }
     }
 
     fn write_read(&mut self, link: &Link) -> String {
         let cell = self.versions.cell(link.key);
-        let (from, to) = (self.history.who(self.row(link.from)), self.history.who(self.row(link.to)));
+        let (from, to) = (
+            self.history.transaction_name(self.row(link.from)),
+            self.history.transaction_name(self.row(link.to)),
+        );
         let read = self
             .versions
             .reads(self.history, link.to)
             .find(|(_, of, version)| *of == cell && self.versions.writer(cell, *version) == Some(link.from));
         let Some((access, ..)) = read else { return format!("{to} reads from {from}") };
-        self.shown(link.to, access);
+        self.add_read(link.to, access);
         let (key, saw) = (self.history.show(link.key), self.saw(access));
         match self.history.accesses.access[access] {
             Access::Read(_) => format!("{to} reads {key} = {saw}, which {from} wrote"),
             _ => {
                 let last = self.last_written(link.from, link.key);
-                format!("{to} reads {key} = {saw}, where {from}'s append of {last} is the latest of others")
+                format!("{to} reads {key} = {saw}, in which the last foreign element is {from}'s {last}")
             }
         }
     }
@@ -91,21 +95,21 @@ impl<'a> Explainer<'a> {
     fn write_write(&mut self, link: &Link) -> String {
         let (from, to, key) = (self.row(link.from), self.row(link.to), self.history.show(link.key));
         let known = match self.first_version(link.to, link.key) {
-            Some(version) => self.show_version(link.key, version),
+            Some(version) => self.add_version_witness(link.key, version),
             None => self
                 .first_version(link.from, link.key)
-                .is_some_and(|version| self.show_version(link.key, version)),
+                .is_some_and(|version| self.add_version_witness(link.key, version)),
         };
         self.evidence.writes(self.history, from, link.key);
         self.evidence.writes(self.history, to, link.key);
-        let (from, to) = (self.history.who(from), self.history.who(to));
+        let (from, to) = (self.history.transaction_name(from), self.history.transaction_name(to));
         let (one, other) = (self.last_written(link.from, link.key), self.last_written(link.to, link.key));
         let verb = if self.is_list(link.to, link.key) { "append" } else { "write" };
         if known {
             format!("{from}'s {verb} of {one} to {key} comes before {to}'s of {other}")
         } else {
             format!(
-                "nobody read {from}'s {verb} of {one} to {key}, nor {to}'s of {other}; say {from}'s is first"
+                "neither {from}'s {verb} of {one} to {key} nor {to}'s of {other} was read; assume {from}'s is first"
             )
         }
     }
@@ -113,7 +117,8 @@ impl<'a> Explainer<'a> {
     fn read_write(&mut self, link: &Link) -> String {
         let cell = self.versions.cell(link.key);
         let (to_row, key) = (self.row(link.to), self.history.show(link.key));
-        let (from, to) = (self.history.who(self.row(link.from)), self.history.who(to_row));
+        let (from, to) =
+            (self.history.transaction_name(self.row(link.from)), self.history.transaction_name(to_row));
         let written = self.first_version(link.to, link.key);
         let read = self
             .versions
@@ -121,9 +126,9 @@ impl<'a> Explainer<'a> {
             .filter(|(_, of, version)| *of == cell && written.is_none_or(|written| *version < written))
             .last();
         let Some((access, ..)) = read else { return format!("{from} does not see {to}") };
-        self.shown(link.from, access);
+        self.add_read(link.from, access);
         if let Some(version) = written {
-            self.show_version(link.key, version);
+            self.add_version_witness(link.key, version);
         }
         self.evidence.writes(self.history, to_row, link.key);
         let (saw, last) = (self.saw(access), self.last_written(link.to, link.key));
@@ -135,7 +140,7 @@ impl<'a> Explainer<'a> {
         }
     }
 
-    /// What a read returned.
+    /// Formats the result of a read.
     fn saw(&self, access: usize) -> String {
         match (self.history.accesses.access[access], list(self.history, access as u32)) {
             (Access::Read(value), _) => self.history.show(value),
@@ -159,20 +164,20 @@ impl<'a> Explainer<'a> {
         }
     }
 
-    /// The version that a transaction wrote of a key, if anybody read it.
+    /// Returns the version of `key` that `writer` created, if it has a known position in the version order.
     fn first_version(&self, writer: u32, key: u32) -> Option<u32> {
         let cell = self.versions.cell(key);
         let written = self.versions.writes(self.history, writer).find(|(_, of, _)| *of == cell);
         written.map(|(_, _, version)| version).filter(|it| self.versions.writer(cell, *it).is_some())
     }
 
-    /// Notes a read, and who wrote what it shows.
-    fn shown(&mut self, reader: u32, access: usize) {
+    /// Adds a read to the evidence, with the writes of the values that it returned.
+    fn add_read(&mut self, reader: u32, access: usize) {
         let row = self.row(reader);
         self.evidence.access(row, access as u32);
         let key = self.history.accesses.key[access];
         let cell = self.versions.cell(key);
-        let version = self.versions.places[access] as usize;
+        let version = self.versions.access_versions[access] as usize;
         match self.history.accesses.access[access] {
             Access::Read(_) => {
                 if let Some(writer) = self.versions.writer(cell, version as u32) {
@@ -188,15 +193,16 @@ impl<'a> Explainer<'a> {
         }
     }
 
-    /// Notes the shortest list that shows a version; says whether there is one.
-    fn show_version(&mut self, key: u32, version: u32) -> bool {
+    /// Adds the shortest read that contains a version to the evidence. Returns `false` if the version has no
+    /// known writer.
+    fn add_version_witness(&mut self, key: u32, version: u32) -> bool {
         let cell = self.versions.cell(key);
         let Some(writer) = self.versions.writer(cell, version) else { return false };
         let first = self.written(writer, key).next();
         let Some(Access::Append(element)) = first else { return true };
         let read = (0..self.history.accesses.key.len())
             .filter(|access| {
-                self.history.accesses.key[*access] == key && self.versions.places[*access] != NOWHERE
+                self.history.accesses.key[*access] == key && self.versions.access_versions[*access] != NOWHERE
             })
             .filter_map(|access| list(self.history, access as u32).map(|list| (access, list)))
             .filter(|(_, list)| list.contains(&element))
@@ -204,7 +210,7 @@ impl<'a> Explainer<'a> {
         let Some((access, _)) = read else { return true };
         let row = (0..self.history.len()).find(|row| self.history.accesses.range(*row).contains(&access));
         if let Some(reader) = row.and_then(|row| self.versions.committed.number(row as u32)) {
-            self.shown(reader, access);
+            self.add_read(reader, access);
         }
         true
     }
@@ -214,10 +220,10 @@ fn is_write(access: Access) -> bool {
     matches!(access, Access::Append(_) | Access::Write(_))
 }
 
-fn in_words(cycle: &[Link], edges: &[Edge]) -> String {
+fn describe_cycle(cycle: &[Link], edges: &[Edge]) -> String {
     let name = anomaly::name(cycle);
-    match anomaly::friendly(cycle) {
-        Some(friendly) => format!("{name}, {friendly}: {}", clauses(edges)),
+    match anomaly::common_name(cycle) {
+        Some(common_name) => format!("{name}, {common_name}: {}", clauses(edges)),
         None => format!("{name}: {}", clauses(edges)),
     }
 }

@@ -1,4 +1,4 @@
-//! Flaws of lists that break every level, in words.
+//! Explains the anomalies of lists that violate every isolation level.
 use std::ops::Range;
 
 use super::evidence::{Evidence, show_list};
@@ -7,7 +7,7 @@ use super::infer::Cell;
 use crate::consistency::Flaw;
 use crate::consistency::history::Access;
 
-/// An element that nobody appended, or only transactions that were aborted.
+/// Reports an element that was never appended, or only by an aborted transaction (G1a).
 pub(super) fn never_appended(cell: &Cell<'_>, reader: Option<u32>, element: u32) -> Flaw {
     let (key, shown) = (cell.history.show(cell.key), cell.history.show(element));
     let mut evidence = Evidence::default();
@@ -18,19 +18,19 @@ pub(super) fn never_appended(cell: &Cell<'_>, reader: Option<u32>, element: u32)
         Some(access) => {
             let row = cell.rows[*access as usize];
             evidence.access(row, *access);
-            let who = cell.history.who(row);
+            let who = cell.history.transaction_name(row);
             (
                 "G1a",
                 format!("{reads}, but {who}, which appends {shown} to {key}, was aborted (aborted read)."),
             )
         }
-        None => ("thin-air read", format!("{reads}, but nobody appended {shown} to {key}.")),
+        None => ("thin-air read", format!("{reads}, but {shown} was never appended to {key}.")),
     };
     appenders(cell, &mut evidence, reader);
     evidence.into_flaw(anomaly, reason)
 }
 
-/// An element twice in one list.
+/// Reports an element that occurs twice in one list.
 pub(super) fn duplicate(cell: &Cell<'_>, reader: Option<u32>, element: u32) -> Flaw {
     let mut evidence = Evidence::default();
     let reads = read(cell, &mut evidence, reader);
@@ -38,11 +38,11 @@ pub(super) fn duplicate(cell: &Cell<'_>, reader: Option<u32>, element: u32) -> F
     appenders(cell, &mut evidence, reader);
     evidence.into_flaw(
         "duplicate elements",
-        format!("{reads}, in which {shown} stands twice; it was appended once."),
+        format!("{reads}, in which {shown} occurs twice, although it was appended once."),
     )
 }
 
-/// Between two appends of one transaction there is one of another.
+/// Reports an append of one transaction that interrupts the appends of another (G0 or G1b).
 pub(super) fn torn(cell: &Cell<'_>, previous: usize, at: usize) -> Flaw {
     let (one, other) = (cell.appends[previous], cell.appends[at]);
     let next = cell.appends[previous + 1];
@@ -54,16 +54,16 @@ pub(super) fn torn(cell: &Cell<'_>, previous: usize, at: usize) -> Flaw {
     evidence.writes(history, other.row, cell.key);
     appenders(cell, &mut evidence, cell.longest_access);
     let between = format!(
-        "{reads}, where after {}'s {} comes {}'s {}",
-        history.who(one.row),
+        "{reads}, in which {}'s {} is followed by {}'s {}",
+        history.transaction_name(one.row),
         show(one.element),
-        history.who(other.row),
+        history.transaction_name(other.row),
         show(other.element)
     );
     if cell.longest.contains(&next.element) {
         let reason = format!(
             "{between} and only later {}'s {}: each has overwritten the other (dirty write).",
-            history.who(one.row),
+            history.transaction_name(one.row),
             show(next.element)
         );
         evidence.into_flaw("G0", reason)
@@ -72,13 +72,13 @@ pub(super) fn torn(cell: &Cell<'_>, previous: usize, at: usize) -> Flaw {
             "{between}, but not {}, which {} also appends to {key}: an intermediate state was seen (intermediate \
              read).",
             show(next.element),
-            history.who(one.row)
+            history.transaction_name(one.row)
         );
         evidence.into_flaw("G1b", reason)
     }
 }
 
-/// An append without the one that its transaction made just before, or in front of it.
+/// Reports an append that is out of order with the other appends of its transaction.
 pub(super) fn reversed(cell: &Cell<'_>, at: usize) -> Flaw {
     let append = cell.appends[at];
     let mut evidence = Evidence::default();
@@ -86,15 +86,15 @@ pub(super) fn reversed(cell: &Cell<'_>, at: usize) -> Flaw {
     evidence.writes(cell.history, append.row, cell.key);
     appenders(cell, &mut evidence, cell.longest_access);
     let reason = format!(
-        "{reads}, where {} is not in its place among all that {} appends to {}.",
+        "{reads}, in which {} is out of order among the elements that {} appends to {}.",
         cell.history.show(append.element),
-        cell.history.who(append.row),
+        cell.history.transaction_name(append.row),
         cell.history.show(cell.key)
     );
     evidence.into_flaw("incompatible order", reason)
 }
 
-/// A list that is no prefix of the longest one.
+/// Reports a list that is not a prefix of the longest one.
 pub(super) fn incompatible(cell: &Cell<'_>, access: u32, list: &[u32]) -> Flaw {
     if let Some(unknown) = list.iter().find(|element| cell.append_of(**element).is_none()) {
         return never_appended(cell, Some(access), *unknown);
@@ -119,7 +119,7 @@ pub(super) fn incompatible(cell: &Cell<'_>, access: u32, list: &[u32]) -> Flaw {
     }
     let differ = match (list.get(at), cell.longest.get(at)) {
         (Some(one), Some(other)) => format!(
-            ": at place {at}, one has {} and the other {}",
+            ": at index {at}, one has {} and the other {}",
             cell.history.show(*one),
             cell.history.show(*other)
         ),
@@ -131,7 +131,7 @@ pub(super) fn incompatible(cell: &Cell<'_>, access: u32, list: &[u32]) -> Flaw {
     )
 }
 
-/// A transaction does not see, at the end of a list, what it has appended to it.
+/// Reports a read that does not end with the earlier appends of its own transaction.
 pub(super) fn internal(cell: &Cell<'_>, access: u32, list: &[u32], own: Range<usize>) -> Flaw {
     let row = cell.rows[access as usize];
     let elements: Vec<u32> = cell.appends[own].iter().map(|it| it.element).collect();
@@ -141,26 +141,26 @@ pub(super) fn internal(cell: &Cell<'_>, access: u32, list: &[u32], own: Range<us
     appenders(cell, &mut evidence, Some(access));
     let (key, elements) = (cell.history.show(cell.key), show_list(cell.history, &elements));
     let list = show_list(cell.history, list);
-    let who = cell.history.who(row);
+    let who = cell.history.transaction_name(row);
     evidence.into_flaw(
         "internal",
         format!(
-            "{who} has appended {elements} to {key}, but then reads {key} = {list}, which does not end so."
+            "{who} has appended {elements} to {key}, but then reads {key} = {list}, which does not end with them."
         ),
     )
 }
 
-/// A transaction sees what it appends only later.
+/// Reports a read that contains a later append of its own transaction.
 pub(super) fn own_future(cell: &Cell<'_>, access: u32, later: usize) -> Flaw {
     let mut evidence = Evidence::default();
     let reads = read(cell, &mut evidence, Some(access));
     evidence.writes(cell.history, cell.rows[access as usize], cell.key);
     appenders(cell, &mut evidence, Some(access));
     let element = cell.history.show(cell.appends[later].element);
-    evidence.into_flaw("internal", format!("{reads}, but appends {element} itself, and only afterwards."))
+    evidence.into_flaw("internal", format!("{reads}, but it appends {element} only after that read."))
 }
 
-/// A list ends in the middle of what a transaction appends.
+/// Reports a list that ends in the middle of the appends of a transaction (G1b).
 pub(super) fn intermediate(cell: &Cell<'_>, access: u32, last: u32) -> Flaw {
     let mut evidence = Evidence::default();
     let reads = read(cell, &mut evidence, Some(access));
@@ -168,14 +168,17 @@ pub(super) fn intermediate(cell: &Cell<'_>, access: u32, last: u32) -> Flaw {
     evidence.writes(cell.history, writer, cell.key);
     appenders(cell, &mut evidence, Some(access));
     let (key, last) = (cell.history.show(cell.key), cell.history.show(last));
-    let who = cell.history.who(writer);
+    let who = cell.history.transaction_name(writer);
     evidence.into_flaw(
         "G1b",
-        format!("{reads}, but {last} is not the last that {who} appends to {key} (intermediate read)."),
+        format!(
+            "{reads}, but {last} is not the last element that {who} appends to {key} (intermediate read)."
+        ),
     )
 }
 
-/// Notes who read the list, and says so.
+/// Adds the read to the evidence and returns a description of it. Without a reader, describes the given
+/// version order.
 fn read(cell: &Cell<'_>, evidence: &mut Evidence, reader: Option<u32>) -> String {
     let key = cell.history.show(cell.key);
     let Some(access) = reader else {
@@ -185,12 +188,13 @@ fn read(cell: &Cell<'_>, evidence: &mut Evidence, reader: Option<u32>) -> String
     evidence.access(row, access);
     format!(
         "{} reads {key} = {}",
-        cell.history.who(row),
+        cell.history.transaction_name(row),
         show_list(cell.history, list(cell.history, access).unwrap_or_default())
     )
 }
 
-/// Notes who appended what is in a list: without them, the list itself could not be explained.
+/// Adds the appends of all elements of a list to the evidence, since the list could not be explained without
+/// them.
 fn appenders(cell: &Cell<'_>, evidence: &mut Evidence, reader: Option<u32>) {
     let list = reader.and_then(|access| list(cell.history, access)).unwrap_or_default();
     for at in list.iter().filter_map(|element| cell.append_of(*element)) {

@@ -1,24 +1,24 @@
-//! The accesses of a history, key by key.
+//! Groups the accesses of a history by key.
 use std::ops::Range;
 
 use distlab_sim::Outcome;
 
 use crate::consistency::history::{Access, History, NULL};
 
-/// Which accesses belong to which key.
+/// The accesses of each key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Grouped {
-    /// The keys that matter, in the order of their first access.
+    /// The keys that have a relevant access, in order of their first one.
     pub keys: Vec<u32>,
-    /// Of each access, its row.
+    /// The row of each access.
     pub rows: Vec<u32>,
     starts: Vec<u32>,
     members: Vec<u32>,
 }
 
 impl Grouped {
-    /// Groups all appends and writes, and the reads of transactions of status `ok`, by key, in the order of
-    /// the accesses. O(accesses + values).
+    /// Groups all appends and writes, and the reads of `ok` transactions, by key. Preserves their order, and
+    /// takes O(accesses + values).
     pub(super) fn new(history: &History) -> Self {
         let mut rows = vec![0; history.accesses.key.len()];
         let mut cells = vec![u32::MAX; history.names.values.len()];
@@ -26,7 +26,7 @@ impl Grouped {
         for row in 0..history.len() {
             for access in history.accesses.range(row) {
                 rows[access] = row as u32;
-                if matters(history, row, access) {
+                if is_relevant(history, row, access) {
                     let key = history.accesses.key[access];
                     let cell = &mut cells[key as usize];
                     if *cell == u32::MAX {
@@ -49,7 +49,7 @@ impl Grouped {
         }
         self.members = vec![0; self.starts[self.starts.len() - 1] as usize];
         for (access, row) in self.rows.iter().enumerate() {
-            if matters(history, *row as usize, access) {
+            if is_relevant(history, *row as usize, access) {
                 let cell = cells[history.accesses.key[access] as usize] as usize;
                 let at = &mut self.starts[cell + 1];
                 self.members[*at as usize] = access as u32;
@@ -59,12 +59,12 @@ impl Grouped {
         self.starts.pop();
     }
 
-    /// The accesses of a key, ascending.
+    /// Returns the accesses of a key in ascending order.
     pub(super) fn members(&self, cell: usize) -> &[u32] {
         &self.members[self.starts[cell] as usize..self.starts[cell + 1] as usize]
     }
 
-    /// The keys in at most so many ranges of about equally many accesses.
+    /// Splits the keys into about `pieces` ranges with similar numbers of accesses.
     pub(super) fn ranges(&self, pieces: usize) -> Vec<Range<usize>> {
         let size = self.members.len().div_ceil(pieces).max(1);
         let mut ranges = vec![];
@@ -80,7 +80,7 @@ impl Grouped {
     }
 }
 
-fn matters(history: &History, row: usize, access: usize) -> bool {
+fn is_relevant(history: &History, row: usize, access: usize) -> bool {
     match history.accesses.access[access] {
         Access::Append(_) | Access::Write(_) => true,
         Access::ReadList(_) | Access::Read(_) => history.status[row] == Outcome::Ok,
@@ -88,7 +88,7 @@ fn matters(history: &History, row: usize, access: usize) -> bool {
     }
 }
 
-/// The list that an access read; a read of null is one of the empty list.
+/// Returns the list that an access read. A read of null is a read of the empty list.
 pub(super) fn list(history: &History, access: u32) -> Option<&[u32]> {
     match history.accesses.access[access as usize] {
         Access::ReadList(list) => Some(history.accesses.list(list)),

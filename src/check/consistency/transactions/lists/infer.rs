@@ -1,7 +1,7 @@
-//! The order of the versions of a list, from the longest list that was read.
+//! Infers the version order of each list from the longest read.
 //!
-//! Every list that was read must be a prefix of the longest one, and each transaction's appends must stand in
-//! it together and in order. Linear in the lengths of all lists.
+//! Every list that was read must be a prefix of the longest one, in which the appends of each transaction
+//! must be contiguous and in order. The cost is linear in the total length of the lists.
 use std::ops::Range;
 
 use distlab_sim::Outcome;
@@ -14,14 +14,14 @@ use super::versions::{Found, NOWHERE, UNREAD, Versions};
 use crate::consistency::history::{Access, History};
 use crate::consistency::{Budget, Error, Flaw};
 
-/// Why there are no versions.
+/// The reason why no version order could be inferred.
 #[derive(Clone, Debug)]
 pub(super) enum Problem {
-    /// The history cannot be judged.
+    /// The history is invalid input.
     Bad(Error),
-    /// It breaks every model.
+    /// The history violates every isolation level.
     Flawed(Box<Flaw>),
-    /// There was a stop before the end.
+    /// The check was canceled.
     Stopped,
 }
 
@@ -31,24 +31,24 @@ impl From<Flaw> for Problem {
     }
 }
 
-/// The true order of the elements of a key, if it is known.
+/// A function that returns the version order of a key, if it is given.
 pub(super) type Given<'a> = &'a (dyn Fn(u32) -> Option<&'a [u32]> + Sync);
 
-/// How many accesses are worth a task of their own.
-const TASK: usize = 1 << 14;
-const TASKS: usize = 32;
+/// Minimum number of accesses that justifies a parallel task.
+const MIN_TASK_ACCESSES: usize = 1 << 14;
+const MAX_TASKS: usize = 32;
 
-/// The versions of all keys, in parallel over keys.
+/// Infers the versions of all keys, processing the keys in parallel.
 ///
 /// # Errors
-/// The first problem in the order of the keys; errors before flaws.
+/// Returns the first problem in key order, with errors taking precedence over violations.
 pub(super) fn versions(
     history: &History,
     given: Given<'_>,
     budget: &Budget<'_>,
 ) -> Result<Versions, Problem> {
     let grouped = Grouped::new(history);
-    let ranges = grouped.ranges((grouped.rows.len() / TASK).clamp(1, TASKS));
+    let ranges = grouped.ranges((grouped.rows.len() / MIN_TASK_ACCESSES).clamp(1, MAX_TASKS));
     let find = |range: &Range<usize>| find(history, &grouped, given, range.clone(), budget);
     let found: Vec<Result<Found, Problem>> = match ranges.len() {
         0 | 1 => ranges.iter().map(find).collect(),
@@ -102,7 +102,7 @@ fn find(
         };
         cell.collect().map_err(Problem::Bad)?;
         cell.infer(&mut found)?;
-        cell.forget();
+        cell.clear_slots();
     }
     Ok(found)
 }
@@ -114,8 +114,8 @@ fn is_register(history: &History, members: &[u32]) -> bool {
     !members.iter().any(is_list)
 }
 
-/// Those elements of a given order that anybody in this history appended: it may be only a part of a longer
-/// one.
+/// Restricts a given order to the elements that are appended in this history, which may be a sub-history of
+/// the one that the order describes.
 fn appended(history: &History, members: &[u32], order: &[u32], slots: &mut [u32]) -> Vec<u32> {
     let elements = || {
         members.iter().filter_map(|access| match history.accesses.access[*access as usize] {
@@ -129,7 +129,7 @@ fn appended(history: &History, members: &[u32], order: &[u32], slots: &mut [u32]
     known
 }
 
-/// An append that may have taken effect.
+/// An append of a transaction that did not abort.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Append {
     pub element: u32,
@@ -137,27 +137,27 @@ pub(super) struct Append {
     pub row: u32,
 }
 
-/// One key.
+/// The inference state of one list.
 pub(super) struct Cell<'a> {
     pub history: &'a History,
     pub rows: &'a [u32],
     pub key: u32,
     /// All accesses of the key.
     pub members: &'a [u32],
-    /// Appends in the order of accesses, so that those of one transaction are together.
+    /// The appends in access order, so that those of one transaction are contiguous.
     pub appends: Vec<Append>,
-    /// Where in the longest list each append is.
+    /// For each append, its index in the longest list, or [`NOWHERE`].
     positions: Vec<u32>,
     pub longest: &'a [u32],
-    /// Who read the longest list; nobody, if the order is given.
+    /// The access that read the longest list, or `None` if the order is given.
     pub longest_access: Option<u32>,
     is_given: bool,
-    /// Of each value, 1 + its append; 0 if it was not appended.
+    /// For each value, the index of its append plus one, or 0 if it was not appended.
     slots: &'a mut [u32],
 }
 
 impl Cell<'_> {
-    /// Finds the appends and the longest list.
+    /// Collects the appends and finds the longest list.
     fn collect(&mut self) -> Result<(), Error> {
         for access in self.members {
             let row = self.rows[*access as usize];
@@ -167,7 +167,7 @@ impl Cell<'_> {
                     let slot = &mut self.slots[element as usize];
                     if *slot > 0 {
                         let other = self.appends[*slot as usize - 1].row as usize;
-                        return Err(twice(self.history, self.key, element, row as usize, other));
+                        return Err(duplicate_append(self.history, self.key, element, row as usize, other));
                     }
                     self.appends.push(Append { element, access: *access, row });
                     *slot = self.appends.len() as u32;
@@ -185,7 +185,7 @@ impl Cell<'_> {
         Ok(())
     }
 
-    /// The append of an element.
+    /// Returns the index of the append of an element.
     pub(super) fn append_of(&self, element: u32) -> Option<usize> {
         (self.slots[element as usize] as usize).checked_sub(1)
     }
@@ -194,8 +194,8 @@ impl Cell<'_> {
         let chain_begin = found.chain.len();
         let versions = self.walk(&mut found.chain)?;
         found.chain_ends.push(found.chain.len() as u32);
-        self.place_reads(&versions, found)?;
-        self.place_writes(&found.chain[chain_begin..], &mut found.places);
+        self.assign_read_versions(&versions, found)?;
+        self.assign_write_versions(&found.chain[chain_begin..], &mut found.access_versions);
         let first = |at: usize| at == 0 || self.appends[at - 1].row != self.appends[at].row;
         let unread = (0..self.appends.len()).filter(|at| first(*at) && self.positions[*at] == NOWHERE);
         found.unread.extend(unread.map(|at| self.appends[at].row));
@@ -203,8 +203,8 @@ impl Cell<'_> {
         Ok(())
     }
 
-    /// Goes along the longest list: who wrote the versions, and which version each prefix is ([`NOWHERE`] for
-    /// one in the middle of a transaction's appends).
+    /// Scans the longest list and appends the writer of each version to `chain`. Returns the version of each
+    /// prefix, which is [`NOWHERE`] if the prefix ends in the middle of a transaction's appends.
     fn walk(&mut self, chain: &mut Vec<u32>) -> Result<Vec<u32>, Problem> {
         let begin = chain.len();
         let mut versions = vec![NOWHERE; self.longest.len() + 1];
@@ -236,13 +236,14 @@ impl Cell<'_> {
             }
         }
         if let Some(at) = unfinished {
-            // Only its own transaction may have read this far.
+            // The list ends inside a transaction's appends, which is legal only for that transaction's own
+            // reads.
             chain.push(self.appends[at].row);
         }
         Ok(versions)
     }
 
-    fn place_reads(&self, versions: &[u32], found: &mut Found) -> Result<(), Problem> {
+    fn assign_read_versions(&self, versions: &[u32], found: &mut Found) -> Result<(), Problem> {
         let mut own = 0..0;
         for access in self.members {
             let row = self.rows[*access as usize];
@@ -270,38 +271,38 @@ impl Cell<'_> {
             if versions[outside] == NOWHERE {
                 return Err(flaws::intermediate(self, *access, list[outside - 1]).into());
             }
-            found.places.push((*access, versions[outside]));
+            found.access_versions.push((*access, versions[outside]));
         }
         Ok(())
     }
 
-    /// Gives a place to the first append of each transaction.
-    fn place_writes(&self, chain: &[u32], places: &mut Vec<(u32, u32)>) {
+    /// Records the version that each transaction wrote, at its first append.
+    fn assign_write_versions(&self, chain: &[u32], access_versions: &mut Vec<(u32, u32)>) {
         let mut appended = self.longest.iter();
         for (version, row) in chain.iter().enumerate() {
             let first = appended
                 .by_ref()
                 .find_map(|element| self.append_of(*element).filter(|at| self.appends[*at].row == *row));
             if let Some(at) = first {
-                places.push((self.appends[at].access, version as u32 + 1));
+                access_versions.push((self.appends[at].access, version as u32 + 1));
             }
         }
         for (at, append) in self.appends.iter().enumerate() {
             let starts = at == 0 || self.appends[at - 1].row != append.row;
             if starts && self.positions[at] == NOWHERE {
-                places.push((append.access, UNREAD));
+                access_versions.push((append.access, UNREAD));
             }
         }
     }
 
-    fn forget(&mut self) {
+    fn clear_slots(&mut self) {
         for append in &self.appends {
             self.slots[append.element as usize] = 0;
         }
     }
 }
 
-fn twice(history: &History, key: u32, element: u32, row: usize, other: usize) -> Error {
+fn duplicate_append(history: &History, key: u32, element: u32, row: usize, other: usize) -> Error {
     Error::BadOperation {
         row,
         what: history.describe_short(row),

@@ -1,13 +1,13 @@
-//! Lists: what is read tells in which order everything was appended (Kingsbury and Alvaro, *Elle: Inferring
-//! Isolation Anomalies from Experimental Observations*, VLDB 2020).
+//! Checks transactions on append-only lists, whose reads reveal the version order of each key (Kingsbury and
+//! Alvaro, *Elle: Inferring Isolation Anomalies from Experimental Observations*, VLDB 2020).
 //!
-//! 1. `infer`: the longest list of each key is the order of its versions; everything else that was read must
-//!    be a prefix of it. What breaks that breaks every level.
-//! 2. `dependencies`: who read from whom (`wr`), who overwrote whom (`ww`), who overwrote what somebody read
-//!    (`rw`): Adya's graph, and real time, if it counts.
-//! 3. `judge`: an acyclic graph has every level. Otherwise each component with cycles is judged by the
-//!    condition of the level.
-//! 4. `explain`: the cycle in words, with the accesses that show it.
+//! 1. `infer` takes the longest list read from each key as its version order. Every other read must be a
+//!    prefix of it; a history that violates this violates every level.
+//! 2. `dependencies` builds Adya's graph of write-read (`wr`), write-write (`ww`) and read-write (`rw`)
+//!    dependencies.
+//! 3. `levels` adds real-time order if the model requires it. An acyclic graph satisfies every level.
+//!    Otherwise each cyclic component is checked against the condition of the level.
+//! 4. `explain` describes a cycle and collects the accesses that prove it.
 use std::collections::BTreeMap;
 
 use super::keys::Keys;
@@ -20,7 +20,7 @@ mod explain;
 mod flaws;
 mod group;
 mod infer;
-mod judge;
+mod levels;
 mod register;
 mod snapshot;
 #[cfg(test)]
@@ -28,36 +28,39 @@ mod tests;
 mod versions;
 mod weak;
 
-/// Whether transactions on lists are as isolated as a model asks for.
+/// Checks transactions on lists against an isolation level.
 ///
-/// O(lengths of all lists + accesses) for prefix and (strict) serializable, and for all levels if the history is
-/// serializable. Otherwise, for those transactions that are on cycles: read committed and read atomic also go
-/// through all writes of everybody from whom a transaction reads; transactional causal takes O(accesses · number
-/// of processes); and snapshot isolation may have to search for the order of appends that nobody read, which can
-/// take exponentially long (and is what the budget is for).
+/// Takes O(total length of the lists + accesses) for prefix consistency and (strict) serializability, and for
+/// all levels if the history is serializable. Otherwise the transactions on cycles cost more. Monotonic
+/// atomic view and read atomic scan all writes of each transaction that is read from. Transactional causal
+/// consistency takes O(accesses · processes). Snapshot isolation may have to search for the order of unread
+/// appends, which can take exponential time and is limited by the budget.
 ///
-/// The version order of a key is that of the longest list read. A list is a state of its key, also if its
-/// reader has appended the end of it itself: that tells on what it has put its elements. Elements that nobody
-/// read come after all others, in an unknown order. A read of null is one of the empty list.
+/// The version order of a key is that of the longest list read. This includes lists that end with the
+/// reader's own appends, since they show the version to which it appended. Unread elements come after all
+/// others, in an unknown order. A read of null is a read of the empty list.
 ///
 /// # Errors
-/// [`Error::BadOperation`], if an element is appended twice to a key; [`Error::NotDefined`], if the model is
-/// not about transactions.
+/// Returns [`Error::BadOperation`] if an element is appended twice to a key, and [`Error::NotDefined`] if the
+/// model is not an isolation level.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
-    on_transactions(history, model, |history| judge(history, model, &|_| None, budget))
+    on_transactions(history, model, |history| infer_and_check(history, model, &|_| None, budget))
 }
 
-/// The same, and the order of the versions of each key is given: then it works for registers, too, and for
-/// both in one history. Keys and values are numbers into `names.values`; an order may have the initial value
-/// in front, and all that a transaction wrote to the key or only the last. Values that nobody in the history
-/// wrote are skipped, so that the orders of a history fit its parts.
+/// Like [`check`], but with a given version order for each key. This also supports registers, and histories
+/// that mix them with lists.
 ///
-/// A write of unknown outcome that an order has took effect. One that no order has comes after all that it
-/// has.
+/// Keys and values are IDs in `names.values`. An order may start with the initial value, and may contain
+/// either all writes of a transaction to the key or only its last. Values that no operation wrote are
+/// skipped, so the orders of a history also apply to its sub-histories.
+///
+/// An indeterminate write that appears in an order counts as committed. A write that does not appear comes
+/// after all those that do.
 ///
 /// # Errors
-/// [`Error::BadOperation`], if two transactions write one value to a key, so that nobody can tell who read
-/// from whom, or if a register is read whose value is not in the order; those of [`check`].
+/// Returns [`Error::BadOperation`] if two transactions write the same value to a key, which makes reads-from
+/// ambiguous, or if a register read returns a value that is not in the order. Also returns the errors of
+/// [`check`].
 pub fn check_with_versions(
     history: &History,
     model: Model,
@@ -69,26 +72,26 @@ pub fn check_with_versions(
     if let Some(unknown) = numbers.find(|it| **it as usize >= history.names.values.len()) {
         return Err(Error::NotDefined {
             model,
-            what: format!("an order of versions with value number {unknown}"),
-            hint: "use numbers of the values of the history".to_owned(),
+            what: format!("a version order with the value ID {unknown}"),
+            hint: "use IDs from the history's table of values".to_owned(),
         });
     }
     on_transactions(history, model, |history| {
         Keys::of(history)?;
-        judge(history, model, &|key| by_key.get(&key).copied(), budget)
+        infer_and_check(history, model, &|key| by_key.get(&key).copied(), budget)
     })
 }
 
-fn judge(
+fn infer_and_check(
     history: &History,
     model: Model,
     given: infer::Given<'_>,
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
     match infer::versions(history, given, budget) {
-        Ok(versions) => Ok(judge::judge(history, &versions, model, budget)),
+        Ok(versions) => Ok(levels::check(history, &versions, model, budget)),
         Err(infer::Problem::Bad(error)) => Err(error),
-        Err(infer::Problem::Flawed(flaw)) => Ok(Verdict::fails(model, judge::ALGORITHM, *flaw)),
-        Err(infer::Problem::Stopped) => Ok(Verdict::unknown(model, judge::ALGORITHM)),
+        Err(infer::Problem::Flawed(flaw)) => Ok(Verdict::fails(model, levels::ALGORITHM, *flaw)),
+        Err(infer::Problem::Stopped) => Ok(Verdict::unknown(model, levels::ALGORITHM)),
     }
 }

@@ -1,10 +1,10 @@
-//! Snapshot isolation, and the order of writes that nobody read.
+//! Checks snapshot isolation by searching for an order of the unread writes.
 //!
-//! Two transactions that write one key must not overlap under snapshot isolation. For writes that somebody read
-//! the order of the versions says which came first; for the others it has to be found: an order of beginnings
-//! and commits is proposed, and where two such writers overlap in it, both ways are tried, with
-//! conflict-directed backjumping (Prosser, *Hybrid Algorithms for the Constraint Satisfaction Problem*, 1993):
-//! what fails goes back to the last choice that the cycle goes through.
+//! Under snapshot isolation, two transactions that write the same key must not overlap. For writes that were
+//! read, the version order says which came first. For the others, the search proposes a schedule of begins
+//! and commits, and branches on both orders wherever two such writers overlap in it. On a cycle it returns to
+//! the latest choice that the cycle uses. This is conflict-directed backjumping (Prosser, *Hybrid Algorithms
+//! for the Constraint Satisfaction Problem*, 1993).
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 
@@ -13,32 +13,32 @@ use super::super::graph::{Components, Dependencies, Dependency, Graph, Layout, L
 use super::super::{Exhausted, Meter};
 use super::versions::Versions;
 
-/// What was found.
+/// The result of the search.
 #[derive(Clone, Debug)]
 pub(super) enum Found {
-    /// The transactions of the part in the order of their commits, in the numbers of the part.
+    /// A commit order, in the local numbers of the subgraph.
     Order(Vec<u32>),
-    /// There is none.
+    /// No commit order exists.
     Conflict {
-        /// With these choices (perhaps none) there is a cycle.
+        /// A set of choices, possibly empty, that leads to a cycle.
         choices: Vec<Link>,
-        /// The last pair of which neither order is possible.
+        /// The last pair of writers for which both orders failed.
         pair: Option<Link>,
     },
 }
 
-/// A choice that was made.
+/// A chosen order of two writers.
 struct Choice {
     link: Link,
-    /// If this is the second way: the earlier choices because of which the first one failed.
+    /// If this is the second alternative, the earlier choices that made the first one fail.
     blamed: Option<BTreeSet<usize>>,
 }
 
-/// An order of commits for a part. O(size) if nothing has to be chosen or the first proposal is good; each
-/// choice costs as much, and there may be exponentially many in the number of overlapping writers.
+/// Searches for a commit order of a subgraph. Each proposed schedule takes linear time. Often the first one
+/// succeeds, but their number can be exponential in the number of overlapping writers.
 ///
 /// # Errors
-/// When the budget is spent.
+/// Returns [`Exhausted`] if the budget runs out.
 pub(super) fn commit_order(
     part: &Part,
     versions: &Versions,
@@ -72,10 +72,10 @@ pub(super) fn commit_order(
     }
 }
 
-/// Takes the other way at the last of the choices that are to blame and have one.
+/// Backjumps to the latest of the `blamed` choices that has an untried alternative, and reverses it.
 ///
 /// # Errors
-/// If there is none; then with the pair that had none last.
+/// If there is no such choice, returns the last pair for which both orders failed.
 fn jump_back(choices: &mut Vec<Choice>, mut blamed: BTreeSet<usize>) -> Result<(), Option<Link>> {
     let mut pair = None;
     while let Some(last) = blamed.pop_last() {
@@ -96,7 +96,7 @@ fn jump_back(choices: &mut Vec<Choice>, mut blamed: BTreeSet<usize>) -> Result<(
     Err(pair)
 }
 
-/// Several transactions of a part that wrote a key, and nobody read it.
+/// Two or more transactions of a subgraph with unread writes to the same key.
 struct Group {
     key: u32,
     writers: Vec<u32>,
@@ -119,16 +119,17 @@ fn groups(part: &Part, versions: &Versions) -> Vec<Group> {
     groups.map(group).collect()
 }
 
-/// An order of beginnings and commits.
+/// A total order of begins and commits.
 struct Schedule {
-    /// Of each node, when it is.
+    /// The position of each node in the order.
     times: Vec<u32>,
     commits: Vec<u32>,
 }
 
 impl Schedule {
-    /// Begins the transactions in the order of their invocations as far as the graph allows, commits them as
-    /// soon as it does, and keeps those of a group apart as long as there is anything else to do.
+    /// Builds a schedule greedily. Transactions begin in order of invocation as far as the graph allows, and
+    /// commit as early as possible. A begin that would overlap another writer of its group is deferred while
+    /// any other node is ready.
     fn of(
         graph: &Graph,
         components: &Components,
@@ -187,7 +188,7 @@ impl Schedule {
         }
     }
 
-    /// Two of a group that overlap, as the link that would keep them apart.
+    /// Finds two overlapping writers of a group, and returns the `ww` link that would separate them.
     fn overlap(&self, groups: &[Group]) -> Option<Link> {
         groups.iter().find_map(|group| {
             let mut writers = group.writers.clone();

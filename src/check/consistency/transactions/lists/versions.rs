@@ -1,4 +1,4 @@
-//! The versions of each key, in order, and which of them every transaction read and wrote.
+//! The version order of each key, and the versions that each transaction read and wrote.
 use std::ops::Range;
 
 use distlab_sim::Outcome;
@@ -6,40 +6,40 @@ use distlab_sim::Outcome;
 use super::super::Committed;
 use crate::consistency::history::History;
 
-/// The place of an access that neither reads a version from others nor is the write that counts.
+/// The version of an access that is neither an external read nor the write that represents its transaction.
 pub(super) const NOWHERE: u32 = u32::MAX;
-/// The place of a write that comes after all versions of the key that have a place, in an unknown order among
-/// its like.
+/// The version of an unread write. It follows all known versions of its key, and its order among other unread
+/// writes is unknown.
 pub(super) const UNREAD: u32 = u32::MAX - 1;
 
-/// What is known about one group of keys: columns that go one after the other.
+/// The inference results for a range of keys, as concatenated columns.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Found {
-    /// Who wrote the versions of each key, in order, one key after the other.
+    /// The rows of the writers of each key's versions, in version order.
     pub chain: Vec<u32>,
-    /// Where in `chain` the versions of each key end.
+    /// For each key, the end of its range in `chain`.
     pub chain_ends: Vec<u32>,
-    /// Who wrote what nobody read, key by key.
+    /// The rows of the transactions with unread writes, grouped by key.
     pub unread: Vec<u32>,
-    /// Where in `unread` those of each key end.
+    /// For each key, the end of its range in `unread`.
     pub unread_ends: Vec<u32>,
-    /// Places of accesses, as (access, place).
-    pub places: Vec<(u32, u32)>,
+    /// The versions of accesses, as (access, version).
+    pub access_versions: Vec<(u32, u32)>,
 }
 
 /// The versions of all keys.
 ///
-/// Version 0 of a key is what it holds before the first write, version `i` is what the `i`-th transaction of
-/// its chain left there.
+/// Version 0 of a key is its initial value, and version `i` is the value that the `i`-th transaction of its
+/// chain left. A *cell* is the index of a key in `keys`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Versions {
-    /// The transactions.
+    /// The committed transactions.
     pub committed: Committed,
-    /// The keys.
+    /// The value ID of each key.
     pub keys: Vec<u32>,
-    /// Of each access, the version it read or wrote, [`NOWHERE`] or [`UNREAD`].
-    pub places: Vec<u32>,
-    /// Of each key by its number among all values, its place in `keys`.
+    /// For each access, the version that it read or wrote, or [`NOWHERE`] or [`UNREAD`].
+    pub access_versions: Vec<u32>,
+    /// Maps the value ID of a key to its index in `keys`.
     cells: Vec<u32>,
     chain: Vec<u32>,
     chain_starts: Vec<u32>,
@@ -48,8 +48,8 @@ pub(super) struct Versions {
 }
 
 impl Versions {
-    /// Puts together what was found about groups of keys, in their order. Rows become transactions; those of
-    /// unknown outcome that nobody read are dropped. O(accesses + values).
+    /// Concatenates the results for consecutive ranges of keys, in O(accesses + values). Converts rows to
+    /// transaction numbers, and drops indeterminate transactions whose writes were not read.
     pub(super) fn new(history: &History, keys: Vec<u32>, found: &[Found]) -> Self {
         let mut observed = vec![false; history.len()];
         found.iter().flat_map(|it| &it.chain).for_each(|row| observed[*row as usize] = true);
@@ -64,7 +64,7 @@ impl Versions {
             committed,
             keys,
             cells,
-            places: vec![NOWHERE; history.accesses.key.len()],
+            access_versions: vec![NOWHERE; history.accesses.key.len()],
             chain_starts: vec![0],
             unread_starts: vec![0],
             ..Self::default()
@@ -74,7 +74,10 @@ impl Versions {
     }
 
     fn append(&mut self, found: &Found) {
-        found.places.iter().for_each(|(access, place)| self.places[*access as usize] = *place);
+        found
+            .access_versions
+            .iter()
+            .for_each(|(access, version)| self.access_versions[*access as usize] = *version);
         let base = self.chain.len() as u32;
         self.chain.extend(found.chain.iter().map(|row| self.committed.numbers[*row as usize]));
         self.chain_starts.extend(found.chain_ends.iter().map(|end| base + end));
@@ -89,46 +92,47 @@ impl Versions {
         }
     }
 
-    /// How many keys there are.
+    /// Returns the number of keys.
     pub(super) fn cells(&self) -> usize {
         self.keys.len()
     }
 
-    /// Of a key by its number among all values, its place in `keys`.
+    /// Returns the index in `keys` of the key with this value ID.
     pub(super) fn cell(&self, key: u32) -> usize {
         self.cells[key as usize] as usize
     }
 
-    /// Who wrote the versions of a key, in order.
+    /// Returns the writers of a key's versions, in version order.
     pub(super) fn chain(&self, cell: usize) -> &[u32] {
         &self.chain[range(&self.chain_starts, cell)]
     }
 
-    /// Who wrote to a key what nobody read, ascending: after all versions of its chain.
+    /// Returns the transactions with unread writes to a key, in ascending order. They follow all writers of
+    /// its chain.
     pub(super) fn unread(&self, cell: usize) -> &[u32] {
         &self.unread[range(&self.unread_starts, cell)]
     }
 
-    /// What a transaction read from others, in its order, as (access, cell, version).
+    /// Returns the external reads of a transaction in program order, as (access, cell, version).
     pub(super) fn reads<'a>(
         &'a self,
         history: &'a History,
         transaction: u32,
     ) -> impl Iterator<Item = (usize, usize, u32)> + 'a {
-        self.placed(history, transaction).filter(|(access, ..)| !is_write(history, *access))
+        self.versioned_accesses(history, transaction).filter(|(access, ..)| !is_write(history, *access))
     }
 
-    /// What a transaction wrote, as (access, cell, version); the version is larger than all others if nobody
-    /// read it.
+    /// Returns the writes of a transaction, as (access, cell, version). The version of an unread write is
+    /// greater than all others.
     pub(super) fn writes<'a>(
         &'a self,
         history: &'a History,
         transaction: u32,
     ) -> impl Iterator<Item = (usize, usize, u32)> + 'a {
-        self.placed(history, transaction).filter(|(access, ..)| is_write(history, *access))
+        self.versioned_accesses(history, transaction).filter(|(access, ..)| is_write(history, *access))
     }
 
-    fn placed<'a>(
+    fn versioned_accesses<'a>(
         &'a self,
         history: &'a History,
         transaction: u32,
@@ -136,12 +140,12 @@ impl Versions {
         history
             .accesses
             .range(self.committed.row(transaction))
-            .map(|access| (access, self.places[access]))
-            .filter(|(_, place)| *place != NOWHERE)
-            .map(|(access, place)| (access, self.cell(history.accesses.key[access]), place))
+            .map(|access| (access, self.access_versions[access]))
+            .filter(|(_, version)| *version != NOWHERE)
+            .map(|(access, version)| (access, self.cell(history.accesses.key[access]), version))
     }
 
-    /// Who wrote a version; nobody wrote version 0, and nobody knows of [`UNREAD`].
+    /// Returns the writer of a version, or `None` for version 0 and for [`UNREAD`].
     pub(super) fn writer(&self, cell: usize, version: u32) -> Option<u32> {
         self.chain(cell).get((version as usize).checked_sub(1)?).copied()
     }

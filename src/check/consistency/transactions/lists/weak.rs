@@ -1,25 +1,26 @@
-//! Monotonic atomic view, read atomic and causality where versions are known.
+//! Checks monotonic atomic view, read atomic and transactional causal consistency with known version orders.
 //!
-//! Each says of certain transactions `t2` that `t3` must see them: if `t3` reads a key from `t1` that such a
-//! `t2` writes too, `t2` comes before `t1`. With known versions that is so or not.
+//! Each level defines which transactions `t2` must be visible to a transaction `t3`. If `t3` reads a key from
+//! `t1`, and a visible `t2` also writes that key, then `t2` must precede `t1`. With known versions this can
+//! be checked directly.
 use super::super::cycles;
 use super::super::graph::{Dependencies, Dependency, Graph, Layout, Link, Part};
 use super::super::{Exhausted, Meter};
 use super::versions::Versions;
 use crate::consistency::history::{History, NULL};
 
-/// `by` had to see the write of `unseen` to a key, but read an older version.
+/// A violation: the write of `unseen` to a key had to be visible to `by`, which read an older version.
 #[derive(Clone, Debug)]
 pub(super) struct Missed {
     by: u32,
     unseen: u32,
     cell: usize,
-    /// Why it had to: links from `unseen` to `by`.
+    /// The path from `unseen` to `by` that makes the write visible.
     path: Vec<Link>,
 }
 
 impl Missed {
-    /// As a cycle: why it had to see it, and that it did not.
+    /// Returns the cycle that consists of the anti-dependency and the visibility path.
     pub(super) fn into_cycle(self, versions: &Versions) -> Vec<Link> {
         let key = versions.keys[self.cell];
         let mut cycle = vec![Link { from: self.by, to: self.unseen, kind: Dependency::ReadWrite, key }];
@@ -28,11 +29,11 @@ impl Missed {
     }
 }
 
-/// Of each key, the newest version that a transaction must see, and why.
+/// For each key, the newest version that must be visible to the current transaction, with its writer.
 struct Newest {
     entries: Vec<Entry>,
-    /// Of each transaction, when its writes were noted last.
-    noted: Vec<u32>,
+    /// For each transaction, the last round in which its writes were added.
+    last_round: Vec<u32>,
     round: u32,
 }
 
@@ -46,18 +47,19 @@ struct Entry {
 
 impl Newest {
     fn new(versions: &Versions) -> Self {
-        let noted = vec![0; versions.committed.len()];
-        Self { entries: vec![Entry::default(); versions.cells()], noted, round: 0 }
+        let last_round = vec![0; versions.committed.len()];
+        Self { entries: vec![Entry::default(); versions.cells()], last_round, round: 0 }
     }
 
     fn clear(&mut self) {
         self.round += 1;
     }
 
-    /// Notes all writes of a transaction; `key` is the one through which it must be seen.
-    fn note(&mut self, history: &History, versions: &Versions, writer: u32, key: u32) -> u64 {
+    /// Makes all writes of `writer` visible, and returns the number of steps taken. `key` is the key through
+    /// which it became visible.
+    fn add_writes(&mut self, history: &History, versions: &Versions, writer: u32, key: u32) -> u64 {
         let mut steps = 1;
-        if std::mem::replace(&mut self.noted[writer as usize], self.round) == self.round {
+        if std::mem::replace(&mut self.last_round[writer as usize], self.round) == self.round {
             return steps;
         }
         for (_, cell, version) in versions.writes(history, writer) {
@@ -70,7 +72,7 @@ impl Newest {
         steps
     }
 
-    /// What somebody misses who reads a version of a key.
+    /// Returns a violation if `by` read `version` of a key although a newer one is visible.
     fn missed(&self, by: u32, cell: usize, version: u32, kind: Dependency) -> Option<Missed> {
         let entry = self.entries[cell];
         (entry.round == self.round && entry.version > version).then(|| {
@@ -80,11 +82,11 @@ impl Newest {
     }
 }
 
-/// Monotonic atomic view: who has read from `t2` must not afterwards read what `t2` has overwritten. O(reads +
-/// writes of all that is read from, once a reader).
+/// Checks monotonic atomic view: after reading from `t2`, a transaction must not read a version that `t2`
+/// overwrote. The cost per reader is its reads plus the writes of the transactions that it reads from.
 ///
 /// # Errors
-/// When the budget is spent.
+/// Returns [`Exhausted`] if the budget runs out.
 pub(super) fn monotonic(
     history: &History,
     versions: &Versions,
@@ -100,18 +102,19 @@ pub(super) fn monotonic(
                 return Ok(missed);
             }
             if let Some(source) = versions.writer(cell, version) {
-                meter.spend(newest.note(history, versions, source, versions.keys[cell]))?;
+                meter.spend(newest.add_writes(history, versions, source, versions.keys[cell]))?;
             }
         }
     }
     Ok(None)
 }
 
-/// Read atomic: nobody may read what has been overwritten by somebody from whom it reads too, or, if sessions count,
-/// by an earlier transaction of its process. Bound as for [`monotonic`].
+/// Checks read atomic: a transaction must not read a version that was overwritten by a transaction from which
+/// it also reads, or, with `keeps_sessions`, by an earlier transaction of its session. The cost is that of
+/// [`monotonic`].
 ///
 /// # Errors
-/// When the budget is spent.
+/// Returns [`Exhausted`] if the budget runs out.
 pub(super) fn read_atomic(
     history: &History,
     versions: &Versions,
@@ -129,7 +132,7 @@ pub(super) fn read_atomic(
             others.clear();
             for (_, cell, version) in versions.reads(history, by) {
                 if let Some(source) = versions.writer(cell, version) {
-                    meter.spend(others.note(history, versions, source, versions.keys[cell]))?;
+                    meter.spend(others.add_writes(history, versions, source, versions.keys[cell]))?;
                 }
             }
             for (_, cell, version) in versions.reads(history, by) {
@@ -139,13 +142,13 @@ pub(super) fn read_atomic(
                     return Ok(missed);
                 }
             }
-            meter.spend(own.note(history, versions, by, NULL))?;
+            meter.spend(own.add_writes(history, versions, by, NULL))?;
         }
     }
     Ok(None)
 }
 
-/// The transactions of a part by process, in order.
+/// Returns the transactions of a subgraph grouped by process, in session order.
 fn sessions(history: &History, versions: &Versions, part: &Part) -> Vec<Vec<u32>> {
     let process = |transaction: u32| history.process[versions.committed.row(transaction)];
     let mut ordered: Vec<(u32, u32)> = part.transactions().iter().map(|it| (process(*it), *it)).collect();
@@ -153,7 +156,8 @@ fn sessions(history: &History, versions: &Versions, part: &Part) -> Vec<Vec<u32>
     ordered.chunk_by(|one, other| one.0 == other.0).map(|it| it.iter().map(|(_, it)| *it).collect()).collect()
 }
 
-/// The transactions of a part in chains, each of which has read from the one before it.
+/// Partitions the transactions of a subgraph into chains, in which each transaction reads from its
+/// predecessor.
 fn chains(part: &Part, graph: &Graph, order: &[u32]) -> Vec<Vec<u32>> {
     const NONE: usize = usize::MAX;
     let mut chains: Vec<Vec<u32>> = vec![];
@@ -174,27 +178,30 @@ fn chains(part: &Part, graph: &Graph, order: &[u32]) -> Vec<Vec<u32>> {
 
 const CAUSAL: Dependencies = Dependencies::of(&[Dependency::WriteRead, Dependency::Session]);
 
-/// How many sessions are looked at in one go.
+/// Number of sessions whose vector clock entries are computed in one pass.
 const BLOCK: usize = 16;
 
-/// A write, ordered by key, then session.
+/// A write. Writes sort by key and then by session.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Write {
     cell: u32,
     session: u32,
-    place: u32,
+    index: u32,
     version: u32,
     writer: u32,
 }
 
-/// Transactional causal: nobody may read what has been overwritten in its causal past. O(n · k) for k
-/// sessions and n transactions and accesses (times a logarithm), with vector clocks, in blocks of sessions so
-/// that memory is O(n). If sessions do not count, chains of readers take their place.
+/// Checks transactional causal consistency: no transaction may read a version that was overwritten in its
+/// causal past.
 ///
-/// The links of the part without `rw` must be acyclic.
+/// Uses vector clocks, and takes O(n · k · log n) for k sessions and n transactions and accesses. Sessions
+/// are processed in blocks, so that memory stays O(n). Without session order, chains of reads-from edges take
+/// the place of sessions.
+///
+/// The subgraph must be acyclic without its `rw` links.
 ///
 /// # Errors
-/// When the budget is spent.
+/// Returns [`Exhausted`] if the budget runs out.
 pub(super) fn causal(
     history: &History,
     versions: &Versions,
@@ -212,18 +219,18 @@ pub(super) fn causal(
     let local = |transaction: u32| part.transactions().binary_search(&transaction).unwrap_or_default();
     let mut lanes = vec![(0u32, 0u32); order.len()];
     for (lane, session) in sessions.iter().enumerate() {
-        for (place, transaction) in session.iter().enumerate() {
-            lanes[local(*transaction)] = (lane as u32, place as u32);
+        for (index, transaction) in session.iter().enumerate() {
+            lanes[local(*transaction)] = (lane as u32, index as u32);
         }
     }
     let mut writes: Vec<Write> = vec![];
     for (i, writer) in part.transactions().iter().enumerate() {
-        let (session, place) = lanes[i];
+        let (session, index) = lanes[i];
         let written = versions.writes(history, *writer);
         writes.extend(written.map(|(_, cell, version)| Write {
             cell: cell as u32,
             session,
-            place,
+            index,
             version,
             writer: *writer,
         }));
@@ -244,7 +251,8 @@ pub(super) fn causal(
     Ok(None)
 }
 
-/// Of each transaction, how many of each session of the block are in its causal past.
+/// Returns for each transaction the vector clock entries for the sessions of one block: the number of their
+/// transactions in its causal past.
 fn clocks(
     graph: &Graph,
     order: &[u32],
@@ -255,21 +263,21 @@ fn clocks(
     let mut clocks = vec![[0; BLOCK]; order.len()];
     for node in order {
         let mut clock = clocks[*node as usize];
-        let (lane, place) = lanes[*node as usize];
+        let (lane, index) = lanes[*node as usize];
         if (block..block + BLOCK as u32).contains(&lane) {
-            clock[(lane - block) as usize] = place + 1;
+            clock[(lane - block) as usize] = index + 1;
         }
         for (next, _) in graph.successors(*node) {
             meter.spend(1)?;
-            for (theirs, ours) in clocks[next as usize].iter_mut().zip(clock) {
-                *theirs = ours.max(*theirs);
+            for (successor_entry, entry) in clocks[next as usize].iter_mut().zip(clock) {
+                *successor_entry = entry.max(*successor_entry);
             }
         }
     }
     Ok(clocks)
 }
 
-/// A write to a key within the clock that is newer than a version.
+/// Returns a write to the key that is in the causal past given by `clock` and is newer than `version`.
 fn newer(writes: &[Write], cell: u32, version: u32, block: u32, clock: &[u32; BLOCK]) -> Option<Write> {
     let begin = writes.partition_point(|it| (it.cell, it.session) < (cell, block));
     let end = writes.partition_point(|it| (it.cell, it.session) < (cell, block + BLOCK as u32));
@@ -277,8 +285,8 @@ fn newer(writes: &[Write], cell: u32, version: u32, block: u32, clock: &[u32; BL
     while let Some(first) = rest.first() {
         let (lane, others) = rest.split_at(rest.partition_point(|it| it.session == first.session));
         rest = others;
-        let seen = lane.partition_point(|it| it.place < clock[(first.session - block) as usize]);
-        // The versions of a session grow with its order: the last one in the past is the newest.
+        let seen = lane.partition_point(|it| it.index < clock[(first.session - block) as usize]);
+        // Versions increase along a session, so its last write in the causal past is the newest.
         let last = seen.checked_sub(1).map(|at| lane[at]).filter(|it| it.version > version);
         if last.is_some() {
             return last;

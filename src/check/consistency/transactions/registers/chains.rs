@@ -1,26 +1,27 @@
-//! Chains of transactions, each of which comes before the next: what clocks count along.
+//! Partitions transactions into totally ordered chains, which are the components of the vector clocks.
 //!
-//! Where sessions count, they are the chains. Where they do not, every chain must follow from who read from whom.
+//! If the model requires session order, the chains are the sessions. Otherwise the order within a chain must
+//! follow from the reads-from relation.
 use super::reads_from::{FINAL, ReadsFrom};
 use crate::consistency::history::History;
 
 const NONE: u32 = u32::MAX;
 
-/// Which chains to take.
+/// A way of partitioning transactions into chains.
 #[derive(Clone, Copy)]
 pub(super) enum Chains<'a> {
-    /// The sessions.
+    /// One chain per session.
     Sessions,
-    /// The sessions, but these rows need not come after what their process did before.
+    /// The sessions, but with a new chain starting at each marked row.
     Loosened(&'a [bool]),
-    /// Transactions that have read from each other.
+    /// Chains in which each transaction reads from its predecessor.
     Readers,
-    /// None: each transaction for itself.
+    /// One chain per transaction.
     Alone,
 }
 
 impl Chains<'_> {
-    /// The chains of some rows, which come in the order of their invocation within each process.
+    /// Returns the chains for `sessions`, each of which lists its rows in order of invocation.
     pub(super) fn of(self, history: &History, from: &ReadsFrom, sessions: Vec<Vec<u32>>) -> Vec<Vec<u32>> {
         match self {
             Self::Sessions => sessions,
@@ -43,15 +44,17 @@ impl Chains<'_> {
     }
 }
 
-/// Few chains that cover all rows: each transaction follows one that it has read from and that nobody else follows.
-/// Those that write choose first, for others can follow them. O(accesses + n log n).
+/// Greedily covers all rows with few chains, in O(accesses + n log n).
+///
+/// Each transaction follows one that it read from and that has no successor yet. Writers choose first,
+/// because they can extend a chain further.
 fn readers(history: &History, from: &ReadsFrom, mut rows: Vec<u32>) -> Vec<Vec<u32>> {
     rows.sort_unstable_by_key(|row| history.invoked[*row as usize]);
     let (mut next, mut follows) = (vec![NONE; history.len()], vec![false; history.len()]);
     let writes = |row: u32| history.accesses.range(row as usize).any(|index| from.source[index] == FINAL);
     for wanted in [true, false] {
         for row in rows.iter().copied().filter(|row| writes(*row) == wanted) {
-            // Only sources that began earlier, so that no chain closes.
+            // Use only sources that were invoked earlier, so that no chain forms a cycle.
             let began = |source: &u32| history.invoked[*source as usize] < history.invoked[row as usize];
             let sources = history.accesses.range(row as usize).map(|index| from.source[index]);
             let mut sources = sources.filter(|it| *it < FINAL).map(|it| from.row[it as usize]).filter(began);

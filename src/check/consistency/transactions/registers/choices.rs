@@ -1,11 +1,11 @@
-//! Reads that several writes would explain, because a value was written twice (or the initial one was
-//! written).
+//! Searches over the sources of ambiguous reads, which occur when a value is written twice or the initial
+//! value is written.
 //!
-//! First, sources that are impossible already by what is surely known are struck out, as long as that helps
-//! (causal and stronger). Then all reads that are still open get the source that fits best into a commit
-//! order of the rest, and the whole is judged. A flaw names the reads it rests on: the last open one among
-//! them takes its next source, and when it has none left, the blame goes to the others (conflict-directed
-//! backjumping).
+//! For causal consistency and stronger levels, candidates that contradict the known orderings are first
+//! pruned, until no further read becomes certain. Each remaining read is then assigned the candidate that
+//! best fits a commit order of the rest, and the whole history is checked. A violation names the reads that
+//! it depends on. The last ambiguous one of these moves to its next candidate; if it has none, the search
+//! jumps back to the others (conflict-directed backjumping).
 use super::super::isolation::Isolation;
 use super::super::{Exhausted, Meter};
 use super::chains::Chains;
@@ -14,78 +14,82 @@ use super::reads_from::{Choice, INITIAL, NOWHERE, ReadsFrom};
 use super::saturate::Saturation;
 use super::txns::Txns;
 use super::weak::reads_from;
-use super::{Judgement, events_of, judge as judge_one};
+use super::{CheckResult, check_fixed_sources, events_of};
 use crate::consistency::history::{Access, History};
 use crate::consistency::{Flaw, Model};
 
-/// Reads of one value that have one source.
+/// Reads of one value that must all have the same source.
 struct Group {
     reads: Vec<u32>,
     candidates: Vec<u32>,
-    /// How many candidates were tried since the groups before were last changed.
+    /// Number of candidates tried since an earlier group last changed.
     tried: usize,
-    /// The groups before that are to blame for the refutations of those tried.
+    /// The earlier groups that were involved in refuting those candidates.
     blamed: Vec<usize>,
 }
 
-/// Judges a history in which some reads have several possible sources.
-pub(super) fn judge(
+/// Checks a history in which some reads have several possible sources.
+pub(super) fn check(
     history: &History,
     from: ReadsFrom,
     model: Model,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
-    /// How long to look for sources that satisfy more than was asked for.
-    const PATIENCE: usize = 100;
+) -> Result<CheckResult, Exhausted> {
+    /// Maximum number of assignments to try for the stronger, causal level.
+    const MAX_CAUSAL_TRIES: usize = 100;
     if Isolation::of(model) < Isolation::Causal {
-        // Causality leaves far fewer sources to choose from, and most histories have it.
+        // Most histories are causally consistent, and that level leaves far fewer candidates, so try it
+        // first.
         let (causal, sessions) = (Model::TransactionalCausal, Chains::Sessions);
-        let stronger = judge_within(history, from.clone(), causal, sessions, PATIENCE, meter);
-        if let Ok(holds @ Judgement::Holds(_)) = stronger {
+        let stronger = check_within(history, from.clone(), causal, sessions, MAX_CAUSAL_TRIES, meter);
+        if let Ok(holds @ CheckResult::Holds(_)) = stronger {
             return Ok(holds);
         }
     }
-    judge_within(history, from, model, chains, usize::MAX, meter)
+    check_within(history, from, model, chains, usize::MAX, meter)
 }
 
-fn judge_within(
+fn check_within(
     history: &History,
     mut from: ReadsFrom,
     model: Model,
     chains: Chains<'_>,
     tries: usize,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
-    let mentioned = mentioned(&from);
+) -> Result<CheckResult, Exhausted> {
+    let ambiguous_rows = ambiguous_rows(&from);
     let mut groups = groups(history, &mut from, model);
     let sources = |groups: &[Group]| groups.iter().map(|it| it.candidates.len()).sum::<usize>();
     let before = sources(&groups);
     prune_all(history, &mut from, model, chains, &mut groups, meter)?;
     let is_pruned = sources(&groups) < before;
-    let judgement = match judge_one(history, &from, model, chains, meter)? {
-        Judgement::Holds(order) => {
+    let result = match check_fixed_sources(history, &from, model, chains, meter)? {
+        CheckResult::Holds(order) => {
             prefer(history, &from, &order, &mut groups);
-            try_out(history, &mut from, model, chains, &mut groups, tries, meter)?
+            search_sources(history, &mut from, model, chains, &mut groups, tries, meter)?
         }
-        fails @ Judgement::Fails(..) => fails,
+        fails @ CheckResult::Fails(..) => fails,
     };
-    Ok(match judgement {
-        Judgement::Fails(flaw, after) => {
-            // What was struck out may have been so because of the chains.
-            Judgement::Fails(Box::new(told(history, &mentioned, *flaw)), after.filter(|_| !is_pruned))
+    Ok(match result {
+        CheckResult::Fails(flaw, after) => {
+            // Pruning may have depended on any edge of the chains.
+            CheckResult::Fails(
+                Box::new(with_ambiguity_note(history, &ambiguous_rows, *flaw)),
+                after.filter(|_| !is_pruned),
+            )
         }
-        holds @ Judgement::Holds(_) => holds,
+        holds @ CheckResult::Holds(_) => holds,
     })
 }
 
-/// The rows that have a choice, or are one.
-fn mentioned(from: &ReadsFrom) -> Vec<u32> {
+/// Returns the rows of the ambiguous reads and of their candidate writes.
+fn ambiguous_rows(from: &ReadsFrom) -> Vec<u32> {
     let accesses = from.choices.iter().flat_map(|it| it.candidates.iter().chain([&it.access]));
     accesses.filter(|it| **it < NOWHERE).map(|it| from.row[*it as usize]).collect()
 }
 
-/// Strikes out sources as long as that makes reads certain.
+/// Prunes impossible sources repeatedly, as long as some read becomes certain.
 fn prune_all(
     history: &History,
     from: &mut ReadsFrom,
@@ -117,7 +121,7 @@ fn prune_all(
     }
 }
 
-fn try_out(
+fn search_sources(
     history: &History,
     from: &mut ReadsFrom,
     model: Model,
@@ -125,7 +129,7 @@ fn try_out(
     groups: &mut [Group],
     tries: usize,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
+) -> Result<CheckResult, Exhausted> {
     let mut first_flaw = None;
     let mut open = 0;
     for _ in 0..tries {
@@ -133,16 +137,17 @@ fn try_out(
             group.next(from);
         }
         meter.spend(1)?;
-        let flaw = match judge_one(history, from, model, chains, meter)? {
-            Judgement::Fails(flaw, _) => flaw,
-            holds @ Judgement::Holds(_) => return Ok(holds),
+        let flaw = match check_fixed_sources(history, from, model, chains, meter)? {
+            CheckResult::Fails(flaw, _) => flaw,
+            holds @ CheckResult::Holds(_) => return Ok(holds),
         };
         let mut blamed = involved(&flaw, groups);
         first_flaw.get_or_insert(flaw);
         loop {
             let Some(last) = blamed.pop() else {
-                // Other choices may have failed for other reasons.
-                return Ok(Judgement::Fails(first_flaw.unwrap_or_default(), None));
+                // Other assignments may have failed for other reasons, so the relevant session edges are
+                // unknown.
+                return Ok(CheckResult::Fails(first_flaw.unwrap_or_default(), None));
             };
             for group in &mut groups[last + 1..] {
                 group.reset(from);
@@ -163,7 +168,7 @@ fn try_out(
 }
 
 impl Group {
-    /// Takes the next source; false if there is none.
+    /// Assigns the next candidate. Returns `false` if there is none.
     fn next(&mut self, from: &mut ReadsFrom) -> bool {
         let candidate = self.candidates.get(self.tried).copied();
         self.tried += 1;
@@ -184,13 +189,15 @@ impl Group {
     }
 }
 
-/// The groups whose reads a flaw rests on, ascending; all, if it does not say.
+/// Returns the groups whose reads a violation depends on, in ascending order. Returns all groups if it lists
+/// no accesses.
 fn involved(flaw: &Flaw, groups: &[Group]) -> Vec<usize> {
-    let rests = |read: &u32| flaw.accesses.is_empty() || flaw.accesses.binary_search(read).is_ok();
-    (0..groups.len()).filter(|it| groups[*it].reads.iter().any(rests)).collect()
+    let is_involved = |read: &u32| flaw.accesses.is_empty() || flaw.accesses.binary_search(read).is_ok();
+    (0..groups.len()).filter(|it| groups[*it].reads.iter().any(is_involved)).collect()
 }
 
-/// From read atomic on, all reads of a value by one transaction have one source.
+/// Groups the ambiguous reads. At read atomic and above, a transaction's reads of the same key and value
+/// share one source.
 fn groups(history: &History, from: &mut ReadsFrom, model: Model) -> Vec<Group> {
     let value = |read: u32| match history.accesses.access[read as usize] {
         Access::Read(value) if !history.is_initial(value) => value,
@@ -218,7 +225,8 @@ fn groups(history: &History, from: &mut ReadsFrom, model: Model) -> Vec<Group> {
     groups
 }
 
-/// Strikes out impossible sources; groups with only one left become certain. Whether there was such a group.
+/// Removes impossible candidates, and resolves the groups that have only one left. Returns `true` if it
+/// resolved any.
 fn prune(
     history: &History,
     from: &mut ReadsFrom,
@@ -246,7 +254,7 @@ fn prune(
             writer == Some(NOWHERE) || key == NOWHERE || can_read(events, saturation, reader, writer, key)
         };
         let possible: Vec<u32> = group.candidates.iter().copied().filter(is_possible).collect();
-        // If none is left, any of them shows the flaw.
+        // If all candidates are impossible, any one of them exposes the violation.
         group.candidates = if possible.is_empty() { group.candidates[..1].to_vec() } else { possible };
         if let [only] = group.candidates[..] {
             group.choose(from, only);
@@ -256,7 +264,8 @@ fn prune(
     groups.len() < before
 }
 
-/// Whether a transaction may have read a writer's (or the initial) version of a key, by what is known.
+/// Returns `true` if the known orderings allow `reader` to read `key` from `writer`, or the initial version
+/// if that is `None`.
 fn can_read(
     events: &Events<'_>,
     saturation: &Saturation,
@@ -279,33 +288,33 @@ fn can_read(
     })
 }
 
-/// Sorts the candidates: the latest writer before the reader first, in a commit order of what is certain.
+/// Sorts the candidates by their position in `order`, starting with the latest writer before the reader.
 fn prefer(history: &History, from: &ReadsFrom, order: &[u32], groups: &mut [Group]) {
-    let mut place = vec![NOWHERE; history.len()];
+    let mut position = vec![NOWHERE; history.len()];
     for (at, row) in order.iter().enumerate() {
-        place[*row as usize] = at as u32;
+        position[*row as usize] = at as u32;
     }
     for group in groups {
-        let reader = place[from.row[group.reads[0] as usize] as usize];
+        let reader = position[from.row[group.reads[0] as usize] as usize];
         group.candidates.sort_by_key(|candidate| match *candidate {
             INITIAL => (0, reader + 1),
             write => {
-                let writer = place[from.row[write as usize] as usize];
+                let writer = position[from.row[write as usize] as usize];
                 (u32::from(writer > reader), writer.abs_diff(reader))
             }
         });
     }
 }
 
-/// Says that the flaw is one of several; every reader with a choice and all whom it might have read from
-/// matter.
-fn told(history: &History, mentioned: &[u32], mut flaw: Flaw) -> Flaw {
+/// Notes in a violation that its reads are ambiguous, and adds all ambiguous readers and their candidate
+/// writers as culprits.
+fn with_ambiguity_note(history: &History, ambiguous_rows: &[u32], mut flaw: Flaw) -> Flaw {
     flaw.reason.push_str(
-        " (Some values were written more than once; whichever writes they were read from, there is a flaw.)",
+        " (Some values were written more than once; every way to match reads with writes gives a violation.)",
     );
     let mut known = vec![false; history.len()];
     flaw.culprits.iter().for_each(|row| known[*row as usize] = true);
-    let others = mentioned.iter().filter(|row| !std::mem::replace(&mut known[**row as usize], true));
+    let others = ambiguous_rows.iter().filter(|row| !std::mem::replace(&mut known[**row as usize], true));
     flaw.culprits.extend(others);
     flaw.accesses.clear();
     flaw

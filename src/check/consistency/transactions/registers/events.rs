@@ -1,74 +1,74 @@
-//! Transactions as events on chains, for each level, and the rules by which one order follows from others.
+//! Models transactions as events on chains, and defines the inference rules for their order at each level.
 //!
 //! | level | events of a transaction | `so`, `wr` | `ww` | `rw` |
 //! |---|---|---|---|---|
-//! | serializable | one | one to the other | the same | the same |
+//! | serializable | one | event to event | event to event | event to event |
 //! | snapshot isolation | begin, commit | commit to begin | commit to begin | begin to commit |
 //! | prefix | begin, commit | commit to begin | commit to commit | begin to commit |
 //!
-//! A cycle of events is a cycle of `so ∪ wr ∪ ww ∪ rw`, of `(so ∪ wr ∪ ww) ; rw?`, of `((so ∪ wr) ; rw?) ∪
-//! ww`: whoever leaves a begin by `rw` arrives at a commit, which can only be left by another dependency.
-use super::graph::{Edge, Why};
+//! A cycle of events then corresponds to a cycle of `so ∪ wr ∪ ww ∪ rw`, of `(so ∪ wr ∪ ww) ; rw?` and of
+//! `((so ∪ wr) ; rw?) ∪ ww`, respectively. An `rw` edge ends at a commit, and no `rw` edge starts there.
+use super::graph::{Edge, Reason};
 use super::reads_from::INITIAL;
 use super::txns::{Chunk, Txns};
 use crate::consistency::history::{History, NEVER};
 
-/// What the events of a transaction are.
+/// The events that represent a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
-    /// One: serializable.
+    /// A single event, for serializability.
     Whole,
-    /// Begin and commit; writers of one key follow each other: snapshot isolation.
+    /// A begin and a commit, where writers of the same key must not overlap, for snapshot isolation.
     Snapshot,
-    /// Begin and commit; only the commits of writers are ordered: prefix.
+    /// A begin and a commit, where only the commits of writers are ordered, for prefix consistency.
     Prefix,
 }
 
 impl Shape {
-    /// How many events a transaction has.
+    /// Returns the number of events per transaction.
     pub(super) fn width(self) -> u32 {
         if self == Self::Whole { 1 } else { 2 }
     }
 
-    /// The event at which a transaction reads.
+    /// Returns the event at which a transaction reads.
     pub(super) fn begin(self, txn: u32) -> u32 {
         txn * self.width()
     }
 
-    /// The event at which it writes.
+    /// Returns the event at which a transaction writes.
     pub(super) fn commit(self, txn: u32) -> u32 {
         txn * self.width() + self.width() - 1
     }
 
-    /// The event of the later of two writers that comes after the commit of the earlier one.
+    /// Returns the event of `txn` that must follow the commit of an earlier writer of the same key.
     pub(super) fn overwrite(self, txn: u32) -> u32 {
         if self == Self::Prefix { self.commit(txn) } else { self.begin(txn) }
     }
 
-    /// Whether an event is a begin, and whether it is a commit.
+    /// Returns whether an event is a begin, and whether it is a commit.
     fn roles(self, event: u32) -> (bool, bool) {
         if self == Self::Whole { (true, true) } else { (event.is_multiple_of(2), !event.is_multiple_of(2)) }
     }
 
-    /// How many transactions have committed after this many events of their chain.
+    /// Returns the number of transactions that commit within the first `events` events of a chain.
     fn committed(self, events: u32) -> u32 {
         events / self.width()
     }
 
-    /// How many transactions are known to be earlier writers than one whose commit comes after so many events
-    /// of their chain.
+    /// Returns the number of transactions of a chain that cannot be later writers than one whose commit
+    /// follows the first `events` events of that chain.
     fn overwritten(self, events: u32) -> u32 {
         if self == Self::Snapshot { events.div_ceil(2) } else { self.committed(events) }
     }
 }
 
-/// The events of a history.
+/// The events of all transactions, arranged in chains.
 pub(super) struct Events<'a> {
     pub txns: &'a Txns,
     pub shape: Shape,
-    /// Of each event, its chain: sessions first, then the moments of real time, if they count.
+    /// The chain of each event. The last chain has the real-time barriers, if the model needs them.
     pub chain: Vec<u32>,
-    /// Of each chain, its first event.
+    /// The first event of each chain.
     pub first: Vec<u32>,
 }
 
@@ -80,38 +80,38 @@ impl<'a> Events<'a> {
         Self { txns, shape, chain, first }
     }
 
-    /// How many events there are.
+    /// Returns the number of events.
     pub(super) fn len(&self) -> usize {
         self.chain.len()
     }
 
-    /// Where an event is on its chain.
-    pub(super) fn place(&self, event: u32) -> u32 {
+    /// Returns the index of an event within its chain.
+    pub(super) fn index_in_chain(&self, event: u32) -> u32 {
         event - self.first[self.chain[event as usize] as usize]
     }
 
-    /// Whose event it is; none for a moment of real time.
+    /// Returns the transaction of an event, or `None` for a real-time barrier.
     pub(super) fn txn(&self, event: u32) -> Option<u32> {
         let txn = event / self.shape.width();
         ((txn as usize) < self.txns.len()).then_some(txn)
     }
 
-    /// The orders that are known from the start, without those along chains.
+    /// Returns the edges that are known from the start, except those along chains.
     pub(super) fn known(&self) -> Vec<Edge> {
         let mut edges = vec![];
         for reader in 0..self.txns.len() as u32 {
             let to = self.shape.begin(reader);
             for read in self.txns.reads_of(reader).iter().filter(|it| it.version != INITIAL) {
                 let from = self.shape.commit(self.txns.writes[read.version as usize].txn);
-                edges.push(Edge { from, to, why: Why::Wr, about: read.version, because: (from, to) });
+                edges.push(Edge { from, to, why: Reason::Wr, about: read.version, because: (from, to) });
             }
         }
         self.add_initial(&mut edges);
         edges
     }
 
-    /// Whoever reads an initial value comes before all who write the key: for each session, its last such
-    /// reader before the first writer of every session.
+    /// Adds the `rw` edges from readers of an initial value to the writers of its key. One edge from the last
+    /// such reader of each session to the first writer of each session suffices.
     fn add_initial(&self, edges: &mut Vec<Edge>) {
         let mut latest = vec![(0, 0); self.txns.key.len()];
         let last = |txns: &Txns, session: u32| txns.first[session as usize]..txns.first[session as usize + 1];
@@ -128,7 +128,13 @@ impl<'a> Events<'a> {
                         let writers = self.txns.writers(*chunk).iter().map(|it| it.0);
                         for writer in writers.filter(|it| *it != reader).take(1) {
                             let to = self.shape.commit(writer);
-                            edges.push(Edge { from, to, why: Why::Rw, about: INITIAL, because: (from, to) });
+                            edges.push(Edge {
+                                from,
+                                to,
+                                why: Reason::Rw,
+                                about: INITIAL,
+                                because: (from, to),
+                            });
                         }
                     }
                 }
@@ -136,49 +142,51 @@ impl<'a> Events<'a> {
         }
     }
 
-    /// Adds real time: between an answer and the next question there is a moment; the moments are a chain.
+    /// Adds real-time order, as a chain of barrier events that each lie between a response and the next
+    /// invocation.
     pub(super) fn add_real_time(&mut self, history: &History, edges: &mut Vec<Edge>) {
-        let mut places: Vec<(u32, bool, u32)> = vec![];
+        let mut times: Vec<(u32, bool, u32)> = vec![];
         for txn in 0..self.txns.len() as u32 {
             let row = self.txns.row[txn as usize] as usize;
-            places.push((history.instant(history.invoked[row]), false, txn));
+            times.push((history.instant(history.invoked[row]), false, txn));
             if history.completed[row] != NEVER {
-                places.push((history.instant(history.completed[row]), true, txn));
+                times.push((history.instant(history.completed[row]), true, txn));
             }
         }
-        places.sort_unstable();
-        let (mut moment, mut answered) = (None, false);
+        times.sort_unstable();
+        let (mut moment, mut after_response) = (None, false);
         let chain = self.first.len() as u32;
-        for (_, is_answer, txn) in places {
-            if is_answer && !answered {
+        for (_, is_response, txn) in times {
+            if is_response && !after_response {
                 if moment.is_none() {
                     self.first.push(self.len() as u32);
                 }
                 moment = Some(self.len() as u32);
                 self.chain.push(chain);
             }
-            answered = is_answer;
+            after_response = is_response;
             let Some(moment) = moment else { continue };
-            let (from, to) = match is_answer {
+            let (from, to) = match is_response {
                 true => (self.shape.commit(txn), moment),
                 false => (moment, self.shape.begin(txn)),
             };
-            edges.push(Edge { from, to, why: Why::RealTime, about: 0, because: (from, to) });
+            edges.push(Edge { from, to, why: Reason::RealTime, about: 0, because: (from, to) });
         }
     }
 
-    /// The edge that puts the writer `earlier` of a version before `later`, which writes the key too.
+    /// Returns the `ww` edge that orders the writer `earlier` before the writer `later` of the same key.
     pub(super) fn overwrite(&self, earlier: u32, later: u32) -> (u32, u32) {
         (self.shape.commit(earlier), self.shape.overwrite(later))
     }
 
-    /// What follows for an event from what newly comes before it: of each chain, `old` events were known to
-    /// come before, and `new` are now.
+    /// Passes to `found` the edges that follow when the vector clock of `event` grows from `old` to `new`.
+    /// For a writer t of x and another writer w of x, the rules are:
     ///
-    /// - If w is visible to a reader of t's write to x, and writes x, it is an earlier writer than t.
-    /// - If w cannot be a later writer than t, it is an earlier one; all readers of w then precede t.
+    /// - If w is visible to a reader of t's version, then w is an earlier writer than t.
+    /// - If w cannot be a later writer than t, it is an earlier one, and all readers of w's version precede
+    ///   t.
     ///
-    /// It is enough to say so for the last w of each session.
+    /// It suffices to apply them to the last such w of each session.
     pub(super) fn infer(&self, event: u32, old: &[u32], new: &[u32], mut found: impl FnMut(Edge)) {
         let Some(txn) = self.txn(event) else { return };
         let (reads, writes) = self.shape.roles(event);
@@ -203,7 +211,7 @@ impl<'a> Events<'a> {
                 if seen != writer {
                     let (from, to) = self.overwrite(seen, writer);
                     let because = (self.shape.commit(seen), event);
-                    found(Edge { from, to, why: Why::Hidden, about: read.version, because });
+                    found(Edge { from, to, why: Reason::Hidden, about: read.version, because });
                 }
             }
         }
@@ -229,16 +237,17 @@ impl<'a> Events<'a> {
                 let Some((earlier, version)) = self.latest(*chunk, old, new, limit) else { continue };
                 let (from, to) = self.overwrite(earlier, txn);
                 let because = (self.shape.overwrite(earlier), event);
-                found(Edge { from, to, why: Why::Ordered, about: number, because });
+                found(Edge { from, to, why: Reason::Ordered, about: number, because });
                 for reader in self.txns.readers(version).iter().filter(|it| **it != txn) {
                     let from = self.shape.begin(*reader);
-                    found(Edge { from, to: event, why: Why::Rw, about: version, because });
+                    found(Edge { from, to: event, why: Reason::Rw, about: version, because });
                 }
             }
         }
     }
 
-    /// The last writer among the transactions of a session from the `old`-th to the `new`-th, before `limit`.
+    /// Returns the last writer of a chunk whose index in its session is in `old..new` and whose number is
+    /// below `limit`, with its write.
     fn latest(&self, chunk: Chunk, old: u32, new: u32, limit: u32) -> Option<(u32, u32)> {
         let first = self.txns.first[chunk.session as usize];
         let new = (first + new).min(limit);

@@ -1,12 +1,12 @@
-//! Cycles in words.
+//! Explains cycles of events as anomalies of transactions.
 use super::events::Events;
-use super::graph::{CHAIN, Edge, Graph, Links, Step, Why};
+use super::graph::{CHAIN, Edge, Graph, Links, Reason, Step};
 use super::reads_from::INITIAL;
 use super::search::Outcome;
 use crate::consistency::history::{Access, History};
 use crate::consistency::{self as consistency, Flaw};
 
-/// One step of a cycle of transactions.
+/// One edge of a cycle of transactions, with its explanation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Clause {
     from: u32,
@@ -14,25 +14,27 @@ struct Clause {
     kind: &'static str,
     key: Option<u32>,
     version: u32,
-    /// Whether only what was read says so.
+    /// Whether this is a `ww` edge that was inferred from a read.
     is_inferred: bool,
     why: String,
 }
 
-struct Teller<'a> {
+struct Explainer<'a> {
     history: &'a History,
     events: &'a Events<'a>,
     graph: Graph<'a>,
-    /// The transactions and accesses that matter.
+    /// The transactions that the proof involves. `accesses` has its accesses.
     txns: Vec<u32>,
     accesses: Vec<u32>,
-    told: Vec<bool>,
-    /// The rows that must come after what their process did before; none if something is not accounted for.
+    visited: Vec<bool>,
+    /// The rows whose incoming session edges the proof depends on, or `None` if some step could not be
+    /// traced.
     after: Option<Vec<u32>>,
 }
 
-/// The flaw that a cycle is, and the rows that must come after what their process did before for it to be one.
-pub(super) fn tell(
+/// Builds the violation for a cycle. Also returns the rows whose incoming session edges it depends on, if
+/// they are known.
+pub(super) fn explain_cycle(
     history: &History,
     events: &Events<'_>,
     edges: &[Edge],
@@ -40,45 +42,45 @@ pub(super) fn tell(
 ) -> (Flaw, Option<Vec<u32>>) {
     let links = Links::new(events.len(), edges);
     let graph = Graph { chain: &events.chain, edges, links: &links };
-    let told = vec![false; edges.len()];
+    let visited = vec![false; edges.len()];
     let after = Some(vec![]);
-    let mut teller = Teller { history, events, graph, txns: vec![], accesses: vec![], told, after };
-    let cycle = &teller.with_reads(cycle);
-    let (steps, overwrite) = teller.as_overwrite(cycle);
-    let mut clauses = teller.clauses(&steps);
+    let mut explainer = Explainer { history, events, graph, txns: vec![], accesses: vec![], visited, after };
+    let cycle = &explainer.with_reads(cycle);
+    let (steps, overwrite) = explainer.as_overwrite(cycle);
+    let mut clauses = explainer.clauses(&steps);
     clauses.extend(overwrite);
-    teller.txns.extend(clauses.iter().map(|it| it.from));
-    teller.support(&steps);
-    teller.support(cycle);
-    let after = teller.after.take();
-    (teller.flaw(&clauses), after)
+    explainer.txns.extend(clauses.iter().map(|it| it.from));
+    explainer.add_evidence(&steps);
+    explainer.add_evidence(cycle);
+    let after = explainer.after.take();
+    (explainer.flaw(&clauses), after)
 }
 
-impl Teller<'_> {
+impl Explainer<'_> {
     fn txn(&self, event: u32) -> Option<u32> {
         self.events.txn(event)
     }
 
     fn name(&self, txn: u32) -> String {
-        self.history.who(self.events.txns.row[txn as usize])
+        self.history.transaction_name(self.events.txns.row[txn as usize])
     }
 
-    /// The same steps; where a chain is made of readers, what was read in place of steps along it.
+    /// Replaces each step along a chain by its `wr` edge, if the chains consist of reads-from edges.
     fn with_reads(&self, steps: &[Step]) -> Vec<Step> {
         let read = |step: &Step| {
             let edges = self.graph.links.of(step.from).iter();
             let mut reads =
-                edges.filter(|it| it.0 == step.to && self.graph.edges[it.1 as usize].why == Why::Wr);
+                edges.filter(|it| it.0 == step.to && self.graph.edges[it.1 as usize].why == Reason::Wr);
             reads.next().filter(|_| step.edge == CHAIN && self.events.txns.are_readers).map(|it| it.1)
         };
         steps.iter().map(|step| Step { edge: read(step).unwrap_or(step.edge), ..*step }).collect()
     }
 
-    /// A cycle in which one order of writes was inferred because a reader of the later one saw the earlier
-    /// one is told as: the reader's version is overwritten by what the reader sees.
+    /// Simplifies a cycle with exactly one `ww` edge that was inferred from a read. It is restated as a
+    /// visibility path plus an `rw` edge: the reader sees a transaction that overwrites the version it read.
     fn as_overwrite(&self, cycle: &[Step]) -> (Vec<Step>, Option<Clause>) {
         let hidden =
-            |step: &&Step| step.edge != CHAIN && self.graph.edges[step.edge as usize].why == Why::Hidden;
+            |step: &&Step| step.edge != CHAIN && self.graph.edges[step.edge as usize].why == Reason::Hidden;
         let mut all = cycle.iter().filter(hidden);
         let (Some(step), None) = (all.next(), all.next()) else { return (cycle.to_vec(), None) };
         let edge = self.graph.edges[step.edge as usize];
@@ -90,9 +92,10 @@ impl Teller<'_> {
         (path, Some(self.overwrites(from, to, edge.about)))
     }
 
-    /// Why one event comes before another: because the other one reads from it, if so.
+    /// Returns a path from `seen` to `reader`: the direct `wr` edge if there is one, otherwise a path over
+    /// edges numbered below `limit`.
     fn visibility(&self, seen: u32, reader: u32, limit: u32) -> Option<Vec<Step>> {
-        let reads = |it: &&(u32, u32)| it.0 == reader && self.graph.edges[it.1 as usize].why == Why::Wr;
+        let reads = |it: &&(u32, u32)| it.0 == reader && self.graph.edges[it.1 as usize].why == Reason::Wr;
         match self.graph.links.of(seen).iter().find(reads) {
             Some((_, edge)) => Some(vec![Step { from: seen, to: reader, edge: *edge }]),
             None => self.graph.path(seen, reader, limit).map(|path| self.with_reads(&path)),
@@ -110,7 +113,7 @@ impl Teller<'_> {
         let txns = self.events.txns;
         let name = self.history.show(txns.key[key as usize]);
         if version == INITIAL {
-            return format!("the initial {name}");
+            return format!("the initial value of {name}");
         }
         match self.history.accesses.access[txns.writes[version as usize].access as usize] {
             Access::Write(value) => format!("{name} = {}", self.history.show(value)),
@@ -123,14 +126,15 @@ impl Teller<'_> {
         if version != INITIAL {
             return Some(txns.writes[version as usize].key);
         }
-        // The last one: for read committed, only what is read after the writer was seen counts.
+        // Use the last such read, because monotonic atomic view constrains only the reads after the writer
+        // was seen.
         let mut initial = txns.reads_of(reader).iter().rev().filter(|it| it.version == INITIAL);
         initial.find(|it| txns.write_to(writer, it.key).is_some()).map(|it| it.key)
     }
 
     fn clauses(&self, steps: &[Step]) -> Vec<Clause> {
         let start = steps.iter().position(|it| it.edge != CHAIN && self.txn(it.from).is_some()).unwrap_or(0);
-        // A path is not to be rotated; a cycle returns to where it began.
+        // Only a cycle may be rotated, not a path.
         let is_cycle = steps.first().map(|it| it.from) == steps.last().map(|it| it.to);
         let start = if is_cycle { start } else { 0 };
         let (mut clauses, mut left): (Vec<Clause>, Option<u32>) = (vec![], None);
@@ -171,19 +175,19 @@ impl Teller<'_> {
         let (one, other) = (self.name(from), self.name(to));
         let version = edge.about;
         match edge.why {
-            Why::Rw => self.overwrites(from, to, version),
-            Why::RealTime => self.plain(from, to, "real-time"),
-            Why::Wr => {
+            Reason::Rw => self.overwrites(from, to, version),
+            Reason::RealTime => self.plain(from, to, "real-time"),
+            Reason::Wr => {
                 let key = self.events.txns.writes[version as usize].key;
                 let why = format!("{other} reads {}, which {one} wrote", self.show(key, version));
                 Clause { from, to, kind: "wr", key: Some(key), version, is_inferred: false, why }
             }
-            Why::Hidden | Why::Ordered | Why::Decided | Why::Learned => {
-                let key = matches!(edge.why, Why::Hidden | Why::Ordered)
+            Reason::Hidden | Reason::Ordered | Reason::Decided | Reason::Learned => {
+                let key = matches!(edge.why, Reason::Hidden | Reason::Ordered)
                     .then(|| self.events.txns.writes[version as usize].key);
                 let name =
                     key.map_or(String::new(), |key| self.history.show(self.events.txns.key[key as usize]));
-                let reader = (edge.why == Why::Hidden).then(|| self.txn(edge.because.1)).flatten();
+                let reader = (edge.why == Reason::Hidden).then(|| self.txn(edge.because.1)).flatten();
                 let why = match reader {
                     Some(reader) => format!(
                         "{} sees {one} but reads {name} from {other}, so {one} wrote {name} before {other}",
@@ -196,8 +200,9 @@ impl Teller<'_> {
         }
     }
 
-    /// Notes everything that steps rest on.
-    fn support(&mut self, steps: &[Step]) {
+    /// Records all transactions and accesses that `steps` depend on, including the premises of inferred
+    /// edges.
+    fn add_evidence(&mut self, steps: &[Step]) {
         let mut open: Vec<Step> = steps.to_vec();
         while let Some(step) = open.pop() {
             if step.edge == CHAIN {
@@ -206,13 +211,13 @@ impl Teller<'_> {
                 self.after.iter_mut().for_each(|after| after.extend(row));
                 continue;
             }
-            if std::mem::replace(&mut self.told[step.edge as usize], true) {
+            if std::mem::replace(&mut self.visited[step.edge as usize], true) {
                 continue;
             }
             let edge = self.graph.edges[step.edge as usize];
             let ends = [edge.from, edge.to, edge.because.0, edge.because.1];
             self.txns.extend(ends.iter().filter_map(|event| self.events.txn(*event)));
-            self.note_accesses(&edge);
+            self.add_accesses(&edge);
             if edge.because != (edge.from, edge.to) {
                 let (seen, reader) = edge.because;
                 match self.visibility(seen, reader, step.edge) {
@@ -223,18 +228,18 @@ impl Teller<'_> {
         }
     }
 
-    fn note_accesses(&mut self, edge: &Edge) {
+    fn add_accesses(&mut self, edge: &Edge) {
         let txns = self.events.txns;
         let (Some(from), Some(to)) = (self.txn(edge.from), self.txn(edge.to)) else { return };
         let reader = match edge.why {
-            Why::Wr => Some(to),
-            Why::Rw => Some(from),
-            Why::Hidden => self.txn(edge.because.1),
+            Reason::Wr => Some(to),
+            Reason::Rw => Some(from),
+            Reason::Hidden => self.txn(edge.because.1),
             _ => None,
         };
         let key = match edge.why {
-            Why::Rw => self.overwritten_key(from, to, edge.about),
-            Why::Wr | Why::Hidden | Why::Ordered => Some(txns.writes[edge.about as usize].key),
+            Reason::Rw => self.overwritten_key(from, to, edge.about),
+            Reason::Wr | Reason::Hidden | Reason::Ordered => Some(txns.writes[edge.about as usize].key),
             _ => None,
         };
         let Some(key) = key else { return };
@@ -244,7 +249,7 @@ impl Teller<'_> {
         }
         let writers = [Some(from), Some(to), self.txn(edge.because.0)];
         let writes = writers.into_iter().flatten().filter_map(|it| txns.write_to(it, key));
-        let version = Some(edge.about).filter(|it| *it != INITIAL && edge.why != Why::Ordered);
+        let version = Some(edge.about).filter(|it| *it != INITIAL && edge.why != Reason::Ordered);
         if let Some(version) = version {
             self.txns.push(txns.writes[version as usize].txn);
         }
@@ -263,7 +268,7 @@ impl Teller<'_> {
         let mut accesses = self.accesses.clone();
         accesses.sort_unstable();
         accesses.dedup();
-        let whys: Vec<&str> = clauses.iter().map(|it| it.why.as_str()).collect();
+        let explanations: Vec<&str> = clauses.iter().map(|it| it.why.as_str()).collect();
         let title = self.title(clauses).map_or(String::new(), |it| format!("{it}: "));
         let cycle = clauses.iter().map(|it| consistency::Edge {
             from: row(it.from),
@@ -272,8 +277,8 @@ impl Teller<'_> {
             why: it.why.clone(),
         });
         Flaw {
-            anomaly: adya(clauses),
-            reason: format!("{title}{}.", whys.join("; ")),
+            anomaly: adya_name(clauses),
+            reason: format!("{title}{}.", explanations.join("; ")),
             culprits,
             cycle: cycle.collect(),
             accesses,
@@ -281,7 +286,7 @@ impl Teller<'_> {
         }
     }
 
-    /// The name under which such cycles are known outside of Adya's work.
+    /// Returns the common name of the cycle, such as "write skew", if it has one.
     fn title(&self, clauses: &[Clause]) -> Option<&'static str> {
         let kinds: Vec<&str> = clauses.iter().map(|it| it.kind).collect();
         let rw: Vec<&Clause> = clauses.iter().filter(|it| it.kind == "rw").collect();
@@ -312,12 +317,12 @@ impl Teller<'_> {
     }
 }
 
-/// Adya's name of a cycle.
-fn adya(clauses: &[Clause]) -> String {
+/// Returns Adya's name for a cycle.
+fn adya_name(clauses: &[Clause]) -> String {
     let count = |kind: &str| clauses.iter().filter(|it| it.kind == kind).count();
     let neighbours = clauses.iter().zip(clauses.iter().cycle().skip(1));
     let adjacent = neighbours.filter(|(one, other)| one.kind == "rw" && other.kind == "rw").count();
-    // Each order of the writes that is inferred rules out another cycle, in which it is an rw edge.
+    // A `ww` edge inferred from a read counts as an `rw` edge, because the opposite order would create one.
     let inferred = usize::from(clauses.iter().any(|it| it.is_inferred));
     let name = match (count("rw") + inferred, count("wr")) {
         (0, 0) => "G0",
@@ -334,7 +339,7 @@ fn adya(clauses: &[Clause]) -> String {
     format!("{name}{suffix}")
 }
 
-/// The flaw of a history that only the search has refuted.
+/// Builds the violation for a history that was refuted by the search rather than by a single cycle.
 pub(super) fn refuted(
     history: &History,
     events: &Events<'_>,
@@ -342,10 +347,10 @@ pub(super) fn refuted(
     outcome: &Outcome,
 ) -> Flaw {
     let culprits: Vec<u32> = outcome.core.iter().map(|txn| events.txns.row[*txn as usize]).collect();
-    let some: Vec<String> = culprits.iter().take(8).map(|row| history.who(*row)).collect();
+    let some: Vec<String> = culprits.iter().take(8).map(|row| history.transaction_name(*row)).collect();
     let more = if culprits.len() > some.len() { ", …" } else { "" };
     let reason = format!(
-        "No order of the writes of {}{more} explains what was read: every way to order them leads to a cycle \
+        "No order of the writes of {}{more} explains the reads: every order leads to a cycle \
          ({} decisions and refutations), so the transactions are not {model}.",
         some.join(", "),
         outcome.states

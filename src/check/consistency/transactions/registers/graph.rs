@@ -1,44 +1,45 @@
 //! Directed graphs over events on chains: topological orders, short cycles and paths.
 //!
-//! A node is a transaction, or its begin or commit, or a barrier of real time. The nodes of a chain (a
-//! session) are numbered consecutively and in order, so the edges between neighbours on a chain are not
-//! stored.
+//! A node is a transaction, its begin or its commit, or a real-time barrier. The nodes of a chain (a session)
+//! are numbered consecutively in order, so the edges between neighbors on a chain are implicit.
 use std::collections::VecDeque;
 
-/// Why one node comes before another. `about` of an edge says more.
+/// The reason for an edge. It also determines the meaning of the edge's `about` field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Why {
-    /// Reads from; about: the write.
+pub(super) enum Reason {
+    /// The target reads from the source. `about` is the write.
     Wr,
-    /// The source is visible to somebody who reads the target's write; about: that write.
+    /// The source is visible to a reader of the target's write to the same key. `about` is that write.
     Hidden,
-    /// Of two writers of a key, the other order is impossible; about: the write of the target.
+    /// Both write a key, and the opposite order is impossible. `about` is the target's write.
     Ordered,
-    /// The source reads a version that the target overwrites; about: the write that it reads, or `INITIAL`.
+    /// The source reads a version that the target overwrites. `about` is the write that it reads, or
+    /// `INITIAL`.
     Rw,
-    /// Completed before the other was invoked.
+    /// The source completed before the target was invoked.
     RealTime,
-    /// A decision of the search; about: its level.
+    /// A decision of the search. `about` is its decision level.
     Decided,
-    /// The opposite of a refuted decision; about: the number of the refutation.
+    /// The opposite of a refuted decision. `about` is the index of the refutation.
     Learned,
 }
 
-/// An edge.
+/// An ordering constraint between two nodes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edge {
     pub from: u32,
     pub to: u32,
-    pub why: Why,
+    pub why: Reason,
     pub about: u32,
-    /// The order of two nodes from which this edge was inferred; the edge itself if it was not inferred.
+    /// The premise from which this edge was inferred, as an ordered pair of nodes. For a given edge, it is
+    /// `(from, to)`.
     pub because: (u32, u32),
 }
 
-/// A step along a chain, where a path or cycle is told as edges.
+/// The edge index of a step along a chain.
 pub(super) const CHAIN: u32 = u32::MAX;
 
-/// One step of a path: the nodes, and the number of the edge or [`CHAIN`].
+/// One step of a path, with the index of its edge or [`CHAIN`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Step {
     pub from: u32,
@@ -46,14 +47,14 @@ pub(super) struct Step {
     pub edge: u32,
 }
 
-/// The stored edges by source.
+/// The adjacency lists of the explicit edges.
 pub(super) struct Links {
     starts: Vec<u32>,
     targets: Vec<(u32, u32)>,
 }
 
 impl Links {
-    /// Groups edges by source, in their order.
+    /// Groups edges by source, preserving their order.
     pub(super) fn new(nodes: usize, edges: &[Edge]) -> Self {
         let mut starts = vec![0; nodes + 2];
         for edge in edges {
@@ -72,13 +73,13 @@ impl Links {
         Self { starts, targets }
     }
 
-    /// Where the edges of a node lead, with their numbers.
+    /// Returns the outgoing edges of a node, as (target, edge index).
     pub(super) fn of(&self, node: u32) -> &[(u32, u32)] {
         &self.targets[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
     }
 }
 
-/// A graph: the chain of each node, and the edges.
+/// A graph that consists of chains and explicit edges.
 #[derive(Clone, Copy)]
 pub(super) struct Graph<'a> {
     pub chain: &'a [u32],
@@ -92,57 +93,57 @@ impl Graph<'_> {
         (*chain == self.chain[node as usize]).then_some(node + 1)
     }
 
-    /// A topological order, or a short cycle. O(nodes + edges).
+    /// Returns a topological order in O(nodes + edges), or a short cycle as the error.
     pub(super) fn sort(&self) -> Result<Vec<u32>, Vec<Step>> {
         let nodes = self.chain.len();
-        let mut missing = vec![0u32; nodes];
+        let mut in_degree = vec![0u32; nodes];
         for edge in self.edges {
-            missing[edge.to as usize] += 1;
+            in_degree[edge.to as usize] += 1;
         }
         for node in 0..nodes as u32 {
             if let Some(next) = self.next(node) {
-                missing[next as usize] += 1;
+                in_degree[next as usize] += 1;
             }
         }
         let mut order: Vec<u32> = Vec::with_capacity(nodes);
-        order.extend((0..nodes as u32).filter(|node| missing[*node as usize] == 0));
+        order.extend((0..nodes as u32).filter(|node| in_degree[*node as usize] == 0));
         let mut done = 0;
         while let Some(node) = order.get(done) {
             done += 1;
             let node = *node;
             let targets = self.links.of(node).iter().map(|it| it.0).chain(self.next(node));
             for to in targets {
-                missing[to as usize] -= 1;
-                if missing[to as usize] == 0 {
+                in_degree[to as usize] -= 1;
+                if in_degree[to as usize] == 0 {
                     order.push(to);
                 }
             }
         }
-        if order.len() == nodes { Ok(order) } else { Err(self.short_cycle(&missing)) }
+        if order.len() == nodes { Ok(order) } else { Err(self.short_cycle(&in_degree)) }
     }
 
-    /// A short cycle among the nodes that still miss a predecessor.
-    fn short_cycle(&self, missing: &[u32]) -> Vec<Step> {
-        const TRIES: usize = 100;
-        let left = |node: u32| missing[node as usize] > 0;
-        let mut before = vec![u32::MAX; missing.len()];
+    /// Finds a short cycle among the nodes that still have unprocessed predecessors.
+    fn short_cycle(&self, in_degree: &[u32]) -> Vec<Step> {
+        const MAX_TRIES: usize = 100;
+        let left = |node: u32| in_degree[node as usize] > 0;
+        let mut before = vec![u32::MAX; in_degree.len()];
         for edge in self.edges.iter().filter(|it| left(it.from) && left(it.to)) {
             before[edge.to as usize] = edge.from;
         }
-        for node in (0..missing.len() as u32).filter(|it| left(*it)) {
+        for node in (0..in_degree.len() as u32).filter(|it| left(*it)) {
             if let Some(next) = self.next(node).filter(|it| left(*it)) {
                 before[next as usize] = node;
             }
         }
-        let mut passed = vec![false; missing.len()];
-        let mut node = (0..missing.len() as u32).find(|it| left(*it)).unwrap_or(0);
+        let mut passed = vec![false; in_degree.len()];
+        let mut node = (0..in_degree.len() as u32).find(|it| left(*it)).unwrap_or(0);
         while !passed[node as usize] {
             passed[node as usize] = true;
             node = before[node as usize];
         }
         let mut best = self.path(node, node, u32::MAX).unwrap_or_default();
         let mut tries: Vec<u32> = best.iter().map(|step| step.from).collect();
-        tries.truncate(TRIES);
+        tries.truncate(MAX_TRIES);
         for start in tries {
             let other = self.path(start, start, u32::MAX).unwrap_or_default();
             if weight(&other) < weight(&best) {
@@ -152,8 +153,8 @@ impl Graph<'_> {
         best
     }
 
-    /// A path with few edges (steps along chains are free) from one node to another one, or from a node back
-    /// to itself, over edges whose numbers are below `limit`. O(nodes + edges).
+    /// Returns a path with few explicit edges (steps along chains are free), using only edges with an index
+    /// below `limit`. If `from` equals `to`, the path is a cycle. Takes O(nodes + edges).
     pub(super) fn path(&self, from: u32, to: u32, limit: u32) -> Option<Vec<Step>> {
         let mut reached_by: Vec<Option<Step>> = vec![None; self.chain.len()];
         let mut queue = VecDeque::from([from]);

@@ -1,20 +1,20 @@
-//! Transactions on registers: who read from whom is known, the order of the versions is not.
+//! Checks transactions on registers, where the reads-from relation is known but the version order is not.
 //!
-//! | file | what it does |
+//! | file | contents |
 //! |---|---|
-//! | `reads_from.rs` | finds who wrote what was read; flaws that need no order |
-//! | `chains.rs` | what comes before what for sure: sessions, or who read from whom |
-//! | `choices.rs` | tries out the sources of reads that several writes explain |
-//! | `txns.rs` | the committed transactions as dense arrays |
-//! | `weak.rs` | read committed to transactional causal: the least commit order |
-//! | `events.rs` | the other levels as orders of events, and what follows from what |
-//! | `saturate.rs` | everything that follows from what is known |
-//! | `search.rs` | decides what is left open |
-//! | `graph.rs`, `flaw.rs` | cycles, and what they say |
+//! | `reads_from.rs` | matches reads with writes, and finds anomalies that need no order |
+//! | `chains.rs` | partitions transactions into totally ordered chains, by session or by reads-from |
+//! | `choices.rs` | searches over the sources of reads that match several writes |
+//! | `txns.rs` | stores the committed transactions as dense arrays |
+//! | `weak.rs` | checks read committed to transactional causal by the minimal commit order |
+//! | `events.rs` | models the other levels as orders of events, with inference rules |
+//! | `saturate.rs` | applies the inference rules up to a fixed point |
+//! | `search.rs` | decides the orderings that saturation leaves open |
+//! | `graph.rs`, `flaw.rs` | find and explain cycles |
 //!
-//! The weak levels take time O(n^1.5) and O(n·k) for n accesses and k sessions. The others are NP-complete
-//! for registers (Papadimitriou 1979; Biswas and Enea 2019), but saturation, which is polynomial, decides
-//! most histories alone, and the search seldom meets more than a few contradictions.
+//! The weak levels take O(n^1.5) or O(n·k) for n accesses and k sessions. The others are NP-complete for
+//! registers (Papadimitriou 1979; Biswas and Enea 2019). However, saturation is polynomial and decides most
+//! histories on its own, and the search rarely encounters more than a few conflicts.
 use self::chains::Chains;
 use self::events::{Events, Shape};
 use self::reads_from::{FINAL, ReadsFrom, Stop};
@@ -40,33 +40,35 @@ mod tests;
 mod txns;
 mod weak;
 
-/// What came out for one choice of sources.
-enum Judgement {
-    /// The rows in a commit order.
+/// The result of a check with one choice of the reads-from relation.
+enum CheckResult {
+    /// A valid commit order, as rows.
     Holds(Vec<u32>),
-    /// Also the rows that had to come after what their process did before for it to be a flaw, if that is known.
+    /// A violation, and if known, the rows whose incoming session edges it depends on.
     Fails(Box<Flaw>, Option<Vec<u32>>),
 }
 
-/// How often to take back that a transaction comes after what its process did before, before all of that is.
-const ROUNDS: usize = 32;
+/// Maximum number of rounds of removing individual session edges, before all of them are dropped.
+const MAX_ROUNDS: usize = 32;
 
-/// Whether transactions on registers are as isolated as a transactional model asks for.
+/// Checks transactions on registers against an isolation level.
 ///
 /// # Errors
-/// [`Error::BadOperation`] for an access that is not to a register.
+/// Returns [`Error::BadOperation`] for an access to a list.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
     let algorithm = algorithm(model);
     let mut meter = Meter::new(budget);
-    let judged = match reads_from::resolve(history) {
+    let result = match reads_from::resolve(history) {
         Err(Stop::Error(error)) => return Err(error),
-        Err(Stop::Flaw(flaw)) => Ok(Judgement::Fails(flaw, None)),
-        Ok(from) if keeps_sessions(model) => sourced(history, &from, model, Chains::Sessions, &mut meter),
+        Err(Stop::Flaw(flaw)) => Ok(CheckResult::Fails(flaw, None)),
+        Ok(from) if keeps_sessions(model) => {
+            check_any_sources(history, &from, model, Chains::Sessions, &mut meter)
+        }
         Ok(from) => without_sessions(history, &from, model, &mut meter),
     };
-    let verdict = match judged {
-        Ok(Judgement::Holds(order)) => Verdict::holds(model, algorithm, Witness::Order(order)),
-        Ok(Judgement::Fails(flaw, _)) => Verdict::fails(model, algorithm, *flaw),
+    let verdict = match result {
+        Ok(CheckResult::Holds(order)) => Verdict::holds(model, algorithm, Witness::Order(order)),
+        Ok(CheckResult::Fails(flaw, _)) => Verdict::fails(model, algorithm, *flaw),
         Err(Exhausted) => Verdict::unknown(model, algorithm),
     };
     Ok(verdict.after(meter.spent()))
@@ -79,42 +81,44 @@ fn algorithm(model: Model) -> &'static str {
     }
 }
 
-/// Judges a history by these chains, whatever the sources of its reads are.
-fn sourced(
+/// Checks a history with the given chains, searching over the sources of its ambiguous reads if there are
+/// any.
+fn check_any_sources(
     history: &History,
     from: &ReadsFrom,
     model: Model,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
+) -> Result<CheckResult, Exhausted> {
     match from.choices.is_empty() {
-        true => judge(history, from, model, chains, meter),
-        false => choices::judge(history, from.clone(), model, chains, meter),
+        true => check_fixed_sources(history, from, model, chains, meter),
+        false => choices::check(history, from.clone(), model, chains, meter),
     }
 }
 
-/// Judges by a model that does not keep the order of sessions.
+/// Checks a model that does not require session order.
 ///
-/// The strong levels are fast where there are few chains. So sessions are kept at first, which can only make a flaw
-/// where there is none, never hide one. A flaw that needs them has these steps taken back, and so on; if that goes on
-/// for long, only who read from whom is left.
+/// The strong levels are fast when there are few chains, so the check starts with the sessions as chains.
+/// That can create a false violation, but cannot hide a real one. The session edges that a violation depends
+/// on are removed, and the check is repeated. After [`MAX_ROUNDS`] rounds, it falls back to chains of reads-from
+/// edges.
 fn without_sessions(
     history: &History,
     from: &ReadsFrom,
     model: Model,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
+) -> Result<CheckResult, Exhausted> {
     if Isolation::of(model) < Isolation::Causal {
-        return sourced(history, from, model, Chains::Alone, meter);
+        return check_any_sources(history, from, model, Chains::Alone, meter);
     }
     let mut loose = vec![false; history.len()];
-    for _ in 0..ROUNDS {
-        let (flaw, after) = match sourced(history, from, model, Chains::Loosened(&loose), meter)? {
-            Judgement::Fails(flaw, after) => (flaw, after),
-            holds @ Judgement::Holds(_) => return Ok(holds),
+    for _ in 0..MAX_ROUNDS {
+        let (flaw, after) = match check_any_sources(history, from, model, Chains::Loosened(&loose), meter)? {
+            CheckResult::Fails(flaw, after) => (flaw, after),
+            holds @ CheckResult::Holds(_) => return Ok(holds),
         };
         if after.as_ref().map_or_else(|| fails_alone(history, from, model, &flaw, meter), Vec::is_empty) {
-            return Ok(Judgement::Fails(flaw, None));
+            return Ok(CheckResult::Fails(flaw, None));
         }
         let mut is_looser = false;
         for row in after.as_ref().unwrap_or(&flaw.culprits) {
@@ -124,11 +128,12 @@ fn without_sessions(
             break;
         }
     }
-    sourced(history, from, model, Chains::Readers, meter)
+    check_any_sources(history, from, model, Chains::Readers, meter)
 }
 
-/// Whether the culprits of a flaw are one without any sessions. Then the whole history is flawed, since what holds for
-/// it holds for each part whose reads have their sources in it.
+/// Returns `true` if the culprits of a violation also fail without session order. The whole history then
+/// fails too, because a level that holds for it also holds for each sub-history that contains the sources of
+/// its reads.
 fn fails_alone(
     history: &History,
     from: &ReadsFrom,
@@ -144,17 +149,17 @@ fn fails_alone(
     };
     let part = history.select_accesses(&rows, is_inside);
     let Ok(from) = reads_from::resolve(&part) else { return false };
-    matches!(sourced(&part, &from, model, Chains::Alone, meter), Ok(Judgement::Fails(..)))
+    matches!(check_any_sources(&part, &from, model, Chains::Alone, meter), Ok(CheckResult::Fails(..)))
 }
 
-/// Judges a history whose reads have these sources. Reads without one are ignored.
-fn judge(
+/// Checks a history with a fixed reads-from relation. Reads without a source are ignored.
+fn check_fixed_sources(
     history: &History,
     from: &ReadsFrom,
     model: Model,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
+) -> Result<CheckResult, Exhausted> {
     let txns = Txns::new(history, from, chains);
     if let Some(shape) = shape(model) {
         return strong_level(history, &txns, shape, model, meter);
@@ -171,7 +176,7 @@ fn judge(
     weak_level(history, &txns, saturated, meter)
 }
 
-/// The events of the levels that need an order of the versions.
+/// Returns the event layout of a level that needs a version order, or `None` for the weak levels.
 fn shape(model: Model) -> Option<Shape> {
     match Isolation::of(model) {
         Isolation::Prefix => Some(Shape::Prefix),
@@ -181,7 +186,7 @@ fn shape(model: Model) -> Option<Shape> {
     }
 }
 
-/// The events of a level, and what is known of their order.
+/// Returns the events of a level, and the edges that are known from the start.
 fn events_of<'a>(
     history: &History,
     txns: &'a Txns,
@@ -201,13 +206,13 @@ fn weak_level(
     txns: &Txns,
     saturated: Saturated,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
+) -> Result<CheckResult, Exhausted> {
     meter.spend(saturated.edges.len() as u64)?;
     Ok(match saturated.order {
-        Ok(order) => Judgement::Holds(order.into_iter().map(|txn| txns.row[txn as usize]).collect()),
+        Ok(order) => CheckResult::Holds(order.into_iter().map(|txn| txns.row[txn as usize]).collect()),
         Err(cycle) => {
             let events = Events::new(txns, Shape::Whole);
-            told(flaw::tell(history, &events, &saturated.edges, &cycle))
+            failure(flaw::explain_cycle(history, &events, &saturated.edges, &cycle))
         }
     })
 }
@@ -218,32 +223,32 @@ fn strong_level(
     shape: Shape,
     model: Model,
     meter: &mut Meter<'_>,
-) -> Result<Judgement, Exhausted> {
+) -> Result<CheckResult, Exhausted> {
     let (events, known) = events_of(history, txns, shape, model);
     let saturation = Saturation::new(&events, known, meter)?;
     if let Err(cycle) = &saturation.order {
-        return Ok(told(flaw::tell(history, &events, &saturation.edges, cycle)));
+        return Ok(failure(flaw::explain_cycle(history, &events, &saturation.edges, cycle)));
     }
     let hints = hints(history, &events);
     let mut search = Search::new(&events, saturation, &hints);
     let outcome = search.run(meter)?;
     meter.spend(outcome.states)?;
     if !outcome.found {
-        return Ok(told((flaw::refuted(history, &events, model, &outcome), None)));
+        return Ok(failure((flaw::refuted(history, &events, model, &outcome), None)));
     }
     let links = graph::Links::new(events.len(), &search.edges);
     let graph = graph::Graph { chain: &events.chain, edges: &search.edges, links: &links };
     match graph.sort() {
-        Ok(order) => Ok(Judgement::Holds(commits(&events, &order))),
-        Err(cycle) => Ok(told(flaw::tell(history, &events, &search.edges, &cycle))),
+        Ok(order) => Ok(CheckResult::Holds(commits(&events, &order))),
+        Err(cycle) => Ok(failure(flaw::explain_cycle(history, &events, &search.edges, &cycle))),
     }
 }
 
-fn told((flaw, after): (Flaw, Option<Vec<u32>>)) -> Judgement {
-    Judgement::Fails(Box::new(flaw), after)
+fn failure((flaw, after): (Flaw, Option<Vec<u32>>)) -> CheckResult {
+    CheckResult::Fails(Box::new(flaw), after)
 }
 
-/// The rows in the order of their commits.
+/// Returns the rows of the transactions in the order of their commit events.
 fn commits(events: &Events<'_>, order: &[u32]) -> Vec<u32> {
     let commits = order.iter().filter_map(|event| {
         let txn = events.txn(*event)?;
@@ -252,7 +257,7 @@ fn commits(events: &Events<'_>, order: &[u32]) -> Vec<u32> {
     commits.collect()
 }
 
-/// Of each event, about when it happened.
+/// Returns an approximate time for each event, which guides the search.
 fn hints(history: &History, events: &Events<'_>) -> Vec<u32> {
     let all = (0..events.len() as u32).map_while(|event| {
         let txn = events.txn(event)?;

@@ -1,5 +1,5 @@
-//! Who wrote what a transaction read, and the flaws that are visible without any order: internal
-//! inconsistency, reads out of thin air, aborted reads (G1a), intermediate reads (G1b).
+//! Matches the reads of transactions with writes, and finds the anomalies that need no order: internal
+//! inconsistency, thin-air reads, aborted reads (G1a) and intermediate reads (G1b).
 use distlab_sim::Outcome;
 
 use crate::consistency::history::{Access, History, NULL};
@@ -7,39 +7,40 @@ use crate::consistency::{Error, Flaw};
 
 /// The source of a read that returned the initial value.
 pub(super) const INITIAL: u32 = u32::MAX;
-/// The source of an access that reads from nobody: a write that its own transaction overwrites, a read of its
-/// own transaction's write, a read that is not known or not decided on.
+/// The source of an access that other transactions are not involved in: a write that its own transaction
+/// overwrites, an internal read, or a read that is unknown or not yet matched.
 pub(super) const NOWHERE: u32 = u32::MAX - 1;
-/// The source of a write that is the last one of its transaction to its key.
+/// Marks the last write of a transaction to a key.
 pub(super) const FINAL: u32 = u32::MAX - 2;
 
-/// Where every access has its value from.
+/// The reads-from relation of a history.
 #[derive(Clone)]
 pub(super) struct ReadsFrom {
-    /// Of each access: the access that wrote what it read, or one of the constants above.
+    /// For each access, the access that wrote the value it read, or [`INITIAL`], [`NOWHERE`] or [`FINAL`].
     pub source: Vec<u32>,
-    /// Of each access, the row it is in.
+    /// The row of each access.
     pub row: Vec<u32>,
-    /// The reads that several writes would explain.
+    /// The reads that match several writes.
     pub choices: Vec<Choice>,
 }
 
-/// A read that several writes would explain.
+/// A read that matches several writes.
 #[derive(Clone)]
 pub(super) struct Choice {
-    /// The read.
+    /// The index of the read access.
     pub access: u32,
-    /// The writes, the likeliest first.
+    /// The matching writes, most likely first.
     pub candidates: Vec<u32>,
 }
 
-/// Why the reads have no sources.
+/// The reason why the reads could not be matched.
 pub(super) enum Stop {
     Error(Error),
     Flaw(Box<Flaw>),
 }
 
-/// Finds the source of every read. O(accesses + values), one pass over the accesses by row and one by key.
+/// Finds the source of every read, with one pass over the accesses by row and one by key. Takes O(accesses +
+/// values).
 pub(super) fn resolve(history: &History) -> Result<ReadsFrom, Stop> {
     let count = history.accesses.key.len();
     let mut found = ReadsFrom { source: vec![NOWHERE; count], row: vec![0; count], choices: vec![] };
@@ -48,13 +49,13 @@ pub(super) fn resolve(history: &History) -> Result<ReadsFrom, Stop> {
     Ok(found)
 }
 
-/// A value, where the two ways to say "initial" are one.
-fn plain(history: &History, value: u32) -> u32 {
+/// Normalizes the initial value to null.
+fn normalize(history: &History, value: u32) -> u32 {
     if history.is_initial(value) { NULL } else { value }
 }
 
 impl ReadsFrom {
-    /// Checks that transactions see their own writes; returns the reads that see others' and all writes.
+    /// Checks that each transaction reads its own writes. Returns the external reads and all writes.
     fn read_rows(&mut self, history: &History) -> Result<Vec<u32>, Stop> {
         let accesses = &history.accesses;
         let mut external = Vec::with_capacity(accesses.key.len());
@@ -64,8 +65,8 @@ impl ReadsFrom {
             for index in accesses.range(row) {
                 self.row[index] = row as u32;
                 let own = &mut own[accesses.key[index] as usize];
-                let mine = (own.0 == row as u32 + 1).then_some(own.1);
-                match (accesses.access[index], mine) {
+                let own_write = (own.0 == row as u32 + 1).then_some(own.1);
+                match (accesses.access[index], own_write) {
                     (Access::Write(_), previous) => {
                         if let Some(previous) = previous {
                             self.source[previous] = NOWHERE;
@@ -75,13 +76,15 @@ impl ReadsFrom {
                         external.push(index as u32);
                     }
                     (Access::Read(value), Some(write)) if ok => {
-                        if plain(history, value) != plain(history, written(history, write)) {
+                        if normalize(history, value) != normalize(history, written(history, write)) {
                             return Err(internal(history, row, index, write));
                         }
                     }
                     (Access::Read(_), None) if ok => external.push(index as u32),
                     (Access::Read(_) | Access::ReadUnknown, _) => {}
-                    (Access::ReadList(_) | Access::Append(_), _) => return Err(foreign(history, row, index)),
+                    (Access::ReadList(_) | Access::Append(_), _) => {
+                        return Err(not_a_register(history, row, index));
+                    }
                 }
             }
         }
@@ -98,7 +101,7 @@ impl ReadsFrom {
             writers.begin(key as u32);
             for access in group {
                 if let Access::Write(value) = history.accesses.access[*access as usize] {
-                    writers.add(self, history, plain(history, value), *access);
+                    writers.add(self, history, normalize(history, value), *access);
                     if self.is_unknown(history, *access) {
                         writers.unknown.push(*access);
                     }
@@ -106,7 +109,7 @@ impl ReadsFrom {
             }
             for access in group {
                 if let Access::Read(value) = history.accesses.access[*access as usize] {
-                    let known = self.find(history, &writers, plain(history, value), *access);
+                    let known = self.find(history, &writers, normalize(history, value), *access);
                     if !known && worst.is_none_or(|worst| *access < worst) {
                         worst = Some(*access);
                     }
@@ -117,10 +120,10 @@ impl ReadsFrom {
         worst.map_or(Ok(()), |access| Err(self.unexplained(history, access as usize)))
     }
 
-    /// Finds the source of one read; false if there is none.
+    /// Finds the source or the candidates of one read. Returns `false` if there is none.
     fn find(&mut self, history: &History, writers: &Writers, value: u32, read: u32) -> bool {
         let row = self.row[read as usize];
-        let first = writers.get(value).filter(|it| self.is_proper(history, *it));
+        let first = writers.get(value).filter(|it| self.is_readable(history, *it));
         let single = value != NULL && writers.others.is_empty() && writers.unknown.is_empty();
         if let Some(write) = first.filter(|it| single && self.row[*it as usize] != row) {
             self.source[read as usize] = write;
@@ -129,16 +132,16 @@ impl ReadsFrom {
         let others = writers.others.iter().filter(|it| it.0 == value).map(|it| it.1);
         let mut candidates: Vec<u32> =
             first.into_iter().chain(others).filter(|it| self.row[*it as usize] != row).collect();
-        let asked = history.invoked[row as usize];
+        let read_invoked = history.invoked[row as usize];
         candidates.sort_by_key(|it| {
             let invoked = history.invoked[self.row[*it as usize] as usize];
-            (invoked > asked, invoked.abs_diff(asked))
+            (invoked > read_invoked, invoked.abs_diff(read_invoked))
         });
         if value == NULL {
             candidates.push(INITIAL);
         } else {
-            let answered = history.completed[row as usize];
-            let has_begun = |it: &&u32| history.invoked[self.row[**it as usize] as usize] <= answered;
+            let read_completed = history.completed[row as usize];
+            let has_begun = |it: &&u32| history.invoked[self.row[**it as usize] as usize] <= read_completed;
             candidates.extend(writers.unknown.iter().filter(has_begun));
         }
         match candidates[..] {
@@ -151,7 +154,8 @@ impl ReadsFrom {
 
     /// Returns `true` for a final write whose value is unknown, so that it may explain any read of its key.
     ///
-    /// An unanswered read-modify-write is recorded as a read of an unknown value, followed by a write of null.
+    /// A read-modify-write without a response is recorded as a read of an unknown value, followed by a write
+    /// of null.
     fn is_unknown(&self, history: &History, write: u32) -> bool {
         let (accesses, at) = (&history.accesses, write as usize);
         let row = self.row[at] as usize;
@@ -162,8 +166,9 @@ impl ReadsFrom {
             && accesses.key[at - 1] == accesses.key[at]
     }
 
-    /// Whether this write may be read by others.
-    fn is_proper(&self, history: &History, write: u32) -> bool {
+    /// Returns `true` if other transactions may read this write: it is final, and its transaction did not
+    /// abort.
+    fn is_readable(&self, history: &History, write: u32) -> bool {
         let row = self.row[write as usize];
         self.source[write as usize] == FINAL && history.status[row as usize] != Outcome::Fail
     }
@@ -173,28 +178,28 @@ impl ReadsFrom {
         if failed { 0 } else { 1 + u32::from(self.source[write as usize] == FINAL) }
     }
 
-    /// Why a read without a source has none.
+    /// Builds the violation for a read that has no source.
     fn unexplained(&self, history: &History, read: usize) -> Stop {
         let (key, row) = (history.accesses.key[read], self.row[read]);
         let Access::Read(value) = history.accesses.access[read] else {
             unreachable!("only reads are explained")
         };
-        let who = history.who(row);
+        let who = history.transaction_name(row);
         let what = format!("{who} reads {} = {}", history.show(key), history.show(value));
         let writes = (0..self.row.len()).filter(|it| {
-            let same = |other| plain(history, other) == plain(history, value);
+            let same = |other| normalize(history, other) == normalize(history, value);
             history.accesses.key[*it] == key
                 && matches!(history.accesses.access[*it], Access::Write(other) if same(other))
         });
         let rank = |it: &usize| self.rank(history, *it as u32) * 2 + u32::from(self.row[*it] != row);
         let Some(write) = writes.max_by_key(rank) else {
-            let reason = format!("{what}, which nobody wrote.");
+            let reason = format!("{what}, which was never written.");
             return flaw("thin-air read", reason, vec![row], vec![read as u32]);
         };
         let writer = self.row[write];
-        let name = history.who(writer);
+        let name = history.transaction_name(writer);
         let (anomaly, reason) = if writer == row {
-            ("internal", format!("{what} before it writes that itself, and nobody else wrote it."))
+            ("internal", format!("{what} before it writes that value, and no other transaction wrote it."))
         } else if history.status[writer as usize] == Outcome::Fail {
             ("G1a", format!("{what}, which only {name} wrote, and {name} aborted (aborted read)."))
         } else {
@@ -206,7 +211,7 @@ impl ReadsFrom {
         flaw(anomaly, reason, rows, accesses)
     }
 
-    /// The write with which its own transaction overwrites this one.
+    /// Returns the next write of the same transaction to the same key.
     fn overwrites(&self, history: &History, write: usize) -> Option<u32> {
         let accesses = &history.accesses;
         let mut later = write + 1..accesses.range(self.row[write] as usize).end;
@@ -215,12 +220,12 @@ impl ReadsFrom {
     }
 }
 
-/// Who wrote which value to the key that is looked at.
+/// An index from values to their writes, for one key at a time.
 struct Writers {
     key: u32,
-    /// Of each value: the key (plus one) that this entry is about, and its best writer.
+    /// For each value, the key (plus one) for which the entry is valid, and the write with the highest rank.
     first: Vec<(u32, u32)>,
-    /// Further proper writers of values.
+    /// Further readable writes, as (value, write).
     others: Vec<(u32, u32)>,
     /// Writes of unknown values. They are also listed as writers of null.
     unknown: Vec<u32>,
@@ -253,12 +258,12 @@ impl Writers {
     }
 }
 
-/// The given accesses by key, and where each key's begin.
+/// Sorts accesses by key. Returns them with the start offset of each key.
 fn by_key(history: &History, external: &[u32]) -> (Vec<u32>, Vec<u32>) {
     group(history.names.values.len(), external, |access| history.accesses.key[access as usize])
 }
 
-/// Puts items into groups, keeping their order within a group (counting sort).
+/// Groups items with a stable counting sort. Returns them with the start offset of each group.
 pub(super) fn group(groups: usize, items: &[u32], group: impl Fn(u32) -> u32) -> (Vec<u32>, Vec<u32>) {
     let mut starts = vec![0; groups + 1];
     for item in items {
@@ -290,14 +295,15 @@ fn flaw(anomaly: &str, reason: String, culprits: Vec<u32>, mut accesses: Vec<u32
 }
 
 fn internal(history: &History, row: usize, read: usize, write: usize) -> Stop {
-    let say =
+    let describe =
         |index: usize| history.describe_access(history.accesses.key[index], history.accesses.access[index]);
-    let who = history.who(row as u32);
-    let reason = format!("{who} does not see its own write: after {} it has {}.", say(write), say(read));
+    let who = history.transaction_name(row as u32);
+    let reason =
+        format!("{who} does not see its own write: {} is followed by {}.", describe(write), describe(read));
     flaw("internal", reason, vec![row as u32], vec![write as u32, read as u32])
 }
 
-fn foreign(history: &History, row: usize, index: usize) -> Stop {
+fn not_a_register(history: &History, row: usize, index: usize) -> Stop {
     let access = history.describe_access(history.accesses.key[index], history.accesses.access[index]);
     Stop::Error(Error::BadOperation {
         row,

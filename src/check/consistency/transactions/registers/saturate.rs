@@ -1,24 +1,24 @@
-//! All orders that follow from the known ones, by vector clocks over the chains.
+//! Derives all orderings that follow from the known ones, using vector clocks over the chains.
 //!
-//! The clock of an event says, for each chain, how many of its events come before; so whether one event
-//! precedes another is one comparison. Rounds of sorting, recomputing clocks and inferring go on until
-//! nothing new follows: O(rounds · (edges · chains + accesses · chains)).
+//! The clock of an event gives, for each chain, the number of its events that precede this one, so testing
+//! precedence takes one comparison. Each round sorts the events, recomputes the clocks and applies the
+//! inference rules, until a fixed point is reached. The cost is O(rounds · (edges + accesses) · chains).
 use super::super::{Exhausted, Meter};
 use super::events::Events;
 use super::graph::{Edge, Graph, Links, Step};
 use super::weak::two_rows;
 
-/// The saturated order, or the contradiction.
+/// The result of saturation: the derived edges with their clocks, or a cycle.
 pub(super) struct Saturation {
     pub edges: Vec<Edge>,
-    /// The clocks of all events, one after the other.
+    /// The vector clocks of all events, concatenated.
     pub clock: Vec<u32>,
     /// A topological order of the events, or a cycle.
     pub order: Result<Vec<u32>, Vec<Step>>,
 }
 
 impl Saturation {
-    /// Saturates.
+    /// Saturates `edges` up to a fixed point or the first cycle.
     pub(super) fn new(
         events: &Events<'_>,
         edges: Vec<Edge>,
@@ -26,7 +26,7 @@ impl Saturation {
     ) -> Result<Self, Exhausted> {
         let chains = events.first.len();
         let cells = events.len() * chains;
-        // Clocks, and as much again for the search; cells are counted in 32 bits.
+        // Reserve room for the clocks and as much again for the search. Clock cells have 32-bit indices.
         meter.afford(cells as u64 * 8 + edges.len() as u64 * 64)?;
         if cells >= u32::MAX as usize {
             return Err(Exhausted);
@@ -44,7 +44,7 @@ impl Saturation {
             let mut is_refuted = false;
             for event in &order {
                 if is_refuted {
-                    // Sorting will find the cycle.
+                    // The next topological sort will find the cycle.
                     break;
                 }
                 let at = *event as usize * chains;
@@ -55,12 +55,12 @@ impl Saturation {
                     seen[range.clone()].copy_from_slice(&clock[range]);
                     for edge in found.drain(..) {
                         let cell = edge.to as usize * chains + events.chain[edge.from as usize] as usize;
-                        let place = events.place(edge.from);
-                        if clock[cell] <= place {
-                            clock[cell] = place + 1;
+                        let position = events.index_in_chain(edge.from);
+                        if clock[cell] <= position {
+                            clock[cell] = position + 1;
                             edges.push(edge);
                             let back = edge.from as usize * chains + events.chain[edge.to as usize] as usize;
-                            is_refuted |= clock[back] > events.place(edge.to);
+                            is_refuted |= clock[back] > events.index_in_chain(edge.to);
                         }
                     }
                 }
@@ -74,7 +74,7 @@ impl Saturation {
 }
 
 impl Saturation {
-    /// The clocks of what is known, without inferring more.
+    /// Computes the clocks for `edges` without inferring further edges.
     pub(super) fn known(
         events: &Events<'_>,
         edges: Vec<Edge>,
@@ -92,21 +92,21 @@ impl Saturation {
         Ok(Self { edges, clock, order })
     }
 
-    /// Whether one event is known to precede another.
+    /// Returns `true` if the event `one` is known to precede `other`.
     pub(super) fn precedes(&self, events: &Events<'_>, one: u32, other: u32) -> bool {
         let cell = other as usize * events.first.len() + events.chain[one as usize] as usize;
-        self.clock[cell] > events.place(one)
+        self.clock[cell] > events.index_in_chain(one)
     }
 }
 
-/// Adds the clock of an event to those of its successors.
+/// Merges the clock of an event into those of its successors.
 fn push_clock(events: &Events<'_>, links: &Links, clock: &mut [u32], event: u32) {
     let chains = events.first.len();
-    let (chain, place) = (events.chain[event as usize] as usize, events.place(event));
+    let (chain, position) = (events.chain[event as usize] as usize, events.index_in_chain(event));
     let mut push = |to: u32| {
         let (row, source) = two_rows(clock, to as usize * chains, event as usize * chains, chains);
         row.iter_mut().zip(source).for_each(|(a, b)| *a = (*a).max(*b));
-        row[chain] = row[chain].max(place + 1);
+        row[chain] = row[chain].max(position + 1);
     };
     if events.chain.get(event as usize + 1) == Some(&events.chain[event as usize]) {
         push(event + 1);

@@ -1,49 +1,51 @@
-//! The search for a commit order where saturation leaves a choice.
+//! Searches for a commit order among the choices that saturation leaves open.
 //!
-//! Transactions are laid out one after the other: the next one is any whose predecessors are all laid out,
-//! and laying it out decides that it precedes every other writer of its keys that is not laid out yet. Each
-//! such decision is an edge, from which everything that follows is inferred at once (the rules of saturation,
-//! incrementally), so a wrong decision is mostly noticed before anything else is decided. A contradiction is
-//! explained by the decisions that it needs; the latest of them is taken back, as far as the one before it
-//! (conflict-directed backjumping), and its opposite, which now follows from the others, is inferred. Nothing
-//! else of a refutation need be remembered for the search to be complete.
+//! The search schedules one event at a time, choosing among those whose predecessors are all scheduled.
+//! Scheduling a writer requires a decision that it precedes each unscheduled writer of the same keys. Each
+//! decision adds an edge, whose consequences are propagated at once with the incremental saturation rules, so
+//! a wrong decision is usually detected before the next one is made.
+//!
+//! A conflict is traced back to the decisions that it depends on. The search undoes the latest of these,
+//! jumps back to the level of the second latest (conflict-directed backjumping), and adds the opposite edge,
+//! which the remaining decisions now imply. The search is complete without learning anything else from
+//! conflicts.
 use super::super::{Exhausted, Meter};
 use super::events::{Events, Shape};
-use super::graph::{Edge, Why};
+use super::graph::{Edge, Reason};
 use super::saturate::Saturation;
 
 const NONE: u32 = u32::MAX;
-/// The cause of a change that came along the chain.
+/// The cause of a clock change that was propagated along a chain.
 const FROM_CHAIN: u32 = u32::MAX;
 
-/// What the search has found.
+/// The result of the search.
 pub(super) struct Outcome {
-    /// Whether there is an order. All edges that were added to the saturated ones are in the search's list.
+    /// Whether a commit order exists. If so, the search's `edges` contain all orderings that define it.
     pub found: bool,
-    /// If not, the transactions that the refutations speak of.
+    /// If there is no order, the transactions that the conflicts involved.
     pub core: Vec<u32>,
-    /// How many decisions and refutations there were.
+    /// The number of decisions and conflicts.
     pub states: u64,
 }
 
-/// One entry of a clock that has grown.
+/// An undo record for one increased entry of a vector clock.
 #[derive(Clone, Copy)]
 struct Change {
     cell: u32,
     old: u32,
-    /// The previous change of this entry.
+    /// The index of the previous change of the same entry.
     previous: u32,
-    /// The edge, or [`FROM_CHAIN`].
+    /// The index of the edge that caused the change, or [`FROM_CHAIN`].
     cause: u32,
 }
 
-/// A decision, and where to return to when it is taken back.
+/// A decision level, with the sizes to which the trails are truncated when it is undone.
 struct Level {
     edge: u32,
     changes: u32,
-    laid_out: u32,
+    scheduled: u32,
     refutations: u32,
-    /// The earlier and the later writer.
+    /// The decided order of two writers, as (earlier, later).
     writers: (u32, u32),
 }
 
@@ -51,43 +53,44 @@ pub(super) struct Search<'a> {
     events: &'a Events<'a>,
     chains: usize,
     clock: Vec<u32>,
-    /// Of each entry of a clock, its latest change.
+    /// For each clock entry, the index of its latest change.
     last: Vec<u32>,
     changes: Vec<Change>,
     pub edges: Vec<Edge>,
-    /// Of each event, its latest edge, and of each edge, the one before it.
+    /// Linked adjacency lists: the latest outgoing edge of each event, and in `next` the previous one for
+    /// each edge.
     head: Vec<u32>,
     next: Vec<u32>,
     levels: Vec<Level>,
-    /// Of each refuted decision that was turned round, the edges from which its opposite follows.
+    /// For each reversed decision, the decisions that imply its opposite.
     refutations: Vec<Vec<u32>>,
-    /// The chains whose next events were laid out, in order, and how many of each.
-    laid_out: Vec<u32>,
+    /// The chain of each scheduled event, in order. `done` has the number of scheduled events of each chain.
+    scheduled: Vec<u32>,
     done: Vec<u32>,
-    /// How many events each chain has.
+    /// The number of events in each chain.
     lengths: Vec<u32>,
-    /// Of each event of a transaction, about when it happened.
+    /// The approximate time of each event of a transaction.
     hints: &'a [u32],
-    /// Transactions that refutations speak of.
+    /// For each transaction, whether a conflict involved it.
     blamed: Vec<bool>,
     states: u64,
-    /// Of each edge, the last explanation that it was part of.
+    /// For each edge, the number of the last conflict analysis that visited it.
     explained: Vec<u32>,
     explanations: u32,
     work: Work,
 }
 
-/// What is still to be propagated, and room for it.
+/// The propagation queues and their scratch space.
 #[derive(Default)]
 struct Work {
     edges: Vec<Edge>,
-    /// Events whose clocks have grown since their successors were told.
+    /// The events whose clocks have increased and not yet been propagated to their successors.
     grown: std::collections::VecDeque<u32>,
     is_grown: Vec<bool>,
     old: Vec<u32>,
 }
 
-/// A contradiction: this edge cannot be.
+/// An edge that would close a cycle.
 struct Conflict(Edge);
 
 enum Step {
@@ -97,7 +100,7 @@ enum Step {
 }
 
 impl<'a> Search<'a> {
-    /// `hints`: of each event, about when it happened.
+    /// Creates a search from a saturated order. `hints` has the approximate time of each event.
     pub(super) fn new(events: &'a Events<'a>, saturation: Saturation, hints: &'a [u32]) -> Self {
         let chains = events.first.len();
         let mut head = vec![NONE; events.len()];
@@ -118,7 +121,7 @@ impl<'a> Search<'a> {
             next,
             levels: vec![],
             refutations: vec![],
-            laid_out: vec![],
+            scheduled: vec![],
             done: vec![0; chains],
             lengths: (0..chains).map(|chain| end(chain) - events.first[chain]).collect(),
             hints,
@@ -130,7 +133,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Searches.
+    /// Runs the search to completion.
     pub(super) fn run(&mut self, meter: &mut Meter<'_>) -> Result<Outcome, Exhausted> {
         loop {
             let conflict = match self.step() {
@@ -145,7 +148,7 @@ impl<'a> Search<'a> {
             let mut conflict = conflict;
             while let Some(Conflict(edge)) = conflict {
                 self.states += 1;
-                let Some(edge) = self.turn_round(edge) else { return Ok(self.outcome(false)) };
+                let Some(edge) = self.backjump(edge) else { return Ok(self.outcome(false)) };
                 conflict = self.propagate(edge, meter)?;
             }
             meter.afford((self.clock.len() * 8 + self.changes.len() * 16 + self.edges.len() * 64) as u64)?;
@@ -162,14 +165,14 @@ impl<'a> Search<'a> {
         at..at + self.chains
     }
 
-    /// Whether one event is known to precede another.
+    /// Returns `true` if the event `one` is known to precede `other`.
     fn precedes(&self, one: u32, other: u32) -> bool {
         let chain = self.events.chain[one as usize] as usize;
-        self.clock[other as usize * self.chains + chain] > self.events.place(one)
+        self.clock[other as usize * self.chains + chain] > self.events.index_in_chain(one)
     }
 
-    /// Lays out an event that needs no decision, or says which decision the earliest of the others needs
-    /// first.
+    /// Schedules a ready event that needs no decision. If there is none, returns the next decision for the
+    /// ready event with the earliest hint.
     fn step(&mut self) -> Step {
         let mut likeliest: Option<(u32, u32, u32)> = None;
         let mut is_done = true;
@@ -185,7 +188,7 @@ impl<'a> Search<'a> {
             }
             let Some(other) = self.undecided(event) else {
                 self.done[chain] += 1;
-                self.laid_out.push(chain as u32);
+                self.scheduled.push(chain as u32);
                 return Step::Advanced;
             };
             let hint = self.hints.get(event as usize).copied().unwrap_or(0);
@@ -202,7 +205,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// A writer of a key of the transaction at this event that is not laid out and may still come before it.
+    /// Returns an unscheduled transaction that writes a key of this event's transaction, and whose order
+    /// relative to it matters but is undecided.
     fn undecided(&self, event: u32) -> Option<u32> {
         let (events, txns) = (self.events, self.events.txns);
         let txn = events.txn(event)?;
@@ -247,14 +251,14 @@ impl<'a> Search<'a> {
         self.levels.push(Level {
             edge: self.edges.len() as u32,
             changes: self.changes.len() as u32,
-            laid_out: self.laid_out.len() as u32,
+            scheduled: self.scheduled.len() as u32,
             refutations: self.refutations.len() as u32,
             writers: (earlier, later),
         });
-        Edge { from, to, why: Why::Decided, about: self.levels.len() as u32, because: (from, to) }
+        Edge { from, to, why: Reason::Decided, about: self.levels.len() as u32, because: (from, to) }
     }
 
-    /// Adds an edge and all that follows from it.
+    /// Adds an edge and propagates its consequences. Returns a conflict if an edge would close a cycle.
     fn propagate(&mut self, edge: Edge, meter: &mut Meter<'_>) -> Result<Option<Conflict>, Exhausted> {
         self.work.edges.push(edge);
         loop {
@@ -263,23 +267,23 @@ impl<'a> Search<'a> {
                     continue;
                 }
                 if edge.from == edge.to || self.precedes(edge.to, edge.from) {
-                    self.forget_work();
+                    self.clear_work();
                     return Ok(Some(Conflict(edge)));
                 }
                 let number = self.edges.len() as u32;
                 self.next.push(std::mem::replace(&mut self.head[edge.from as usize], number));
                 self.edges.push(edge);
-                self.raise(edge.from, edge.to, number);
+                self.merge_clock(edge.from, edge.to, number);
                 meter.spend(1)?;
             } else if let Some(event) = self.work.grown.pop_front() {
                 self.work.is_grown[event as usize] = false;
                 meter.spend(1)?;
                 if self.events.chain.get(event as usize + 1) == Some(&self.events.chain[event as usize]) {
-                    self.raise(event, event + 1, FROM_CHAIN);
+                    self.merge_clock(event, event + 1, FROM_CHAIN);
                 }
                 let mut edge = self.head[event as usize];
                 while edge != NONE {
-                    self.raise(event, self.edges[edge as usize].to, edge);
+                    self.merge_clock(event, self.edges[edge as usize].to, edge);
                     edge = self.next[edge as usize];
                 }
             } else {
@@ -288,22 +292,22 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn forget_work(&mut self) {
+    fn clear_work(&mut self) {
         self.work.edges.clear();
         for event in self.work.grown.drain(..) {
             self.work.is_grown[event as usize] = false;
         }
     }
 
-    /// Tells an event what comes before it through an edge, and infers what follows.
-    fn raise(&mut self, from: u32, to: u32, cause: u32) {
+    /// Merges the clock of `from` into that of `to`, and queues the edges that follow from the change.
+    fn merge_clock(&mut self, from: u32, to: u32, cause: u32) {
         let (from_row, to_row) = (self.row(from), self.row(to));
         let own = self.events.chain[from as usize] as usize;
-        let place = self.events.place(from) + 1;
+        let position = self.events.index_in_chain(from) + 1;
         let mut has_grown = false;
         for chain in 0..self.chains {
             let source = self.clock[from_row.start + chain];
-            let source = if chain == own { place } else { source };
+            let source = if chain == own { position } else { source };
             let cell = to_row.start + chain;
             let old = self.clock[cell];
             if source > old {
@@ -326,9 +330,9 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Explains why an edge cannot be, returns to where the explanation still holds but for its last
-    /// decision, and gives that decision's opposite; none if no decision is to blame.
-    fn turn_round(&mut self, edge: Edge) -> Option<Edge> {
+    /// Analyzes a conflict, backjumps to the second latest decision that it depends on, and returns the
+    /// opposite of the latest one. Returns `None` if the conflict depends on no decision.
+    fn backjump(&mut self, edge: Edge) -> Option<Edge> {
         let mut reasons = self.explain(edge);
         reasons.sort_unstable();
         let last = reasons.pop()?;
@@ -341,12 +345,12 @@ impl<'a> Search<'a> {
         let (from, to) = self.events.overwrite(later, earlier);
         self.refutations.push(reasons);
         let about = self.refutations.len() as u32 - 1;
-        Some(Edge { from, to, why: Why::Learned, about, because: (from, to) })
+        Some(Edge { from, to, why: Reason::Learned, about, because: (from, to) })
     }
 
     fn return_to(&mut self, keep: usize) {
         let Some(level) = self.levels.get(keep) else { return };
-        let (edges, changes, laid_out) = (level.edge, level.changes, level.laid_out);
+        let (edges, changes, scheduled) = (level.edge, level.changes, level.scheduled);
         self.refutations.truncate(level.refutations as usize);
         self.levels.truncate(keep);
         for edge in self.edges.drain(edges as usize..).rev() {
@@ -356,12 +360,12 @@ impl<'a> Search<'a> {
             self.clock[change.cell as usize] = change.old;
             self.last[change.cell as usize] = change.previous;
         }
-        for chain in self.laid_out.drain(laid_out as usize..) {
+        for chain in self.scheduled.drain(scheduled as usize..) {
             self.done[chain as usize] -= 1;
         }
     }
 
-    /// The decisions (as edges) from which it follows that an edge cannot be.
+    /// Returns the decisions, as edge indices, on which a conflict depends.
     fn explain(&mut self, conflict: Edge) -> Vec<u32> {
         let mut reasons = vec![];
         self.explained.resize(self.edges.len(), 0);
@@ -374,9 +378,10 @@ impl<'a> Search<'a> {
             }
             self.blame(one);
             self.blame(other);
-            let (chain, place) = (self.events.chain[one as usize] as usize, self.events.place(one));
+            let (chain, position) =
+                (self.events.chain[one as usize] as usize, self.events.index_in_chain(one));
             let mut change = self.last[other as usize * self.chains + chain];
-            while change != NONE && self.changes[change as usize].old > place {
+            while change != NONE && self.changes[change as usize].old > position {
                 change = self.changes[change as usize].previous;
             }
             let Some(change) = self.changes.get(change as usize) else { continue };
@@ -390,7 +395,9 @@ impl<'a> Search<'a> {
                 }
                 edge.from
             };
-            if self.events.chain[from as usize] as usize != chain || self.events.place(from) < place {
+            if self.events.chain[from as usize] as usize != chain
+                || self.events.index_in_chain(from) < position
+            {
                 orders.push((one, from));
             }
         }
@@ -407,10 +414,10 @@ impl<'a> Search<'a> {
         reasons: &mut Vec<u32>,
     ) {
         match edge.why {
-            // A decision that is refused at once is the last level's.
-            Why::Decided => reasons.extend(number.or_else(|| self.levels.last().map(|level| level.edge))),
-            Why::Learned => reasons.extend(&self.refutations[edge.about as usize]),
-            Why::Hidden | Why::Ordered | Why::Rw if edge.because != (edge.from, edge.to) => {
+            // A decision that conflicts immediately has no index yet. It belongs to the last level.
+            Reason::Decided => reasons.extend(number.or_else(|| self.levels.last().map(|level| level.edge))),
+            Reason::Learned => reasons.extend(&self.refutations[edge.about as usize]),
+            Reason::Hidden | Reason::Ordered | Reason::Rw if edge.because != (edge.from, edge.to) => {
                 orders.push(edge.because);
             }
             _ => {}

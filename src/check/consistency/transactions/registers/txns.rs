@@ -1,5 +1,7 @@
-//! The committed transactions of a history as dense arrays: chain by chain, reads and writes by number. Where
-//! sessions count, they are the [chains](super::chains), and so are they called here.
+//! The committed transactions as dense arrays, with numbered reads and writes.
+//!
+//! In this file, "session" means a [chain](super::chains). The two coincide if the model requires session
+//! order.
 use distlab_sim::Outcome;
 
 use super::chains::Chains;
@@ -8,11 +10,11 @@ use crate::consistency::history::History;
 
 /// Committed transactions, numbered session by session in session order.
 pub(super) struct Txns {
-    /// Of each transaction, its row.
+    /// The row of each transaction.
     pub row: Vec<u32>,
-    /// Of each transaction, its session.
+    /// The session of each transaction.
     pub session: Vec<u32>,
-    /// The first transaction of each session, and the number of all.
+    /// The first transaction of each session, followed by the total number of transactions.
     pub first: Vec<u32>,
     /// All external reads, by transaction, in program order.
     pub reads: Vec<Read>,
@@ -20,42 +22,42 @@ pub(super) struct Txns {
     /// All final writes, by transaction, in program order.
     pub writes: Vec<Write>,
     write_starts: Vec<u32>,
-    /// Of each write, the last transaction of each session that read it, ascending.
+    /// For each write, the last transaction of each session that read it, in ascending order.
     readers: Vec<u32>,
     reader_starts: Vec<u32>,
-    /// Per key, the transactions that write it, ascending: with each the number of its write.
+    /// For each key, its writers in ascending order, as (transaction, write).
     writers: Vec<(u32, u32)>,
     chunks: Vec<Chunk>,
     chunk_starts: Vec<u32>,
-    /// Of each key, its number among the history's values.
+    /// The value ID of each key in the history.
     pub key: Vec<u32>,
-    /// Whether each transaction of a session has read from the one before it.
+    /// Whether each transaction reads from its predecessor in its session.
     pub are_readers: bool,
 }
 
-/// A read of another transaction's write.
+/// An external read: of another transaction's write, or of the initial value.
 #[derive(Clone, Copy)]
 pub(super) struct Read {
-    /// The key, numbered densely.
+    /// The index of the key.
     pub key: u32,
-    /// The number of the write that it reads, or [`INITIAL`].
+    /// The index of the write that it reads from, or [`INITIAL`].
     pub version: u32,
-    /// Which access it is.
+    /// The index of the access in the history.
     pub access: u32,
 }
 
 /// The last write of a transaction to a key.
 #[derive(Clone, Copy)]
 pub(super) struct Write {
-    /// The key, numbered densely.
+    /// The index of the key.
     pub key: u32,
-    /// Who writes.
+    /// The writing transaction.
     pub txn: u32,
-    /// Which access it is.
+    /// The index of the access in the history.
     pub access: u32,
 }
 
-/// Those writers of a key that belong to one session.
+/// The writers of one key within one session.
 #[derive(Clone, Copy)]
 pub(super) struct Chunk {
     /// The session.
@@ -65,8 +67,8 @@ pub(super) struct Chunk {
 }
 
 impl Txns {
-    /// The transactions that took effect: those that are `ok`, and those of unknown fate that `ok` ones read
-    /// from.
+    /// Collects the committed transactions: those that are `ok`, and the indeterminate ones that an `ok`
+    /// transaction read from.
     pub(super) fn new(history: &History, from: &ReadsFrom, chains: Chains<'_>) -> Self {
         let mut txns = Self::sessions(history, from, chains);
         let slots = txns.accesses(history, from);
@@ -117,8 +119,8 @@ impl Txns {
         }
     }
 
-    /// Collects reads (their versions still being accesses) and writes; returns the number of the write that
-    /// each access is.
+    /// Collects the reads and writes, and returns the index of the write for each access. The versions of the
+    /// reads are still access indices, until `link` converts them.
     fn accesses(&mut self, history: &History, from: &ReadsFrom) -> Vec<u32> {
         let mut slots = vec![NOWHERE; from.source.len()];
         let mut dense = vec![u32::MAX; history.names.values.len()];
@@ -196,56 +198,57 @@ impl Txns {
         }
     }
 
-    /// How many transactions there are.
+    /// Returns the number of transactions.
     pub(super) fn len(&self) -> usize {
         self.row.len()
     }
 
-    /// How many sessions there are.
+    /// Returns the number of sessions.
     pub(super) fn sessions_len(&self) -> usize {
         self.first.len() - 1
     }
 
-    /// Where a transaction's reads are in `reads`.
+    /// Returns the external reads of a transaction.
     pub(super) fn reads_of(&self, txn: u32) -> &[Read] {
         &self.reads[self.read_starts[txn as usize] as usize..self.read_starts[txn as usize + 1] as usize]
     }
 
-    /// The writes of a transaction.
+    /// Returns the final writes of a transaction.
     pub(super) fn writes_of(&self, txn: u32) -> &[Write] {
         let range = self.write_starts[txn as usize] as usize..self.write_starts[txn as usize + 1] as usize;
         &self.writes[range]
     }
 
-    /// The number of the first write of a transaction.
+    /// Returns the index of the first write of a transaction.
     pub(super) fn first_write(&self, txn: u32) -> u32 {
         self.write_starts[txn as usize]
     }
 
-    /// The last transaction of each session that reads this write.
+    /// Returns the last transaction of each session that reads this write.
     pub(super) fn readers(&self, write: u32) -> &[u32] {
         let range =
             self.reader_starts[write as usize] as usize..self.reader_starts[write as usize + 1] as usize;
         &self.readers[range]
     }
 
-    /// The sessions that write a key.
+    /// Returns one chunk for each session that writes the key.
     pub(super) fn chunks(&self, key: u32) -> &[Chunk] {
         &self.chunks[self.chunk_starts[key as usize] as usize..self.chunk_starts[key as usize + 1] as usize]
     }
 
-    /// The same with the numbers of the chunks.
+    /// Like [`chunks`](Self::chunks), but also returns the index of each chunk.
     pub(super) fn chunks_at(&self, key: u32) -> impl Iterator<Item = (usize, Chunk)> + '_ {
         let start = self.chunk_starts[key as usize] as usize;
         self.chunks(key).iter().enumerate().map(move |(i, chunk)| (start + i, *chunk))
     }
 
-    /// How many chunks there are.
+    /// Returns the total number of chunks.
     pub(super) fn chunks_len(&self) -> usize {
         self.chunks.len()
     }
 
-    /// The number of the write of a transaction to a key, if it writes it. O(log sessions + log writers).
+    /// Returns the index of a transaction's write to a key, if there is one. Takes O(log sessions + log
+    /// writers).
     pub(super) fn write_to(&self, txn: u32, key: u32) -> Option<u32> {
         let chunks = self.chunks(key);
         let chunk = chunks.binary_search_by_key(&self.session[txn as usize], |it| it.session).ok()?;
@@ -253,7 +256,7 @@ impl Txns {
         writers.binary_search_by_key(&txn, |it| it.0).ok().map(|it| writers[it].1)
     }
 
-    /// The writers of a chunk, ascending, each with the number of its write.
+    /// Returns the writers of a chunk in ascending order, as (transaction, write).
     pub(super) fn writers(&self, chunk: Chunk) -> &[(u32, u32)] {
         &self.writers[chunk.start as usize..chunk.end as usize]
     }

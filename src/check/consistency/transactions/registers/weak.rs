@@ -1,23 +1,24 @@
-//! Read committed, monotonic atomic view, read atomic and transactional causal consistency, by saturating the
-//! least commit order.
+//! Checks read committed, monotonic atomic view, read atomic and transactional causal consistency by
+//! saturating the minimal commit order.
 //!
-//! The idea is that of AWDIT (Møldrup and Pavlogiannis, PLDI 2025): a level is met if and only if session
-//! order, reads-from and the edges below are acyclic together. If t3 reads x from t1, and another t2 that
-//! writes x
+//! The method is that of AWDIT (Møldrup and Pavlogiannis, PLDI 2025): a level holds if and only if the union
+//! of session order, reads-from and the following edges is acyclic. If t3 reads x from t1, then another
+//! writer t2 of x must precede t1 if:
 //!
-//! - was read from earlier in t3's program order (monotonic atomic view, there called read committed),
-//! - precedes t3 directly in session order or by reads-from (read atomic),
-//! - precedes t3 causally (transactional causal),
+//! - t3 read from t2 earlier in program order (monotonic atomic view, which the paper calls read committed);
+//! - t2 directly precedes t3 in session order or by reads-from (read atomic);
+//! - t2 causally precedes t3 (transactional causal).
 //!
-//! then t2 is before t1. (Read committed asks for no more than that nobody reads in circles.) It is enough to do so for the last such t2 of each session. Read committed and read
-//! atomic: O(n^1.5) for n accesses, as the smaller of t2's writes and t3's reads is walked through. Causal:
-//! O(n k) for k sessions, by vector clocks and, for each reading session, a pointer into each list of
-//! writers.
-use super::graph::{Edge, Graph, Links, Step, Why};
+//! It suffices to add the edge for the last such t2 of each session. Read committed needs no extra edges.
+//!
+//! Monotonic atomic view and read atomic take O(n^1.5) for n accesses, by iterating over the smaller of t2's
+//! writes and t3's reads. Causal consistency takes O(n k) for k sessions, using vector clocks and, for each
+//! reading session, a cursor into each list of writers.
+use super::graph::{Edge, Graph, Links, Reason, Step};
 use super::reads_from::INITIAL;
 use super::txns::{Txns, Write};
 
-/// What saturation has found.
+/// The edges of the minimal commit order, and the result of sorting them.
 pub(super) struct Saturated {
     pub edges: Vec<Edge>,
     /// A topological order, or a cycle.
@@ -32,25 +33,25 @@ impl Saturated {
     }
 }
 
-/// The edges from writers to their readers, one for each version that a transaction reads in a row.
+/// Returns a `wr` edge for each read of a non-initial version.
 pub(super) fn reads_from(txns: &Txns) -> Vec<Edge> {
     let mut edges = Vec::with_capacity(txns.reads.len());
     for txn in 0..txns.len() as u32 {
         for read in txns.reads_of(txn).iter().filter(|it| it.version != INITIAL) {
             let from = txns.writes[read.version as usize].txn;
-            edges.push(Edge { from, to: txn, why: Why::Wr, about: read.version, because: (from, txn) });
+            edges.push(Edge { from, to: txn, why: Reason::Wr, about: read.version, because: (from, txn) });
         }
     }
     edges
 }
 
-/// A read of the initial value, although the writer was visible: whoever writes the key comes later.
+/// Returns the `rw` edge for a read of the initial value although `writer` was visible, which closes a cycle.
 fn reads_initial(reader: u32, writer: u32) -> Edge {
-    Edge { from: reader, to: writer, why: Why::Rw, about: INITIAL, because: (writer, reader) }
+    Edge { from: reader, to: writer, why: Reason::Rw, about: INITIAL, because: (writer, reader) }
 }
 
-/// Says that `seen`, which writes the key too, was visible to the reader of a version.
-fn hidden(txns: &Txns, edges: &mut Vec<Edge>, seen: u32, reader: u32, version: u32) {
+/// Adds the edge that follows if `seen`, another writer of the key, is visible to the reader of `version`.
+fn add_visible_writer(txns: &Txns, edges: &mut Vec<Edge>, seen: u32, reader: u32, version: u32) {
     if version == INITIAL {
         edges.push(reads_initial(reader, seen));
         return;
@@ -60,26 +61,26 @@ fn hidden(txns: &Txns, edges: &mut Vec<Edge>, seen: u32, reader: u32, version: u
         edges.push(Edge {
             from: seen,
             to: writer,
-            why: Why::Hidden,
+            why: Reason::Hidden,
             about: version,
             because: (seen, reader),
         });
     }
 }
 
-/// The reads of one transaction by key, and the writes of others that meet them.
-struct Meeting {
-    /// Of each key: the reader (plus one) that this entry is about, and its first read of the key.
+/// An index of one transaction's reads by key, for intersecting them with the writes of other transactions.
+struct ReadIndex {
+    /// For each key, the reader (plus one) for which the entry is valid, and its first read of the key.
     first: Vec<(u32, u32)>,
-    /// Of each read of the reader, its next read of the same key; 0 for none.
+    /// For each read of the reader, its next read of the same key, or 0 if there is none.
     next: Vec<u32>,
-    /// Of each transaction, the reader (plus one) that has already met it.
-    met: Vec<u32>,
+    /// For each transaction, the last reader (plus one) that was intersected with it.
+    last_reader: Vec<u32>,
 }
 
-impl Meeting {
+impl ReadIndex {
     fn new(txns: &Txns) -> Self {
-        Self { first: vec![(0, 0); txns.key.len()], next: vec![], met: vec![0; txns.len()] }
+        Self { first: vec![(0, 0); txns.key.len()], next: vec![], last_reader: vec![0; txns.len()] }
     }
 
     fn begin(&mut self, txns: &Txns, reader: u32) {
@@ -95,56 +96,57 @@ impl Meeting {
         }
     }
 
-    /// The reads of a key, as places among the reader's reads.
+    /// Returns the indices of the reader's reads of a key.
     fn reads(&self, reader: u32, key: u32) -> impl Iterator<Item = usize> + '_ {
         let first = self.first[key as usize];
-        let mut place = (first.0 == reader + 1).then_some(first.1);
+        let mut index = (first.0 == reader + 1).then_some(first.1);
         std::iter::from_fn(move || {
-            let now = place? as usize;
-            place = Some(self.next[now]).filter(|next| *next != 0);
+            let now = index? as usize;
+            index = Some(self.next[now]).filter(|next| *next != 0);
             Some(now)
         })
     }
 
-    /// Calls back with every read of a key that `writer` writes too.
-    fn each(&self, txns: &Txns, reader: u32, writer: u32, mut meet: impl FnMut(usize)) {
+    /// Calls `visit` with the index of each read of a key that `writer` also writes.
+    fn each(&self, txns: &Txns, reader: u32, writer: u32, mut visit: impl FnMut(usize)) {
         let (reads, writes) = (txns.reads_of(reader), txns.writes_of(writer));
         let steps = writes.len().ilog2() as usize + 1;
         if writes.len() <= reads.len() * steps {
-            writes.iter().flat_map(|write| self.reads(reader, write.key)).for_each(meet);
+            writes.iter().flat_map(|write| self.reads(reader, write.key)).for_each(visit);
             return;
         }
-        for (place, read) in reads.iter().enumerate() {
+        for (index, read) in reads.iter().enumerate() {
             if txns.write_to(writer, read.key).is_some() {
-                meet(place);
+                visit(index);
             }
         }
     }
 }
 
-/// Read committed: with versions in the order of commits, overwriting makes no cycle that reads do not make.
+/// Checks read committed. If versions follow the commit order, `ww` edges add no cycle, so only `wr` edges
+/// are needed.
 pub(super) fn read_committed(txns: &Txns) -> Saturated {
     Saturated::new(txns, reads_from(txns))
 }
 
-/// Monotonic atomic view.
+/// Checks monotonic atomic view.
 pub(super) fn monotonic(txns: &Txns) -> Saturated {
     let mut edges = reads_from(txns);
-    let mut meeting = Meeting::new(txns);
+    let mut read_index = ReadIndex::new(txns);
     for reader in 0..txns.len() as u32 {
         let reads = txns.reads_of(reader);
         if reads.len() < 2 {
             continue;
         }
-        meeting.begin(txns, reader);
-        for (place, read) in reads.iter().enumerate().filter(|it| it.1.version != INITIAL) {
+        read_index.begin(txns, reader);
+        for (index, read) in reads.iter().enumerate().filter(|it| it.1.version != INITIAL) {
             let seen = txns.writes[read.version as usize].txn;
-            if std::mem::replace(&mut meeting.met[seen as usize], reader + 1) == reader + 1 {
+            if std::mem::replace(&mut read_index.last_reader[seen as usize], reader + 1) == reader + 1 {
                 continue;
             }
-            meeting.each(txns, reader, seen, |later| {
-                if later > place {
-                    hidden(txns, &mut edges, seen, reader, reads[later].version);
+            read_index.each(txns, reader, seen, |later| {
+                if later > index {
+                    add_visible_writer(txns, &mut edges, seen, reader, reads[later].version);
                 }
             });
         }
@@ -152,28 +154,28 @@ pub(super) fn monotonic(txns: &Txns) -> Saturated {
     Saturated::new(txns, edges)
 }
 
-/// Read atomic.
+/// Checks read atomic.
 pub(super) fn read_atomic(txns: &Txns) -> Saturated {
     let mut edges = reads_from(txns);
-    let mut meeting = Meeting::new(txns);
+    let mut read_index = ReadIndex::new(txns);
     let mut latest = vec![(0, 0); txns.key.len()];
     for reader in 0..txns.len() as u32 {
         let (reads, session) = (txns.reads_of(reader), txns.session[reader as usize]);
         if reads.len() > 1 {
-            meeting.begin(txns, reader);
+            read_index.begin(txns, reader);
         }
         for read in reads {
             let (of, writer) = latest[read.key as usize];
             if of == session + 1 {
-                hidden(txns, &mut edges, writer, reader, read.version);
+                add_visible_writer(txns, &mut edges, writer, reader, read.version);
             }
             if read.version == INITIAL || reads.len() == 1 {
                 continue;
             }
             let seen = txns.writes[read.version as usize].txn;
-            if std::mem::replace(&mut meeting.met[seen as usize], reader + 1) != reader + 1 {
-                meeting.each(txns, reader, seen, |place| {
-                    hidden(txns, &mut edges, seen, reader, reads[place].version);
+            if std::mem::replace(&mut read_index.last_reader[seen as usize], reader + 1) != reader + 1 {
+                read_index.each(txns, reader, seen, |index| {
+                    add_visible_writer(txns, &mut edges, seen, reader, reads[index].version);
                 });
             }
         }
@@ -184,7 +186,8 @@ pub(super) fn read_atomic(txns: &Txns) -> Saturated {
     Saturated::new(txns, edges)
 }
 
-/// Of each transaction and session, how many transactions of the session precede it causally.
+/// The vector clock of each transaction: for each session, the number of its transactions that causally
+/// precede this one.
 struct Clocks {
     sessions: usize,
     clock: Vec<u32>,
@@ -203,11 +206,11 @@ impl Clocks {
             let mut last = u32::MAX;
             for from in previous.into_iter().chain(sources) {
                 let from_session = txns.session[from as usize] as usize;
-                let place = from - txns.first[from_session];
-                if from != last && (clock[at + from_session] <= place) {
+                let index = from - txns.first[from_session];
+                if from != last && (clock[at + from_session] <= index) {
                     let (row, source) = two_rows(&mut clock, at, from as usize * sessions, sessions);
                     row.iter_mut().zip(source).for_each(|(a, b)| *a = (*a).max(*b));
-                    clock[at + from_session] = place + 1;
+                    clock[at + from_session] = index + 1;
                 }
                 last = from;
             }
@@ -220,7 +223,7 @@ impl Clocks {
     }
 }
 
-/// Two rows of a table, the first to change.
+/// Borrows two distinct rows of a table, the first one mutably.
 pub(super) fn two_rows(table: &mut [u32], to: usize, from: usize, width: usize) -> (&mut [u32], &[u32]) {
     if to < from {
         let (low, high) = table.split_at_mut(from);
@@ -231,14 +234,14 @@ pub(super) fn two_rows(table: &mut [u32], to: usize, from: usize, width: usize) 
     }
 }
 
-/// Transactional causal consistency.
+/// Checks transactional causal consistency.
 pub(super) fn causal(txns: &Txns) -> Saturated {
     let known = Saturated::new(txns, reads_from(txns));
     let Ok(order) = &known.order else { return known };
     let clocks = Clocks::new(txns, order);
     let mut edges = known.edges;
-    // Of each chunk of writers: the reading session (plus one) it was last asked for, and how many had been
-    // seen.
+    // A cursor for each chunk: the reading session (plus one) that last used it, and the number of writers
+    // visible to it.
     let mut seen = vec![(0, 0); txns.chunks_len()];
     for reader in 0..txns.len() as u32 {
         let session = txns.session[reader as usize];
@@ -261,7 +264,7 @@ pub(super) fn causal(txns: &Txns) -> Saturated {
                     last - txns.first[chunk.session as usize] < before
                 });
                 if !implied {
-                    hidden(txns, &mut edges, last, reader, read.version);
+                    add_visible_writer(txns, &mut edges, last, reader, read.version);
                 }
             }
         }

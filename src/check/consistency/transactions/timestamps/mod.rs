@@ -51,7 +51,7 @@ pub fn serial_order(
 struct Register {
     /// The last value that was written; `None` for the initial value.
     written: Option<u32>,
-    /// The elements that were appended since.
+    /// The elements that were appended after that write.
     appended: Vec<u32>,
 }
 

@@ -123,7 +123,7 @@ impl Log<'_> {
         Ok(out)
     }
 
-    /// Returns all events in their order.
+    /// Returns all events in the order of the history.
     fn events(&self) -> Vec<Event> {
         let history = self.history;
         let of_row = |row: usize| [(history.invoked[row], false, row), (history.completed[row], true, row)];
@@ -142,7 +142,8 @@ impl Log<'_> {
         order.into_iter().map(event).collect()
     }
 
-    /// Returns the time of an event in decimal nanoseconds. A failure without a time has that of its invocation.
+    /// Returns the time of an event in nanoseconds, as decimal text. A failure without a completion time uses
+    /// its invocation time.
     fn nanoseconds(&self, Event { row, outcome, .. }: Event) -> Result<String, Error> {
         let has_end = outcome.is_some() && self.times.completed[row].is_finite();
         if let Some((invoked, completed)) = &self.times.nanoseconds {
@@ -173,7 +174,7 @@ impl Log<'_> {
                 notes.push(("status", &ok));
                 outcome = Some(Outcome::Fail);
             }
-            // Any note tells the reader that a pair is not `[key value]`.
+            // The presence of a note shows the reader that this pair is not `[key value]`.
             let is_pair = matches!(shown, Datum::List(items) if items.len() == 2);
             if is_pair && op.key.is_none() && op.process == process.as_bytes() {
                 notes.push(("client", &client));
@@ -204,7 +205,7 @@ impl Log<'_> {
 }
 
 impl Operation {
-    /// Returns the value of an event, and adds to the notes the argument or result that this leaves out.
+    /// Returns the `:value` of an event. An argument or result that does not fit there is added to `notes`.
     fn value<'a>(&'a self, outcome: Option<Outcome>, notes: &mut Notes<'a>) -> &'a Datum {
         let only_returns =
             matches!(self.kind, Some(Kind::READ | Kind::DEQUEUE | Kind::POP | Kind::PEEK | Kind::HOLDER));
@@ -249,7 +250,7 @@ impl Operation {
 
 /// Writes the accesses of a transaction. The values of reads are known only once it has committed.
 fn write_accesses(out: &mut Text, accesses: &[Access], has_committed: bool) -> Result<(), TooDeep> {
-    // The event, the list of accesses and the access itself are open.
+    // Three brackets are open: those of the event, the list of accesses and the access.
     const DEPTH: usize = 3;
     out.push(b'[');
     for (index, Access { function, key, value }) in accesses.iter().enumerate() {
@@ -266,7 +267,7 @@ fn write_accesses(out: &mut Text, accesses: &[Access], has_committed: bool) -> R
     Ok(())
 }
 
-/// Writes a map whose keys are keywords, where `depth` brackets are open.
+/// Writes a map whose keys are keywords. `depth` is the number of enclosing brackets.
 fn write_fields(out: &mut Text, fields: &[(&str, &Datum)], depth: usize) -> Result<(), TooDeep> {
     out.push(b'{');
     for (index, (name, value)) in fields.iter().enumerate() {

@@ -1,8 +1,8 @@
 //! Tests of the EDN writer: known texts, and round trips through the reader.
 use super::*;
 use crate::consistency::arbitrary::Chance;
-use crate::consistency::history::formats::edn::{self, DEEPEST, Form, What};
-use crate::consistency::history::formats::jepsen::{self, Reading};
+use crate::consistency::history::formats::edn::{self, Element, Form, MAX_DEPTH};
+use crate::consistency::history::formats::jepsen::{self, ReadOptions};
 use crate::consistency::history::{Builder, NULL};
 
 fn text(it: &str) -> Datum {
@@ -59,14 +59,16 @@ fn random_value(chance: &mut Chance, depth: u64) -> Datum {
 
 fn datum(form: &Form<'_>) -> Datum {
     match &form.what {
-        What::Nil => Datum::Nil,
-        What::Bool(it) => Datum::Bool(*it),
-        What::Int(it) => Datum::Int(*it),
-        What::Number(it) => Datum::Number(it.to_string()),
-        What::Text(it) => text(it),
-        What::List(items) => Datum::List(items.iter().map(datum).collect()),
-        What::Set(items) => Datum::Set(items.iter().map(datum).collect()),
-        What::Map(entries) => Datum::Map(entries.iter().map(|(key, it)| (datum(key), datum(it))).collect()),
+        Element::Nil => Datum::Nil,
+        Element::Bool(it) => Datum::Bool(*it),
+        Element::Int(it) => Datum::Int(*it),
+        Element::Number(it) => Datum::Number(it.to_string()),
+        Element::Text(it) => text(it),
+        Element::List(items) => Datum::List(items.iter().map(datum).collect()),
+        Element::Set(items) => Datum::Set(items.iter().map(datum).collect()),
+        Element::Map(entries) => {
+            Datum::Map(entries.iter().map(|(key, it)| (datum(key), datum(it))).collect())
+        }
         other => panic!("no value is written as {other:?}"),
     }
 }
@@ -155,9 +157,9 @@ fn the_writer_refuses_exactly_the_nesting_that_the_reader_would() {
     for (shape, wrap) in shapes.into_iter().flat_map(|shape| wrappers.map(|wrap| (shape, wrap))) {
         let nested = |levels| (0..levels).fold(Datum::Int(777), |it, _| wrap(it));
         let write = |levels| log(shape(nested(levels)), 1.0, &Budget::default());
-        assert_eq!(write(5 * DEEPEST), Err(Error::TooDeep { row: 0 }));
-        let deepest = (0..=DEEPEST).rev().find_map(|levels| write(levels).ok()).expect("a flat value");
-        assert!(jepsen::read(&deepest, &Reading::default()).is_ok());
+        assert_eq!(write(5 * MAX_DEPTH), Err(Error::TooDeep { row: 0 }));
+        let deepest = (0..=MAX_DEPTH).rev().find_map(|levels| write(levels).ok()).expect("a flat value");
+        assert!(jepsen::read(&deepest, &ReadOptions::default()).is_ok());
         assert!(edn::read(&deepest.replace("777", "[777]")).is_err());
     }
 }

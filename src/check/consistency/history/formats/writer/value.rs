@@ -1,5 +1,5 @@
-//! Writes values in EDN. The format needs so little code that a library would save nothing.
-use crate::consistency::history::formats::edn::DEEPEST;
+//! Serializes values as EDN.
+use crate::consistency::history::formats::edn::MAX_DEPTH;
 
 /// Text in UTF-8. It is kept as bytes so that unpaired surrogates, which a `str` cannot hold, are written unchanged.
 pub type Text = Vec<u8>;
@@ -29,13 +29,13 @@ pub enum Datum {
 
 /// A value is nested more deeply than the reader accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("EDN is nested at most {DEEPEST} levels deep")]
+#[error("EDN may be nested at most {MAX_DEPTH} levels deep")]
 pub struct TooDeep;
 
 impl Datum {
-    /// Appends the value to `out`, where `depth` brackets are open.
+    /// Appends the value to `out`. `depth` is the number of enclosing brackets.
     pub fn write(&self, out: &mut Text, depth: usize) -> Result<(), TooDeep> {
-        if depth >= DEEPEST {
+        if depth >= MAX_DEPTH {
             return Err(TooDeep);
         }
         match self {

@@ -1,14 +1,15 @@
-//! The anomalies of the literature, by name, as histories of lists.
+//! Tests of the named anomalies from the literature, as histories of lists.
 use Model::*;
 use distlab_sim::{Outcome, Value};
 
-use super::{judge, show};
+use super::{show, verdict_of};
 use crate::consistency::history::{Access, Builder, History, Kind};
 use crate::consistency::transactions::{check, check_with_versions};
 use crate::consistency::{Budget, Error, Model, Witness};
 
-/// Transactions as lines: a process, `@` and two times if they matter, and its accesses: `x+1` appends,
-/// `x=1,2` reads a list, `x=` an empty one. `!` after the process: it was aborted; `?`: nobody knows.
+/// Parses transactions separated by `;`. Each is a process followed by accesses: `x+1` appends, `x=1,2` reads
+/// a list, and `x=` reads the empty list. After the process, `!` marks an aborted transaction and `?` an
+/// indeterminate one.
 fn history(text: &str) -> History {
     let mut builder = Builder::default();
     for (i, line) in text.split(';').enumerate() {
@@ -22,7 +23,8 @@ fn history(text: &str) -> History {
         let process = builder.process(name);
         let (mut invoked, mut completed) = (0, 1000);
         if name.starts_with("p") {
-            // Processes called p… have their transactions one after the other.
+            // Transactions of processes whose names start with `p` run sequentially. All others are
+            // concurrent.
             (invoked, completed) = (10 * i as i64, 10 * i as i64 + 5);
         }
         let mut accesses = vec![];
@@ -47,7 +49,8 @@ fn history(text: &str) -> History {
     builder.finish().expect("well formed")
 }
 
-/// The anomaly by which each level fails, from read committed to strict serializable; `-` for one that holds.
+/// Returns the anomaly at each level from read committed to strict serializable, or `-` where the level
+/// holds.
 fn anomalies(text: &str) -> String {
     let history = history(text);
     let all = [
@@ -62,7 +65,7 @@ fn anomalies(text: &str) -> String {
     ];
     let names: Vec<String> = all
         .into_iter()
-        .map(|model| judge(&history, model, None).flaw.map_or("-".to_owned(), |flaw| flaw.anomaly))
+        .map(|model| verdict_of(&history, model, None).flaw.map_or("-".to_owned(), |flaw| flaw.anomaly))
         .collect();
     names.join(" ")
 }
@@ -79,23 +82,19 @@ fn classic_anomalies_break_the_levels_they_should() {
         ("circular information", "a x+1 y=1; b y+1 x=1", all("G1c")),
         ("own write lost", "a x+1 x=", all("internal")),
         ("own future", "a x=1 x+1", all("internal")),
-        ("nobody wrote it", "a x=7", all("thin-air read")),
+        ("unwritten element", "a x=7", all("thin-air read")),
         ("twice in a list", "a x+1; b x=1,1", all("duplicate elements")),
         ("two orders", "a x+1; b x+2; c x=1; d x=2,1", all("incompatible order")),
         ("order against sessions", "p x+1; p x+2; c x=2,1", all("G0-session")),
         ("fractured read", "a x+1 y+1; b x=1 y=", with("-", "G-single", 1)),
-        ("fractured read, first what is old", "a x+1 y+1; b x= y=1", with("-", "G-single", 2)),
+        ("fractured read, old value first", "a x+1 y+1; b x= y=1", with("-", "G-single", 2)),
         ("non-repeatable read", "a x+1; b x= x=1", with("-", "G-single", 2)),
         ("causality violation", "a x+1; b x=1 y+1; c x= y=1", with("-", "G-single", 3)),
         ("stale read in a session", "p x+1; p x=; p x=1", with("-", "G-single-session", 2)),
         ("long fork", "a x+1; b y+1; c x=1 y=; d x= y=1", with("-", "G-nonadjacent", 4)),
         ("lost update", "a x= x+1; b x= x+2; c x=1,2", with("-", "G-single", 5)),
-        // Snapshot isolation must order both writes, and whichever is first makes such a cycle.
-        (
-            "lost update that nobody read",
-            "a x= x+1; b x= x+2",
-            "- - - - - G-single G2-item G2-item".to_owned(),
-        ),
+        // Snapshot isolation must order the two writes, and either order creates such a cycle.
+        ("unread lost update", "a x= x+1; b x= x+2", "- - - - - G-single G2-item G2-item".to_owned()),
         ("write skew", "a x= y+1; b y= x+1; c x=1; d y=1", with("-", "G2-item", 6)),
         (
             "write skew with blind writes",
@@ -119,9 +118,10 @@ fn with(weak: &str, strong: &str, held: usize) -> String {
 }
 
 #[test]
-fn plain_names_say_nothing_about_sessions() {
-    let holds = |text: &str, model| judge(&history(text), model, None).ok == Some(true);
-    // Elle's and Jepsen's serializable: the append to y, the reads, the append to x.
+fn plain_levels_do_not_require_session_order() {
+    let holds = |text: &str, model| verdict_of(&history(text), model, None).ok == Some(true);
+    // Serializable in the sense of Elle and Jepsen: first the append to y, then the reads, then the append to
+    // x.
     for (text, plain, strong) in [
         ("a x= y=1; p x+1; p y+1", Serializable, StrongSessionSerializable),
         ("p x+1; p x=", Serializable, StrongSessionReadAtomic),
@@ -134,8 +134,8 @@ fn plain_names_say_nothing_about_sessions() {
 }
 
 #[test]
-fn the_reason_is_the_cycle_in_words() {
-    let verdict = judge(&history("a x= y+1; b y= x+2; c x=2; d y=1"), Serializable, None);
+fn reason_describes_the_cycle() {
+    let verdict = verdict_of(&history("a x= y+1; b y= x+2; c x=2; d y=1"), Serializable, None);
     let flaw = verdict.flaw.expect("write skew");
     assert_eq!(
         flaw.reason,
@@ -147,20 +147,20 @@ fn the_reason_is_the_cycle_in_words() {
 }
 
 #[test]
-fn lost_updates_that_nobody_read_are_told_both_ways() {
-    let flaw = judge(&history("a x= x+1; b x= x+2"), SnapshotIsolation, None).flaw.expect("lost update");
+fn unread_lost_update_is_explained_in_both_orders() {
+    let flaw = verdict_of(&history("a x= x+1; b x= x+2"), SnapshotIsolation, None).flaw.expect("lost update");
     assert!(flaw.reason.starts_with("G-single, lost update: "), "{}", flaw.reason);
     assert!(flaw.reason.contains(" The other way round: "), "{}", flaw.reason);
 }
 
 #[test]
 fn a_witness_keeps_real_time() {
-    let verdict = judge(&history("p x+1; p2 x=1 x+2; p x=1,2"), StrictSerializable, None);
+    let verdict = verdict_of(&history("p x+1; p2 x=1 x+2; p x=1,2"), StrictSerializable, None);
     assert_eq!(verdict.witness, Some(Witness::Order(vec![0, 1, 2])));
 }
 
 #[test]
-fn what_cannot_be_judged_is_an_error_that_names_the_operations() {
+fn invalid_history_is_an_error_that_names_the_operations() {
     let budget = Budget::default();
     let error = check(&history("a x+1; b x+1"), Serializable, &budget).unwrap_err();
     assert!(error.to_string().starts_with("operation 1 (txn[append(x, 1)]): it appends 1 to x"), "{error}");
@@ -180,18 +180,22 @@ fn what_cannot_be_judged_is_an_error_that_names_the_operations() {
 }
 
 #[test]
-fn an_empty_history_holds_and_a_spent_budget_is_no_verdict() {
+fn empty_history_holds_and_exhausted_budget_gives_an_unknown_verdict() {
     let empty = Builder::default().finish().expect("well formed");
-    assert_eq!(judge(&empty, StrictSerializable, None).ok, Some(true));
+    assert_eq!(verdict_of(&empty, StrictSerializable, None).ok, Some(true));
     let history = history("a x= y+1; b y= x+1");
     let budget = |states, memory_bytes| Budget { states, memory_bytes, ..Budget::default() };
     for budget in [budget(1, 1 << 30), budget(1 << 30, 1), Budget { stop: &|| true, ..Budget::default() }] {
-        assert_eq!(check(&history, Serializable, &budget).expect("can be judged").ok, None, "{budget:?}");
+        assert_eq!(
+            check(&history, Serializable, &budget).expect("the history is valid").ok,
+            None,
+            "{budget:?}"
+        );
     }
 }
 
 #[test]
-fn given_orders_judge_lists_and_registers_in_one_history() {
+fn given_orders_allow_lists_and_registers_in_one_history() {
     let mut builder = Builder::default();
     let [a, b] = ["a", "b"].map(|name| builder.process(name));
     let [x, y] = ["x", "y"].map(|key| builder.value(Value::from(key)));
@@ -201,11 +205,11 @@ fn given_orders_judge_lists_and_registers_in_one_history() {
     builder.push_txn(b, [(y, Access::ReadList(empty)), (x, Access::Write(two))], Outcome::Ok, 1, Some(9));
     let history = builder.finish().expect("well formed");
     let orders = [(x, vec![two]), (y, vec![one])];
-    let judge = |model| {
-        check_with_versions(&history, model, &orders, &Budget::default()).expect("can be judged").flaw
+    let verdict_of = |model| {
+        check_with_versions(&history, model, &orders, &Budget::default()).expect("the history is valid").flaw
     };
-    assert_eq!(judge(SnapshotIsolation), None);
-    let flaw = judge(Serializable).expect("write skew");
+    assert_eq!(verdict_of(SnapshotIsolation), None);
+    let flaw = verdict_of(Serializable).expect("write skew");
     assert_eq!(
         flaw.reason,
         "G2-item, write skew: a reads x = null, which b overwrites with 2 (rw); b reads y = [] and so does \
@@ -222,13 +226,13 @@ fn plain_operations_are_transactions_of_one_access() {
     builder.push(a, Kind::WRITE, x, one, 0, Outcome::Ok, 0, Some(1));
     builder.push(b, Kind::READ, x, 0, 0, Outcome::Ok, 2, Some(3));
     let history = builder.finish().expect("well formed");
-    let judge = |model| {
+    let verdict_of = |model| {
         check_with_versions(&history, model, &[(x, vec![one])], &Budget::default())
-            .expect("can be judged")
+            .expect("the history is valid")
             .flaw
     };
-    assert_eq!(judge(Serializable), None);
-    let flaw = judge(StrictSerializable).expect("stale read");
+    assert_eq!(verdict_of(Serializable), None);
+    let flaw = verdict_of(StrictSerializable).expect("stale read");
     assert_eq!((flaw.anomaly.as_str(), flaw.accesses), ("G-single-realtime", vec![]));
     assert!(flaw.reason.starts_with("G-single-realtime, stale read: b reads x = null"), "{}", flaw.reason);
 }

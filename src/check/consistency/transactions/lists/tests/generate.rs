@@ -1,21 +1,21 @@
-//! Small histories of list transactions from stores of all sorts.
+//! Generates histories of list transactions from simulated stores of various isolation levels.
 use distlab_sim::{Outcome, Value};
 
 use crate::consistency::arbitrary::Chance;
 use crate::consistency::history::{Access, Accesses, Builder, History, NULL};
 
-/// What a store shows to a transaction.
+/// The state that a simulated store shows to the reads of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Store {
-    /// All that is committed before it.
+    /// All earlier commits.
     Serial,
-    /// All that was committed at one earlier moment.
+    /// The commits up to one earlier point.
     Snapshot,
-    /// For each read, all that was committed at some moment.
+    /// For each read, the commits up to some point.
     Moments,
-    /// The same, but never going back.
+    /// Like `Moments`, but the points of successive reads do not decrease.
     Forward,
-    /// For each key, all that was committed at some moment; one process never goes back.
+    /// For each key, the commits up to some point, which never decreases within a process.
     Keyed,
 }
 
@@ -25,7 +25,7 @@ struct Txn {
     accesses: Vec<(u64, Option<i64>)>,
 }
 
-/// The elements that `txns[order[..moment]]` have appended to a key.
+/// Returns the elements that the first `moment` transactions appended to a key.
 fn state(txns: &[Txn], moment: usize, key: u64) -> Vec<i64> {
     let effective = txns[..moment].iter().filter(|it| it.took_effect);
     let accesses = effective.flat_map(|it| &it.accesses);
@@ -67,9 +67,9 @@ fn plan(chance: &mut Chance, count: u64, keys: u64, unknown: u64, has_roles: boo
         .collect()
 }
 
-/// A history of up to `most` transactions, and the order of the elements of each key in the store.
-pub(super) fn history(chance: &mut Chance, most: u64) -> (History, Vec<(u32, Vec<u32>)>) {
-    // Some histories have transactions that only read, and others that append once.
+/// Generates a history of up to `max_count` transactions. Also returns the store's version order for each key.
+pub(super) fn history(chance: &mut Chance, max_count: u64) -> (History, Vec<(u32, Vec<u32>)>) {
+    // In some histories, each transaction either only reads or appends exactly once.
     let has_roles = chance.percent(50);
     let keys = if has_roles { 2 } else { 1 + chance.below(3) };
     let unknown = if chance.percent(30) { 25 } else { 0 };
@@ -80,7 +80,7 @@ pub(super) fn history(chance: &mut Chance, most: u64) -> (History, Vec<(u32, Vec
         5 => Store::Forward,
         _ => Store::Keyed,
     };
-    let count = if has_roles { most } else { 3 + chance.below(most - 2) };
+    let count = if has_roles { max_count } else { 3 + chance.below(max_count - 2) };
     let txns = plan(chance, count, keys, unknown, has_roles);
     let mut builder = Builder::default();
     let spread = 1 + chance.below(12) as i64;
@@ -112,7 +112,7 @@ pub(super) fn history(chance: &mut Chance, most: u64) -> (History, Vec<(u32, Vec
     (builder.finish().expect("well formed"), orders)
 }
 
-/// The same with registers instead of lists: what is read is the last element.
+/// Converts the lists of a history to registers. A read returns the last element of its list.
 pub(super) fn as_registers(history: &History) -> History {
     let mut accesses = Accesses::default();
     for row in 0..history.len() {
@@ -142,7 +142,7 @@ fn run(
     seen: &mut [usize; 3],
 ) -> Vec<(u32, Access)> {
     let some_moment = |chance: &mut Chance, from: usize| {
-        // Often a recent one, seldom one of the future.
+        // Usually a past or current point, and rarely a future one.
         match chance.below(40) {
             0..8 => at.max(from),
             8..39 => from.min(at) + chance.below((at + 1 - from.min(at)) as u64) as usize,
@@ -173,7 +173,7 @@ fn run(
             list.extend(own.iter().filter(|(of, _)| of == key).map(|(_, element)| *element));
         }
         if chance.percent(3) {
-            spoil(chance, &mut list);
+            corrupt(chance, &mut list);
         }
         let list: Vec<u32> = list.into_iter().map(|it| builder.value(it.into())).collect();
         accesses.push((number, Access::ReadList(builder.list(list))));
@@ -181,7 +181,7 @@ fn run(
     accesses
 }
 
-fn spoil(chance: &mut Chance, list: &mut Vec<i64>) {
+fn corrupt(chance: &mut Chance, list: &mut Vec<i64>) {
     let at = chance.below(list.len() as u64) as usize;
     match chance.below(4) {
         0 if !list.is_empty() => drop(list.remove(at)),
@@ -192,7 +192,7 @@ fn spoil(chance: &mut Chance, list: &mut Vec<i64>) {
     }
 }
 
-/// Transactions on lists that nobody sees: all reads are empty, and all appends unread.
+/// Generates transactions whose reads are all empty, so that all appends are unread.
 pub(super) fn unread(chance: &mut Chance) -> History {
     let mut builder = Builder::default();
     let keys: Vec<u32> = ["x", "y", "z", "w"].iter().map(|key| builder.value(Value::from(*key))).collect();
@@ -213,8 +213,8 @@ pub(super) fn unread(chance: &mut Chance) -> History {
     builder.finish().expect("well formed")
 }
 
-/// Many transactions, one after the other in the store; the reads of one of them in a thousand lack the last
-/// element, if that is wanted.
+/// Generates a long serial history. If `spoiled` is set, the reads of every thousandth transaction lack their
+/// last element.
 pub(super) fn long(chance: &mut Chance, transactions: i64, spoiled: bool) -> History {
     let mut builder = Builder::default();
     let mut lists: Vec<Vec<u32>> = vec![vec![]; transactions as usize / 20 + 8];

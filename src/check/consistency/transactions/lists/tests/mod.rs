@@ -1,4 +1,4 @@
-//! Lists against an obvious reference.
+//! Differential tests of the list checker against a brute-force reference.
 mod examples;
 mod generate;
 mod reference;
@@ -13,16 +13,17 @@ use crate::consistency::arbitrary::Chance;
 use crate::consistency::history::{Access, History};
 use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
 
-fn judge(history: &History, model: Model, given: Option<&Given>) -> Verdict {
+fn verdict_of(history: &History, model: Model, given: Option<&Given>) -> Verdict {
     let budget = Budget::default();
     match given {
         None => check(history, model, &budget),
         Some(orders) => check_with_versions(history, model, orders, &budget),
     }
-    .expect("can be judged")
+    .expect("the history is valid")
 }
 
-/// Everything that took effect for sure is in the witness once, and the order is what the level asks for.
+/// Asserts that the witness contains every `ok` transaction exactly once, and that its order satisfies the
+/// level.
 fn assert_witness(history: &History, verdict: &Verdict, level: usize, given: Option<&Given>) {
     let Some(Witness::Order(order)) = &verdict.witness else { panic!("no order in {verdict:?}") };
     let mut sorted = order.clone();
@@ -39,14 +40,15 @@ fn assert_witness(history: &History, verdict: &Verdict, level: usize, given: Opt
     assert!(satisfied(history, order, given)[level], "{verdict:?}\n{}", show(history));
 }
 
-/// What the flaw speaks of is flawed when it is alone, too; mostly by the same.
+/// Asserts that the rows and accesses of a violation fail on their own. Returns `true` if they show the same
+/// anomaly.
 fn assert_flaw(history: &History, flaw: &Flaw, model: Model, given: Option<&Given>) -> bool {
     let mut rows = flaw.culprits.clone();
     rows.sort_unstable();
     assert!(!rows.is_empty() && !flaw.reason.is_empty() && flaw.counterexample.is_empty(), "{flaw:?}");
     let wanted = |access: usize| flaw.accesses.is_empty() || flaw.accesses.contains(&(access as u32));
     let part = history.select_accesses(&rows, wanted);
-    let verdict = judge(&part, model, given);
+    let verdict = verdict_of(&part, model, given);
     let again = verdict.flaw.unwrap_or_else(|| panic!("{flaw:#?}\n{}\n{}", show(history), show(&part)));
     for (edge, next) in flaw.cycle.iter().zip(flaw.cycle.iter().cycle().skip(1)) {
         assert_eq!(edge.to, next.from);
@@ -59,11 +61,12 @@ fn show(history: &History) -> String {
     (0..history.len()).map(line).collect()
 }
 
-/// Compares all levels with their definitions; how often each holds, and how often without one that implies it.
+/// Compares the verdict at each level with the reference. Counts how often a level holds, and how often it is
+/// the strongest that does.
 fn compare(history: &History, given: Option<&Given>, seed: u64, counts: &mut Counts) {
     let expected = levels(history, given);
     for (level, model) in LEVELS.into_iter().enumerate() {
-        let verdict = judge(history, model, given);
+        let verdict = verdict_of(history, model, given);
         assert_eq!(verdict.ok, Some(expected[level]), "{seed}: {verdict:#?}\n{}", show(history));
         counts.held[level] += u64::from(expected[level]);
         match &verdict.flaw {
@@ -90,8 +93,9 @@ struct Counts {
 }
 
 impl Counts {
-    /// Each level often holds and often fails, and (but for rare cases of the weakest) the levels differ.
-    fn assert_telling(&self, histories: u64) {
+    /// Asserts that the sample is meaningful: each level often holds and often fails, and most levels are
+    /// sometimes the strongest that holds.
+    fn assert_coverage(&self, histories: u64) {
         println!("{self:?}");
         assert!(self.held.iter().all(|held| (histories / 5..histories * 39 / 40).contains(held)), "{self:?}");
         let often = self.strongest.iter().filter(|strongest| **strongest > histories / 5000);
@@ -101,42 +105,42 @@ impl Counts {
 }
 
 #[test]
-fn every_level_is_what_the_definition_says() {
+fn every_level_agrees_with_its_definition() {
     let mut counts = Counts::default();
     for seed in 0..25_000 {
         let (history, _) = generate::history(&mut Chance::new(seed), 4);
         compare(&history, None, seed, &mut counts);
     }
-    counts.assert_telling(25_000);
+    counts.assert_coverage(25_000);
 }
 
 #[test]
-fn every_level_is_what_the_definition_says_of_more_transactions() {
+fn every_level_agrees_with_its_definition_on_five_transactions() {
     let mut counts = Counts::default();
     for seed in 40_000..45_000 {
         let (history, _) = generate::history(&mut Chance::new(seed), 5);
         compare(&history, None, seed, &mut counts);
     }
-    counts.assert_telling(5_000);
+    counts.assert_coverage(5_000);
 }
 
 #[test]
-fn given_orders_of_lists_decide_the_same() {
+fn lists_with_given_orders_agree_with_the_definitions() {
     let mut counts = Counts::default();
     for seed in 50_000..60_000 {
         let (history, orders) = generate::history(&mut Chance::new(seed), 4);
         compare(&history, Some(&orders), seed, &mut counts);
     }
-    counts.assert_telling(10_000);
+    counts.assert_coverage(10_000);
 }
 
 #[test]
-fn given_orders_of_registers_decide_the_same() {
+fn registers_with_given_orders_agree_with_the_definitions() {
     let mut counts = Counts::default();
     for seed in 60_000..70_000 {
         let (history, orders) = generate::history(&mut Chance::new(seed), 4);
         let history = generate::as_registers(&history);
-        // What a transaction has overwritten itself is no version.
+        // A value that its own transaction overwrote is not a version.
         let is_final = |key: u32, value: u32| {
             let writes = |row: usize| {
                 history.accesses.of(row).filter(move |(of, it)| *of == key && matches!(it, Access::Write(_)))
@@ -149,11 +153,11 @@ fn given_orders_of_registers_decide_the_same() {
         let orders: Vec<(u32, Vec<u32>)> = orders.iter().map(finals).collect();
         compare(&history, Some(&orders), seed, &mut counts);
     }
-    counts.assert_telling(10_000);
+    counts.assert_coverage(10_000);
 }
 
 #[test]
-fn what_nobody_read_is_put_in_an_order_if_there_is_one() {
+fn unread_writes_are_ordered_if_possible() {
     let mut counts = Counts::default();
     for seed in 0..5_000 {
         compare(&generate::unread(&mut Chance::new(seed)), None, seed, &mut counts);
@@ -163,7 +167,7 @@ fn what_nobody_read_is_put_in_an_order_if_there_is_one() {
     assert!(snapshot > 500, "{counts:?}");
 }
 
-/// Whether the lists are those that the transactions make one after the other, in this order.
+/// Returns `true` if executing the transactions serially in `order` gives the lists that they read.
 fn replays(history: &History, order: &[u32]) -> bool {
     let mut lists: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     order.iter().flat_map(|row| history.accesses.of(*row as usize)).all(|(key, access)| {
@@ -178,14 +182,14 @@ fn replays(history: &History, order: &[u32]) -> bool {
 }
 
 #[test]
-fn many_transactions_are_judged_alike_by_any_number_of_threads() {
+fn verdicts_do_not_depend_on_the_number_of_threads() {
     let pool = |threads| rayon::ThreadPoolBuilder::new().num_threads(threads).build().expect("threads");
     let (one, many) = (pool(1), pool(3));
     for spoiled in [false, true] {
         let history = generate::long(&mut Chance::new(7), 12_000, spoiled);
         for model in LEVELS {
-            let verdict = one.install(|| judge(&history, model, None));
-            assert_eq!(verdict, many.install(|| judge(&history, model, None)));
+            let verdict = one.install(|| verdict_of(&history, model, None));
+            assert_eq!(verdict, many.install(|| verdict_of(&history, model, None)));
             if model == Model::StrictSerializable {
                 assert_eq!(verdict.ok, Some(!spoiled));
             }

@@ -1,4 +1,4 @@
-//! The levels straight from their definitions: all orders of commits are tried.
+//! A brute-force reference for the isolation levels, which tries every commit order.
 use std::collections::BTreeMap;
 
 use distlab_sim::Outcome;
@@ -7,7 +7,7 @@ use crate::consistency::Model;
 use crate::consistency::history::{Access, History, NULL};
 use crate::consistency::transactions::isolation::Isolation;
 
-/// Those that keep sessions, then those that do not, each from weak to strong.
+/// The levels with session order, followed by those without. Each group goes from weak to strong.
 pub(super) const LEVELS: [Model; COUNT] = [
     Model::StrongSessionReadCommitted,
     Model::StrongSessionMonotonicAtomicView,
@@ -28,35 +28,37 @@ pub(super) const LEVELS: [Model; COUNT] = [
 
 pub(super) const COUNT: usize = 15;
 
-/// How many of them keep sessions.
-const KEEPING: usize = 8;
+/// The number of levels with session order.
+const SESSION_LEVELS: usize = 8;
 
-/// The order of the versions of each key.
+/// The version order of each key.
 pub(super) type Given = [(u32, Vec<u32>)];
 
-/// A read of a key from a transaction (by place in the commit order), or from nobody.
+/// A read of a key from a transaction, given by its index in the commit order, or `None` for the initial
+/// value.
 struct Read {
     key: u32,
     from: Option<usize>,
 }
 
-/// An order of commits, and what follows from it. Transactions are their places in it.
+/// A commit order with its derived relations. Transactions are identified by their index in it.
 struct Order<'a> {
     history: &'a History,
     rows: &'a [u32],
     keeps_sessions: bool,
     writers: BTreeMap<u32, Vec<usize>>,
-    /// What each key holds in the end.
+    /// The final list of each key.
     lists: BTreeMap<u32, Vec<u32>>,
     reads: Vec<Vec<Read>>,
-    /// The order of processes and `wr`, and its closure.
+    /// The union of session order and `wr`. `causal` is its transitive closure.
     causes: Vec<Vec<bool>>,
     causal: Vec<Vec<bool>>,
 }
 
-/// Which levels some order of commits, and some choice among the transactions of unknown outcome, satisfies.
+/// Returns for each level whether some commit order satisfies it, for some subset of the indeterminate
+/// transactions.
 ///
-/// With given orders, only those orders of commits count that make them.
+/// With given version orders, only the commit orders that produce them are considered.
 pub(super) fn levels(history: &History, given: Option<&Given>) -> [bool; COUNT] {
     let rows_of = |status| -> Vec<u32> {
         (0..history.len() as u32).filter(|row| history.status[*row as usize] == status).collect()
@@ -97,19 +99,20 @@ fn keeps_processes(history: &History, order: &[u32]) -> bool {
     !order.iter().enumerate().any(|(i, one)| order[i..].iter().any(|other| goes_back(one, other)))
 }
 
-/// Which levels this order of commits satisfies.
+/// Returns for each level whether this commit order satisfies it.
 pub(super) fn satisfied(history: &History, rows: &[u32], given: Option<&Given>) -> [bool; COUNT] {
-    let keeping = keeps_processes(history, rows).then(|| Order::new(history, rows, given, true)).flatten();
+    let with_sessions =
+        keeps_processes(history, rows).then(|| Order::new(history, rows, given, true)).flatten();
     let free = Order::new(history, rows, given, false);
     std::array::from_fn(|level| {
-        let order = if level < KEEPING { &keeping } else { &free };
+        let order = if level < SESSION_LEVELS { &with_sessions } else { &free };
         order.as_ref().is_some_and(|order| order.satisfies(LEVELS[level]))
     })
 }
 
 impl<'a> Order<'a> {
-    /// None, if the lists that were read are not those that this order makes, or it breaks the order of a
-    /// process.
+    /// Returns `None` if this order does not produce the lists that were read, or contradicts session order
+    /// or `wr`.
     fn new(
         history: &'a History,
         rows: &'a [u32],
@@ -176,7 +179,7 @@ impl<'a> Order<'a> {
         elements.into_iter().map(|(element, _)| element).collect()
     }
 
-    /// From whom a transaction reads.
+    /// Returns the source of each external read of a transaction, or `None` if some read is impossible.
     fn explain(&self, at: usize) -> Option<Vec<Read>> {
         let row = self.rows[at] as usize;
         let mut reads = vec![];
@@ -202,7 +205,8 @@ impl<'a> Order<'a> {
                     let own: Vec<u32> = own.collect();
                     let list = self.history.accesses.list(list);
                     let outside = list.strip_suffix(own.as_slice())?;
-                    // A list is a state of the key, also with one's own elements at its end.
+                    // Every list read must be a state of its key, even if it ends with the reader's own
+                    // appends.
                     if !self.lists[&key].starts_with(list) {
                         return None;
                     }
@@ -214,8 +218,8 @@ impl<'a> Order<'a> {
         Some(reads)
     }
 
-    /// Whose version of a key this is.
-    #[expect(clippy::option_option, reason = "nobody, or it is no version")]
+    /// Returns the transaction that created the version `list` of a key.
+    #[expect(clippy::option_option, reason = "the outer None is no version, the inner None the initial one")]
     fn source(&self, reader: usize, key: u32, list: &[u32]) -> Option<Option<usize>> {
         let (mut length, mut from) = (0, None);
         for writer in &self.writers[&key] {
@@ -248,7 +252,7 @@ impl<'a> Order<'a> {
         explained && (level != Model::StrictSerializable || in_real_time())
     }
 
-    /// Whether the `i`-th read of a transaction must see another one.
+    /// Returns `true` if the transaction `other` must be visible to the `i`-th read of `reader`.
     fn must_see(&self, level: Model, other: usize, reader: usize, i: usize) -> bool {
         let before = |of: &dyn Fn(usize) -> bool| (other..reader).any(of);
         match Isolation::of(level) {

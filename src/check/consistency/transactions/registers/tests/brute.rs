@@ -1,16 +1,16 @@
-//! The definitions, tried out on every commit order, every set of `info` transactions and all sources of
-//! reads.
+//! A brute-force reference that tries every commit order, every subset of the indeterminate transactions and
+//! every reads-from relation.
 use distlab_sim::Outcome;
 
 use crate::consistency::Model;
 use crate::consistency::history::{Access, History};
 use crate::consistency::transactions::isolation::{Isolation, keeps_sessions};
 
-/// A transaction as the definitions see it.
+/// A transaction reduced to its external reads and final writes.
 #[derive(Clone, Debug)]
 struct Txn {
     row: usize,
-    /// Key, value, and place among the external reads and writes.
+    /// The external reads, as (key, value). `writes` has the same form.
     reads: Vec<(u32, u32)>,
     writes: Vec<(u32, u32)>,
 }
@@ -19,7 +19,7 @@ fn plain(history: &History, value: u32) -> u32 {
     if history.is_initial(value) { 0 } else { value }
 }
 
-/// The transaction of a row; none if it does not see its own writes.
+/// Returns the transaction of a row, or `None` if it does not read its own writes.
 fn txn(history: &History, row: usize) -> Option<Txn> {
     let mut it = Txn { row, reads: vec![], writes: vec![] };
     for (key, access) in history.accesses.of(row) {
@@ -42,7 +42,7 @@ fn txn(history: &History, row: usize) -> Option<Txn> {
     Some(it)
 }
 
-/// Whether any choice makes the definition true.
+/// Returns `true` if some choice satisfies the definition of the model.
 pub(super) fn holds(history: &History, model: Model) -> bool {
     let rows = |status| (0..history.len()).filter(move |row| history.status[*row] == status);
     let Some(certain) = rows(Outcome::Ok).map(|row| txn(history, row)).collect::<Option<Vec<_>>>() else {
@@ -76,7 +76,8 @@ fn orders(n: usize) -> Vec<Vec<usize>> {
         .collect()
 }
 
-/// Whether a commit order keeps sessions (and real time), and some sources satisfy the axioms.
+/// Returns `true` if a commit order respects session and real-time order as the model requires, and some
+/// reads-from relation satisfies the axioms.
 pub(super) fn is_legal_order(history: &History, model: Model, rows: &[u32]) -> bool {
     let Some(txns) = rows.iter().map(|row| txn(history, *row as usize)).collect::<Option<Vec<_>>>() else {
         return false;
@@ -116,7 +117,8 @@ fn replays(order: &[&Txn]) -> bool {
     })
 }
 
-/// Tries all sources: 0 is the initial transaction, i the (i - 1)-th of the order, which must be earlier.
+/// Tries every reads-from relation. Source 0 is the initial transaction, and source i is `order[i - 1]`,
+/// which must precede the reader.
 fn with_sources(
     order: &[&Txn],
     sources: &mut Vec<Vec<usize>>,
@@ -137,8 +139,8 @@ fn with_sources(
     })
 }
 
-/// The axioms of Biswas and Enea. Transactions are numbered by place in the commit order, the initial one is
-/// 0.
+/// Checks the axioms of Biswas and Enea. Transactions are numbered by commit order, starting with the initial
+/// transaction as 0.
 fn axioms(
     model: Model,
     order: &[&Txn],

@@ -1,8 +1,8 @@
-//! Histories that everybody knows.
+//! Tests on well-known histories.
 use super::*;
 
-/// A history from lines `session: access access`, each access `Rx0` or `Wx1`; 0 is the initial value. All
-/// transactions of different sessions are concurrent.
+/// Parses lines of the form `session: access access`, with accesses such as `Rx0` and `Wx1`. The initial
+/// value is 0. The n-th transactions of all sessions are concurrent.
 fn parse(lines: &[&str]) -> History {
     let mut builder = Builder::default();
     for (time, line) in lines.iter().enumerate() {
@@ -23,10 +23,11 @@ fn parse(lines: &[&str]) -> History {
     builder.finish().expect("well formed")
 }
 
-/// The strongest level that keeps sessions and holds, and the flaw of the next one.
+/// Asserts the strongest level with session order that holds, and that the violation of the next level
+/// mentions `title`.
 fn check_case(lines: &[&str], strongest: Option<Model>, title: &str) {
     let history = parse(lines);
-    let ladder = [
+    let levels_by_strength = [
         Model::StrongSessionReadCommitted,
         Model::StrongSessionMonotonicAtomicView,
         Model::StrongSessionReadAtomic,
@@ -36,13 +37,14 @@ fn check_case(lines: &[&str], strongest: Option<Model>, title: &str) {
         Model::StrongSessionSerializable,
         Model::StrictSerializable,
     ];
-    let verdicts: Vec<Verdict> = ladder.iter().map(|model| judge(&history, *model)).collect();
+    let verdicts: Vec<Verdict> =
+        levels_by_strength.iter().map(|model| verdict_of(&history, *model)).collect();
     let held = verdicts.iter().take_while(|it| it.ok == Some(true)).last().map(|it| it.model);
     assert_eq!(held, strongest, "{lines:?}");
     compare(&history);
     let flaw = verdicts.iter().find_map(|it| it.flaw.as_ref());
-    let told = flaw.map_or(String::new(), |it| format!("{} {}", it.anomaly, it.reason));
-    assert!(told.contains(title), "{lines:?}: {told}");
+    let explanation = flaw.map_or(String::new(), |it| format!("{} {}", it.anomaly, it.reason));
+    assert!(explanation.contains(title), "{lines:?}: {explanation}");
 }
 
 #[test]
@@ -56,7 +58,7 @@ fn the_first_set_of_example_6_1_is_serializable() {
 #[test]
 fn the_second_set_of_example_6_1_is_a_cycle_of_three() {
     let history = parse(&["a: Rx0 Wx1", "b: Rx0 Wy1", "c: Ry0 Rx1"]);
-    let flaw = judge(&history, Model::Serializable).flaw.expect("not serializable");
+    let flaw = verdict_of(&history, Model::Serializable).flaw.expect("not serializable");
     let mut cycle: Vec<_> = flaw.cycle.iter().map(|it| (it.from, it.to, &*it.kind)).collect();
     cycle.sort_unstable();
     assert_eq!(cycle, [(0, 2, "wr"), (1, 0, "rw"), (2, 1, "rw")]);
@@ -66,9 +68,9 @@ fn the_second_set_of_example_6_1_is_a_cycle_of_three() {
 #[test]
 fn example_6_2_is_serializable_on_each_server_and_not_globally() {
     let lines = ["a: Rx0 Wx1 Ry0 Wy1", "b: Rx1 Wx2 Ry0 Wy2"];
-    assert_eq!(judge(&parse(&lines), Model::Serializable).ok, Some(false));
-    assert_eq!(judge(&parse(&["a: Rx0 Wx1", "b: Rx1 Wx2"]), Model::StrictSerializable).ok, Some(true));
-    assert_eq!(judge(&parse(&["a: Ry0 Wy1", "b: Ry0 Rz0"]), Model::StrictSerializable).ok, Some(true));
+    assert_eq!(verdict_of(&parse(&lines), Model::Serializable).ok, Some(false));
+    assert_eq!(verdict_of(&parse(&["a: Rx0 Wx1", "b: Rx1 Wx2"]), Model::StrictSerializable).ok, Some(true));
+    assert_eq!(verdict_of(&parse(&["a: Ry0 Wy1", "b: Ry0 Rz0"]), Model::StrictSerializable).ok, Some(true));
 }
 
 #[test]
@@ -99,19 +101,19 @@ fn the_classic_anomalies_are_found_at_their_level_and_named() {
     check_case(&["a: Wx1", "b: Rx1 Rx0"], some(Model::StrongSessionReadCommitted), "");
     check_case(&["a: Wx1", "a: Wx2", "b: Rx1 Rx2"], some(Model::StrongSessionMonotonicAtomicView), "");
     check_case(&["a: Rx1 Wy1", "b: Ry1 Wx1"], None, "G1c");
-    check_case(&["a: Rx7"], None, "nobody wrote");
+    check_case(&["a: Rx7"], None, "never written");
     check_case(&["a: Wx1 Wx2", "b: Rx1"], None, "G1b");
     check_case(&["a: Wx1 Rx2", "b: Wx2"], None, "internal");
 }
 
 #[test]
-fn reading_a_key_twice_is_no_cycle_and_nothing_is_fine() {
+fn repeated_reads_and_empty_histories_pass() {
     check_case(&["a: Wx1", "b: Rx1 Rx1 Wx2 Rx2"], Some(Model::StrictSerializable), "");
     check_case(&[], Some(Model::StrictSerializable), "");
 }
 
 #[test]
-fn a_stale_read_of_the_initial_value_is_no_better_than_another_one() {
+fn stale_read_of_the_initial_value_violates_causality() {
     check_case(&["a: Wx1", "b: Rx1", "b: Rx0"], Some(Model::StrongSessionReadAtomic), "causality violation");
 }
 
@@ -124,13 +126,13 @@ fn aborted_writes_must_not_be_read() {
     builder.push_txn(b, [(x, Access::Read(one))], Outcome::Ok, 2, Some(3));
     let history = builder.finish().expect("well formed");
     for model in levels() {
-        let flaw = judge(&history, model).flaw.expect("an aborted read");
+        let flaw = verdict_of(&history, model).flaw.expect("an aborted read");
         assert_eq!((&*flaw.anomaly, &flaw.culprits[..]), ("G1a", &[1, 0][..]));
     }
 }
 
 #[test]
-fn a_budget_that_runs_out_says_nothing() {
+fn exhausted_budget_gives_an_unknown_verdict() {
     let history = parse(&["a: Rx0 Ry0 Wx1", "b: Rx0 Ry0 Wy1"]);
     let verdict = check(&history, Model::Serializable, &Budget { states: 1, ..Budget::default() });
     assert_eq!(verdict.expect("only registers").ok, None);

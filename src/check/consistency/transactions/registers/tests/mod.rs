@@ -1,4 +1,4 @@
-//! The judges of registers against the definitions, on random histories and on those that everybody knows.
+//! Tests of the register checker against the definitions, on random and on well-known histories.
 use distlab_sim::Outcome;
 
 use super::check;
@@ -11,12 +11,12 @@ mod known;
 mod random;
 mod replay;
 
-/// All levels, the strongest first.
+/// Returns all isolation levels, strongest first.
 fn levels() -> impl Iterator<Item = Model> {
     Model::ALL.into_iter().filter(|model| model.is_transactional())
 }
 
-fn judge(history: &History, model: Model) -> Verdict {
+fn verdict_of(history: &History, model: Model) -> Verdict {
     check(history, model, &Budget::default()).expect("only registers")
 }
 
@@ -29,11 +29,12 @@ fn show(history: &History) -> String {
         .collect()
 }
 
-/// Judges one history at all levels; returns how many hold.
+/// Compares the checker with the brute-force reference at every level. Returns the number of levels that
+/// hold.
 fn compare(history: &History) -> usize {
     let mut held: Vec<Model> = vec![];
     for model in levels() {
-        let verdict = judge(history, model);
+        let verdict = verdict_of(history, model);
         let expected = held.iter().any(|it| it.implies().contains(&model)) || brute::holds(history, model);
         assert_eq!(verdict.ok, Some(expected), "{model}:\n{}{verdict:#?}", show(history));
         match (&verdict.witness, &verdict.flaw) {
@@ -45,7 +46,12 @@ fn compare(history: &History) -> usize {
                 if !flaw.accesses.is_empty() {
                     let rows = &flaw.culprits;
                     let part = history.select_accesses(rows, |index| flaw.accesses.contains(&(index as u32)));
-                    assert_eq!(judge(&part, model).ok, Some(false), "{model}: {flaw:#?}\n{}", show(history));
+                    assert_eq!(
+                        verdict_of(&part, model).ok,
+                        Some(false),
+                        "{model}: {flaw:#?}\n{}",
+                        show(history)
+                    );
                 }
             }
             other => panic!("{other:?}"),
@@ -69,32 +75,32 @@ fn compare_many(seeds: std::ops::Range<u64>, shape: random::Shape) {
 }
 
 const SMALL: random::Shape =
-    random::Shape { sessions: 3, txns: 4, keys: 2, accesses: 3, values: 0, lies: 0, unknown: 0 };
+    random::Shape { sessions: 3, txns: 4, keys: 2, accesses: 3, values: 0, bad_reads: 0, unknown: 0 };
 
 #[test]
 fn distinct_values_agree_with_the_definitions() {
-    compare_many(0..12_000, random::Shape { lies: 2, unknown: 10, ..SMALL });
-    compare_many(0..1_500, random::Shape { txns: 5, lies: 1, ..SMALL });
+    compare_many(0..12_000, random::Shape { bad_reads: 2, unknown: 10, ..SMALL });
+    compare_many(0..1_500, random::Shape { txns: 5, bad_reads: 1, ..SMALL });
 }
 
 #[test]
 fn crowded_keys_agree_with_the_definitions() {
-    compare_many(0..6_000, random::Shape { sessions: 4, keys: 2, accesses: 4, lies: 3, ..SMALL });
+    compare_many(0..6_000, random::Shape { sessions: 4, keys: 2, accesses: 4, bad_reads: 3, ..SMALL });
     compare_many(0..1_500, random::Shape { sessions: 5, txns: 5, keys: 3, accesses: 4, ..SMALL });
 }
 
 #[test]
 fn values_written_twice_agree_with_the_definitions() {
-    compare_many(0..10_000, random::Shape { values: 2, lies: 5, unknown: 10, ..SMALL });
+    compare_many(0..10_000, random::Shape { values: 2, bad_reads: 5, unknown: 10, ..SMALL });
 }
 
-/// Compares levels with a replay; returns how many histories hold, fail by a
-/// cycle, and were refuted by the search alone.
+/// Compares the checker with the operational model in `replay`. Returns the numbers of checks that pass, fail
+/// with a cycle, and are refuted only by the search.
 fn compare_larger(histories: impl Iterator<Item = History>, models: &[Model]) -> [u64; 3] {
     let mut outcomes = [0; 3];
     for history in histories {
         for model in models.iter().copied() {
-            let verdict = judge(&history, model);
+            let verdict = verdict_of(&history, model);
             let anomaly = verdict.flaw.as_ref().map(|it| it.anomaly.as_str());
             if anomaly.is_some_and(|it| ["internal", "G1a", "G1b", "thin-air read"].contains(&it)) {
                 continue;
@@ -111,13 +117,13 @@ fn compare_larger(histories: impl Iterator<Item = History>, models: &[Model]) ->
                     let part = history.select(&flaw.culprits);
                     let refuted = flaw.cycle.is_empty();
                     assert!(
-                        !refuted || judge(&part, model).ok == Some(false),
+                        !refuted || verdict_of(&part, model).ok == Some(false),
                         "{flaw:#?}\n{}",
                         show(&history)
                     );
                     outcomes[1 + usize::from(refuted)] += 1;
                 }
-                _ => unreachable!("there is no budget"),
+                _ => unreachable!("the budget is unlimited"),
             }
         }
     }
@@ -135,7 +141,7 @@ const STRONG: [Model; 6] = [
 
 #[test]
 fn larger_histories_agree_with_a_replay() {
-    let shape = random::Shape { sessions: 5, txns: 9, keys: 3, accesses: 3, lies: 0, ..SMALL };
+    let shape = random::Shape { sessions: 5, txns: 9, keys: 3, accesses: 3, bad_reads: 0, ..SMALL };
     let histories = (0..500).map(|seed| random::history(&mut Chance::new(seed), shape));
     let outcomes = compare_larger(histories, &STRONG);
     assert!(outcomes[0] > 100 && outcomes[1] > 100, "{outcomes:?}");
@@ -161,7 +167,7 @@ fn formulas_are_satisfiable_if_and_only_if_their_histories_hold() {
         };
         let expected = (0..1 << variables).any(satisfied);
         for model in STRONG {
-            let verdict = judge(&history, model);
+            let verdict = verdict_of(&history, model);
             assert_eq!(verdict.ok, Some(expected), "{model} {formula:?}\n{}{verdict:#?}", show(&history));
             if let Some(Witness::Order(order)) = &verdict.witness {
                 assert!(brute::is_legal_order(&history, model, order), "{model}\n{}", show(&history));
@@ -169,7 +175,7 @@ fn formulas_are_satisfiable_if_and_only_if_their_histories_hold() {
             let searched = verdict.flaw.as_ref().is_some_and(|it| it.cycle.is_empty());
             if let Some(flaw) = verdict.flaw.filter(|_| searched) {
                 let part = history.select(&flaw.culprits);
-                assert_eq!(judge(&part, model).ok, Some(false), "{flaw:?} {formula:?}");
+                assert_eq!(verdict_of(&part, model).ok, Some(false), "{flaw:?} {formula:?}");
             }
             outcomes[if expected { 0 } else { 1 + usize::from(searched) }] += 1;
         }

@@ -1,38 +1,38 @@
-//! Random small histories of transactions on registers, from stores of every strength.
+//! Generates small histories of register transactions from simulated stores of various isolation levels.
 use distlab_sim::{Outcome, Value};
 
 use crate::consistency::arbitrary::Chance;
 use crate::consistency::history::{Access, Builder, History};
 
-/// What histories to make.
+/// Parameters of a random history.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape {
     pub sessions: u64,
     pub txns: usize,
     pub keys: u64,
     pub accesses: u64,
-    /// How many different values are written to a key; 0: every write has its own.
+    /// The greatest value to write. If 0, every write has a unique value.
     pub values: u64,
-    /// Of 100 reads, how many return something else.
-    pub lies: u64,
-    /// Of 100 transactions, how many end as `info` or `fail`.
+    /// Percentage of reads that return a random value.
+    pub bad_reads: u64,
+    /// Approximate percentage of transactions that end as `info` or `fail`.
     pub unknown: u64,
 }
 
-/// How a store answers reads.
+/// The way in which a simulated store serves reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Store {
-    /// One transaction after the other.
+    /// From the latest state, executing transactions serially.
     Serial,
-    /// From a snapshot; the first committer wins.
+    /// From a snapshot, and the first committer wins.
     Snapshot,
-    /// From a snapshot.
+    /// From a snapshot, without conflict detection.
     Prefix,
-    /// From a replica of the session's own, which learns of others' transactions by and by.
+    /// From the session's own replica, which receives only some of the other sessions' writes.
     Replica,
     /// From the snapshot or the latest state.
     Committed,
-    /// Anything that was ever written.
+    /// With any value that was ever written.
     Chaos,
 }
 
@@ -147,7 +147,7 @@ impl Simulation<'_> {
         if self.store == Store::Committed && self.chance.percent(50) {
             view[key] = self.state[key];
         }
-        if self.store == Store::Chaos && own.is_none() || self.chance.percent(self.shape.lies) {
+        if self.store == Store::Chaos && own.is_none() || self.chance.percent(self.shape.bad_reads) {
             return self.chance.below(1 + self.written as u64) as i64;
         }
         own.unwrap_or(view[key])
@@ -169,8 +169,9 @@ impl Simulation<'_> {
     }
 }
 
-/// Transactions in sessions of their own with many choices: for each key there are two writers, and a reader
-/// of one of them, which the other must not come between. At a certain number of keys these are hard.
+/// Generates a history with many ordering choices. Each transaction has its own session. Each key has two
+/// writers and a reader of one of them, and the other writer must not come between those two. At a critical
+/// number of keys, these histories are hard.
 pub(super) fn choices(chance: &mut Chance, txns: u64, keys: u64) -> History {
     let mut builder = Builder::default();
     let mut accesses: Vec<Vec<(u32, Access)>> = vec![vec![]; txns as usize];
@@ -193,12 +194,12 @@ pub(super) fn choices(chance: &mut Chance, txns: u64, keys: u64) -> History {
     builder.finish().expect("well formed")
 }
 
-/// A formula of clauses of two literals, as (variable, whether it is to be true), and a history that is as
-/// isolated as any strong level asks for exactly if the formula can be satisfied.
+/// Generates a 2-SAT formula, whose literals are (variable, required value), and a history that satisfies the
+/// strong levels if and only if the formula is satisfiable.
 ///
-/// Each variable is a key with two writers, false before true or the reverse. Each clause is a cycle of two
-/// readers, closed if the versions that they read are both the overwritten ones. Nothing follows without a
-/// guess.
+/// Each variable is a key with two writers, whose order is its truth value. Each clause is a cycle through
+/// two readers, which closes if both read an overwritten version. Saturation infers nothing without a
+/// decision.
 pub(super) fn formula(
     chance: &mut Chance,
     variables: u64,
@@ -208,7 +209,7 @@ pub(super) fn formula(
     let formula: Vec<_> = (0..clauses).map(|_| [literal(), literal()]).collect();
     let mut builder = Builder::default();
     let (one, two) = (builder.value(1.into()), builder.value(2.into()));
-    // The writers of variable v are 2v and 2v + 1, then come two readers for each clause.
+    // The writers of variable v are 2v and 2v + 1. They are followed by two readers for each clause.
     let mut accesses: Vec<Vec<(u32, Access)>> = vec![vec![]; 2 * variables as usize + 2 * clauses];
     for variable in 0..variables {
         let key = builder.value(Value::from(&*format!("v{variable}")));
@@ -217,14 +218,15 @@ pub(super) fn formula(
     }
     for (number, clause) in formula.iter().enumerate() {
         let readers = [0, 1].map(|it| 2 * variables as usize + 2 * number + it);
-        for (place, (variable, wanted)) in clause.iter().enumerate() {
-            // True means that the writer of 1 is the later one; the reader's version must be the later one.
+        for (index, (variable, wanted)) in clause.iter().enumerate() {
+            // A variable is true if the writer of 1 is the later one. A literal holds if its reader reads the
+            // later version.
             let key = builder.value(Value::from(&*format!("v{variable}")));
             let (version, other) = if *wanted { (one, 1) } else { (two, 0) };
-            accesses[readers[place]].push((key, Access::Read(version)));
-            let link = builder.value(Value::from(&*format!("c{number}.{place}")));
+            accesses[readers[index]].push((key, Access::Read(version)));
+            let link = builder.value(Value::from(&*format!("c{number}.{index}")));
             accesses[2 * *variable as usize + other].push((link, Access::Write(one)));
-            accesses[readers[1 - place]].push((link, Access::Read(one)));
+            accesses[readers[1 - index]].push((link, Access::Read(one)));
         }
     }
     for (txn, accesses) in accesses.into_iter().enumerate() {

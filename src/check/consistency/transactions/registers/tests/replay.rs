@@ -1,5 +1,5 @@
-//! The strong levels as stores: is there a run of begins and commits that explains what was read? A search
-//! over all runs that remembers the states it has been in, for histories too large to try out all orders.
+//! An operational model of the strong levels: searches for a schedule of begins and commits that explains all
+//! reads. It caches visited states, and so handles histories that are too large for trying all commit orders.
 use std::collections::BTreeSet;
 
 use distlab_sim::Outcome;
@@ -8,7 +8,7 @@ use crate::consistency::Model;
 use crate::consistency::history::{Access, History};
 use crate::consistency::transactions::isolation::{Isolation, keeps_sessions};
 
-/// How many events of each session are over, what each key holds, and when it was last written.
+/// The number of executed events of each session, and the value of each key.
 type State = (Vec<usize>, Vec<(u32, u32)>);
 
 struct Replay<'a> {
@@ -18,7 +18,8 @@ struct Replay<'a> {
     failed: BTreeSet<State>,
 }
 
-/// For histories of certain transactions with distinct values that see their own writes.
+/// Returns `true` if the model holds. Only `ok` transactions are considered; they must write unique values
+/// and read their own writes.
 pub(super) fn holds(history: &History, model: Model) -> bool {
     let mut sessions = history.sessions();
     for session in &mut sessions {
@@ -53,13 +54,13 @@ impl Replay<'_> {
         false
     }
 
-    /// The state after the next event of a session, if it fits.
+    /// Returns the state after the next event of a session, or `None` if that event is illegal.
     fn step(&self, state: &State, session: usize, width: usize) -> Option<State> {
-        let (mut over, mut store) = state.clone();
-        let row = self.sessions[session][over[session] / width] as usize;
+        let (mut executed, mut store) = state.clone();
+        let row = self.sessions[session][executed[session] / width] as usize;
         let (begins, commits) =
-            (over[session].is_multiple_of(width), (over[session] + 1).is_multiple_of(width));
-        over[session] += 1;
+            (executed[session].is_multiple_of(width), (executed[session] + 1).is_multiple_of(width));
+        executed[session] += 1;
         let mut own = vec![];
         for (key, access) in self.history.accesses.of(row) {
             match access {
@@ -76,7 +77,7 @@ impl Replay<'_> {
         if begins
             && width == 2
             && Isolation::of(self.model) == Isolation::Snapshot
-            && self.clashes(&over, row)
+            && self.has_write_conflict(&executed, row)
         {
             return None;
         }
@@ -87,19 +88,19 @@ impl Replay<'_> {
             }
             store.sort_unstable();
         }
-        Some((over, store))
+        Some((executed, store))
     }
 
-    /// Whether a transaction is under way that writes a key of one that begins.
-    fn clashes(&self, over: &[usize], row: usize) -> bool {
+    /// Returns `true` if another open transaction writes a key that the transaction `row` also writes.
+    fn has_write_conflict(&self, executed: &[usize], row: usize) -> bool {
         let writes = |row: usize| {
             let all = self.history.accesses.of(row);
             all.filter(|it| matches!(it.1, Access::Write(_))).map(|it| it.0).collect::<Vec<_>>()
         };
-        let mine = writes(row);
-        self.sessions.iter().zip(over).any(|(rows, over)| {
-            let open = rows.get(over / 2).filter(|it| over % 2 == 1 && **it as usize != row);
-            open.is_some_and(|open| writes(*open as usize).iter().any(|key| mine.contains(key)))
+        let own_keys = writes(row);
+        self.sessions.iter().zip(executed).any(|(rows, executed)| {
+            let open = rows.get(executed / 2).filter(|it| executed % 2 == 1 && **it as usize != row);
+            open.is_some_and(|open| writes(*open as usize).iter().any(|key| own_keys.contains(key)))
         })
     }
 }

@@ -1,4 +1,4 @@
-//! The levels, where the versions are known.
+//! Checks isolation levels on a dependency graph with known version orders.
 use super::super::cycles::{self, Forbidden};
 use super::super::graph::{Dependencies, Dependency, Graph, Layout, Link, Part};
 use super::super::isolation::{Isolation, keeps_sessions};
@@ -12,27 +12,28 @@ use super::weak;
 use crate::consistency::history::History;
 use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
 
-/// How it is found out.
+/// The name of the algorithm in verdicts.
 pub(super) const ALGORITHM: &str = "Adya's graph from known versions (Elle 2020)";
 
-/// Bytes that an access and a transaction take in all tables together, about.
+/// Approximate memory use per access and per transaction, in bytes, over all tables.
 const ACCESS_BYTES: u64 = 96;
 const TRANSACTION_BYTES: u64 = 160;
 
-/// How many flaws to look at in search of one that needs few operations to be seen.
-const FLAWS: usize = 4;
+/// Maximum number of violations to collect before choosing the one with the fewest operations.
+const MAX_FLAWS: usize = 4;
 
-/// What is wrong with a part, if anything; otherwise its commit order, in the numbers of the part.
-type Judged = Result<Vec<u32>, Flaw>;
+/// The commit order of a subgraph in its local numbers, or a violation.
+type CommitOrder = Result<Vec<u32>, Flaw>;
 
-/// Judges a history by its versions. O(transactions + accesses), if the graph of all links is acyclic: then
-/// it has every level. Otherwise, only the components with cycles are looked at once more.
-pub(super) fn judge(history: &History, versions: &Versions, model: Model, budget: &Budget<'_>) -> Verdict {
+/// Checks a history with known versions. If the dependency graph is acyclic, every level holds, and this
+/// takes O(transactions + accesses). Otherwise only the cyclic components are examined further.
+pub(super) fn check(history: &History, versions: &Versions, model: Model, budget: &Budget<'_>) -> Verdict {
     let mut meter = Meter::new(budget);
     let bytes = ACCESS_BYTES * history.accesses.key.len() as u64
         + TRANSACTION_BYTES * versions.committed.len() as u64;
-    let judged = meter.afford(bytes).and_then(|()| Judge { history, versions, model }.whole(&mut meter));
-    let verdict = match judged {
+    let result =
+        meter.afford(bytes).and_then(|()| Checker { history, versions, model }.check_graph(&mut meter));
+    let verdict = match result {
         Err(Exhausted) => Verdict::unknown(model, ALGORITHM),
         Ok(Err(flaw)) => Verdict::fails(model, ALGORITHM, flaw),
         Ok(Ok(order)) => {
@@ -43,14 +44,14 @@ pub(super) fn judge(history: &History, versions: &Versions, model: Model, budget
     verdict.after(meter.spent())
 }
 
-struct Judge<'a> {
+struct Checker<'a> {
     history: &'a History,
     versions: &'a Versions,
     model: Model,
 }
 
-impl Judge<'_> {
-    fn whole(&self, meter: &mut Meter<'_>) -> Result<Judged, Exhausted> {
+impl Checker<'_> {
+    fn check_graph(&self, meter: &mut Meter<'_>) -> Result<CommitOrder, Exhausted> {
         let mut links = dependencies::links(self.history, self.versions, keeps_sessions(self.model));
         if self.model == Model::StrictSerializable {
             add_real_time(&mut links, self.history, &self.versions.committed);
@@ -71,7 +72,7 @@ impl Judge<'_> {
                 Err(flaw) => flaws.push(flaw),
                 Ok(order) => orders[part] = order,
             }
-            if flaws.len() == FLAWS {
+            if flaws.len() == MAX_FLAWS {
                 break;
             }
         }
@@ -90,22 +91,22 @@ impl Judge<'_> {
         Ok(Ok(order))
     }
 
-    fn part(&self, part: &Part, meter: &mut Meter<'_>) -> Result<Judged, Exhausted> {
+    fn part(&self, part: &Part, meter: &mut Meter<'_>) -> Result<CommitOrder, Exhausted> {
         match Isolation::of(self.model) {
-            Isolation::Prefix => self.laid(part, Layout::Prefix, Forbidden::Prefix, meter),
+            Isolation::Prefix => self.check_layout(part, Layout::Prefix, Forbidden::Prefix, meter),
             Isolation::Snapshot => self.snapshot(part, meter),
             weak if weak < Isolation::Prefix => self.weak(part, weak, meter),
-            _ => self.laid(part, Layout::Single, Forbidden::All, meter),
+            _ => self.check_layout(part, Layout::Single, Forbidden::All, meter),
         }
     }
 
-    fn laid(
+    fn check_layout(
         &self,
         part: &Part,
         layout: Layout,
         forbidden: Forbidden,
         meter: &mut Meter<'_>,
-    ) -> Result<Judged, Exhausted> {
+    ) -> Result<CommitOrder, Exhausted> {
         let graph = Graph::new(&part.links, layout, Dependencies::ALL);
         let components = graph.components(meter)?;
         if components.is_acyclic() {
@@ -114,7 +115,7 @@ impl Judge<'_> {
         Ok(Err(self.flaw(&cycles::worst(part, forbidden, meter)?.unwrap_or_default())))
     }
 
-    fn weak(&self, part: &Part, level: Isolation, meter: &mut Meter<'_>) -> Result<Judged, Exhausted> {
+    fn weak(&self, part: &Part, level: Isolation, meter: &mut Meter<'_>) -> Result<CommitOrder, Exhausted> {
         const CAUSES: Dependencies =
             Dependencies::of(&[Dependency::WriteRead, Dependency::WriteWrite, Dependency::Session]);
         let graph = Graph::new(&part.links, Layout::Single, CAUSES);
@@ -136,7 +137,7 @@ impl Judge<'_> {
         })
     }
 
-    fn snapshot(&self, part: &Part, meter: &mut Meter<'_>) -> Result<Judged, Exhausted> {
+    fn snapshot(&self, part: &Part, meter: &mut Meter<'_>) -> Result<CommitOrder, Exhausted> {
         let (choices, pair) = match snapshot::commit_order(part, self.versions, meter)? {
             snapshot::Found::Order(order) => return Ok(Ok(order)),
             snapshot::Found::Conflict { choices, pair } => (choices, pair),

@@ -1,15 +1,16 @@
 //! Specifications written in Python.
-use distlab_check::consistency::spec::{Broken, Machine};
+use distlab_check::consistency::spec::{Machine, SpecError};
 use distlab_py_convert::errors::bad_type;
 use indexmap::IndexMap;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use rustc_hash::FxBuildHasher;
 
-/// An object with `initial()`, `step(state, row) -> (ok, state)` and `partition(row)`.
+/// Wraps a Python object with `initial()`, `step(state, row) -> (ok, state)` and `partition(row)`.
 ///
-/// Its states are hashable; equal ones get one number. What it raises is kept, and comes out as it is.
-pub(super) struct Own<'py> {
+/// Its states must be hashable, and equal states get the same ID. An exception that it raises is stored, and
+/// re-raised unchanged after the check.
+pub(super) struct PySpec<'py> {
     spec: Bound<'py, PyAny>,
     states: Vec<Bound<'py, PyAny>>,
     numbers: Bound<'py, PyDict>,
@@ -17,21 +18,21 @@ pub(super) struct Own<'py> {
     raised: Option<PyErr>,
 }
 
-impl<'py> Own<'py> {
+impl<'py> PySpec<'py> {
     pub(super) fn new(spec: Bound<'py, PyAny>) -> Self {
         let numbers = PyDict::new(spec.py());
         Self { spec, states: vec![], numbers, groups: IndexMap::default(), raised: None }
     }
 
-    /// What the specification raised, if it did.
+    /// Returns the exception that the specification raised, if any.
     pub(super) fn raised(self) -> Option<PyErr> {
         self.raised
     }
 
-    fn keep<T>(&mut self, result: PyResult<T>) -> Result<T, Broken> {
+    fn store_error<T>(&mut self, result: PyResult<T>) -> Result<T, SpecError> {
         result.map_err(|error| {
             self.raised = Some(error);
-            Broken
+            SpecError
         })
     }
 
@@ -66,21 +67,21 @@ impl<'py> Own<'py> {
     }
 }
 
-impl Machine for Own<'_> {
-    fn initial(&mut self, _group: u32) -> Result<u32, Broken> {
+impl Machine for PySpec<'_> {
+    fn initial(&mut self, _group: u32) -> Result<u32, SpecError> {
         let state = self.spec.call_method0("initial");
         let number = state.and_then(|state| self.number(&state));
-        self.keep(number)
+        self.store_error(number)
     }
 
-    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, SpecError> {
         let next = self.try_step(state, row);
-        self.keep(next)
+        self.store_error(next)
     }
 
-    fn partition(&mut self, row: u32) -> Result<u32, Broken> {
+    fn partition(&mut self, row: u32) -> Result<u32, SpecError> {
         let group = self.try_partition(row);
-        self.keep(group)
+        self.store_error(group)
     }
 
     fn show(&self, state: u32) -> String {

@@ -1,4 +1,6 @@
-//! Every specification at every model that takes one, against the definition; and that no object hides another.
+//! Differential tests of the linearizability and sequential consistency checkers against a brute-force
+//! search, for every built-in specification. Also tests that a hard object does not hide a violation in
+//! another object.
 use std::cell::Cell;
 
 use distlab_sim::{Outcome, Value};
@@ -7,25 +9,25 @@ use rustc_hash::FxBuildHasher;
 
 use super::arbitrary::{Chance, Shape};
 use super::history::{Builder, Kind, NULL};
-use super::spec::{Broken, naive};
+use super::spec::{SpecError, naive};
 use super::*;
 
 const MODELS: [Model; 2] = [Model::Linearizable, Model::Sequential];
 
-/// A specification as a user would write it: from the definition, without any shortcut.
-struct Own<'a> {
+/// A user-defined specification that wraps the naive reference implementation, with no optimizations.
+struct ReferenceMachine<'a> {
     history: &'a History,
     spec: &'a Spec,
     states: IndexSet<naive::State, FxBuildHasher>,
-    asked: Cell<u64>,
+    steps: Cell<u64>,
 }
 
-impl Machine for Own<'_> {
-    fn initial(&mut self, _: u32) -> Result<u32, Broken> {
+impl Machine for ReferenceMachine<'_> {
+    fn initial(&mut self, _: u32) -> Result<u32, SpecError> {
         Ok(self.states.insert_full(naive::State::new()).0 as u32)
     }
-    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, Broken> {
-        self.asked.set(self.asked.get() + 1);
+    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, SpecError> {
+        self.steps.set(self.steps.get() + 1);
         let next = naive::apply(self.history, self.spec, &self.states[state as usize], row as usize);
         Ok(next.map(|next| self.states.insert_full(next).0 as u32))
     }
@@ -53,7 +55,7 @@ fn every_specification_agrees_with_its_definition_at_every_model() {
                 operations: 3 + chance.below(4) as usize,
                 keys: 1 + chance.below(2),
                 values: chance.below(4),
-                lies: [0, 10, 30][chance.below(3) as usize],
+                bad_reads: [0, 10, 30][chance.below(3) as usize],
                 unknown: [0, 30][chance.below(2) as usize],
             };
             let mut history = naive::random(&mut chance, &spec, kinds, shape);
@@ -63,30 +65,44 @@ fn every_specification_agrees_with_its_definition_at_every_model() {
             for (at, model) in MODELS.into_iter().enumerate() {
                 let want = naive::exists_order(&history, &spec, &before(model, &history));
                 held[at] += u64::from(want);
-                let ok = |objects: &mut judge::Objects| {
-                    judge::judge(&history, model, objects, &Budget::default()).expect("they are possible").ok
+                let ok = |objects: &mut checker::Objects| {
+                    checker::check(&history, model, objects, &Budget::default())
+                        .expect("the history is valid")
+                        .ok
                 };
-                let told =
+                let context =
                     |how: &str| format!("{number}: {spec:?}, seed {seed}, {model}, {how}: {history:?}");
-                assert_eq!(ok(&mut judge::Objects::Spec(spec.clone())), Some(want), "{}", told("built in"));
-                // What failed is not shown to a user's specification, though it may say what it found.
+                assert_eq!(
+                    ok(&mut checker::Objects::Spec(spec.clone())),
+                    Some(want),
+                    "{}",
+                    context("built in")
+                );
+                // Failed operations are not passed to a user-defined specification, although their results
+                // may constrain the state. The verdicts could therefore differ.
                 if history.status.contains(&Outcome::Fail) {
                     continue;
                 }
-                let (states, asked) = (IndexSet::default(), Cell::new(0));
-                let mut own = Own { history: &history, spec: &spec, states, asked };
-                assert_eq!(ok(&mut judge::Objects::Own(&mut own)), Some(want), "{}", told("the user's own"));
+                let (states, steps) = (IndexSet::default(), Cell::new(0));
+                let mut own = ReferenceMachine { history: &history, spec: &spec, states, steps };
+                assert_eq!(
+                    ok(&mut checker::Objects::Own(&mut own)),
+                    Some(want),
+                    "{}",
+                    context("user-defined")
+                );
             }
         }
         assert!(
             held.iter().all(|held| *held > runs / 6 && *held < runs),
             "{spec:?}: {held:?} of {runs} hold"
         );
-        assert!(held[0] < held[1], "{spec:?}: what is in order only by session is among them");
+        assert!(held[0] < held[1], "{spec:?}: no history is sequential without being linearizable");
     }
 }
 
-/// Counters: of one nobody can say quickly that it is wrong, of another one anybody can.
+/// Returns a history of two counters. Both are read incorrectly, but only one of the violations is cheap to
+/// find.
 fn hard_and_easy() -> History {
     let mut builder = Builder::default();
     let [hard, easy] = ["a", "b"].map(|key| builder.value(key.into()));
@@ -106,13 +122,14 @@ fn hard_and_easy() -> History {
 }
 
 #[test]
-fn a_fault_in_one_object_is_found_however_hard_the_others_are() {
+fn violation_in_one_object_is_found_however_hard_the_others_are() {
     let history = hard_and_easy();
     for model in MODELS {
         for states in [u64::MAX, 300] {
             let budget = Budget { states, ..Budget::default() };
-            let verdict = judge::judge(&history, model, &mut judge::Objects::Spec(Spec::Counter), &budget);
-            let verdict = verdict.expect("they are possible");
+            let verdict =
+                checker::check(&history, model, &mut checker::Objects::Spec(Spec::Counter), &budget);
+            let verdict = verdict.expect("the history is valid");
             assert_eq!(verdict.ok, Some(false), "{model}: {verdict:?}");
             assert!(verdict.states < 10_000, "{model}: {} states", verdict.states);
             let flaw = verdict.flaw.expect("it fails");

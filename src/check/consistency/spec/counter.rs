@@ -1,30 +1,30 @@
-//! Counters.
+//! The specification of a counter.
 use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
 use super::cells::amount;
-use super::custom::Broken;
-use super::object::{Object, numbered};
+use super::custom::SpecError;
+use super::object::{Object, signatures_of};
 use super::{Spec, bad_operation};
 use crate::consistency::error::Error;
-use crate::consistency::history::number::as_whole;
+use crate::consistency::history::number::as_integer;
 use crate::consistency::history::{History, Kind};
 
-/// What an operation does to a counter.
+/// A parsed counter operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Access {
     Read(i128),
-    /// Adds, and may say how much it is then.
+    /// Adds an amount, and may return the new count.
     Add(i128, Option<i128>),
 }
 
-/// Whether an operation says anything about a counter; fails on impossible ones.
-pub(super) fn concerns(history: &History, row: u32) -> Result<bool, Error> {
-    Ok(understand(history, row)?.is_some())
+/// Returns whether an operation constrains or changes a counter, or an error if it is invalid.
+pub(super) fn constrains(history: &History, row: u32) -> Result<bool, Error> {
+    Ok(parse_op(history, row)?.is_some())
 }
 
-fn understand(history: &History, row: u32) -> Result<Option<Access>, Error> {
+fn parse_op(history: &History, row: u32) -> Result<Option<Access>, Error> {
     let at = row as usize;
     let ok = history.status[at] == Outcome::Ok;
     Ok(Some(match history.kind[at] {
@@ -36,24 +36,24 @@ fn understand(history: &History, row: u32) -> Result<Option<Access>, Error> {
     }))
 }
 
-/// What a counter returned, if anything.
+/// Returns the count that an operation returned, if any.
 fn number(history: &History, row: u32) -> Result<Option<i128>, Error> {
     let at = row as usize;
     match history.names.values.value(history.result[at]) {
         _ if history.status[at] != Outcome::Ok => Ok(None),
         Value::Null => Ok(None),
-        it => match as_whole(it) {
-            None => Err(bad_operation(history, row, "it must return a whole number")),
+        it => match as_integer(it) {
+            None => Err(bad_operation(history, row, "it must return an integer")),
             known => Ok(known),
         },
     }
 }
 
 fn initial_count(history: &History) -> i128 {
-    as_whole(history.names.values.value(history.initial)).unwrap_or(0)
+    as_integer(history.names.values.value(history.initial)).unwrap_or(0)
 }
 
-/// A number that is added to.
+/// One counter with all its operations.
 pub struct Counter {
     accesses: Vec<Access>,
     signatures: Vec<u32>,
@@ -64,18 +64,18 @@ impl Counter {
     pub(super) fn new(history: &History, rows: &[u32]) -> Result<Self, Error> {
         let mut accesses = Vec::with_capacity(rows.len());
         for row in rows {
-            accesses.extend(understand(history, *row)?);
+            accesses.extend(parse_op(history, *row)?);
         }
         let counts = IndexSet::from_iter([initial_count(history)]);
-        Ok(Self { signatures: numbered(&accesses), accesses, counts })
+        Ok(Self { signatures: signatures_of(&accesses), accesses, counts })
     }
 }
 
 impl Object for Counter {
-    fn initial(&mut self) -> Result<u32, Broken> {
+    fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(0)
     }
-    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
         let count = self.counts[state as usize];
         Ok(match self.accesses[op as usize] {
             Access::Read(returned) => (returned == count).then_some(state),
@@ -91,7 +91,7 @@ impl Object for Counter {
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
-    fn matters(&self, op: u32) -> bool {
+    fn is_relevant(&self, op: u32) -> bool {
         !self.observes(op)
     }
     fn show(&self, _: &History, state: u32) -> String {

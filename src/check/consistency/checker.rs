@@ -1,4 +1,4 @@
-//! One door to all judges: any history against any model.
+//! The entry point of consistency checking: selects the checker for a model, and shrinks counterexamples.
 use distlab_sim::Outcome;
 
 use super::budget::Budget;
@@ -6,39 +6,46 @@ use super::error::Error;
 use super::history::{History, Kind};
 use super::model::Model;
 use super::shrink::{Counterexample, EFFORT, smallest_within};
-use super::spec::{Broken, Machine, Spec};
+use super::spec::{Machine, Spec, SpecError};
 use super::verdict::{Flaw, Verdict};
 use super::{
-    causal, eventual, linearizable, release, sequential, sessions, siblings, touching, transactions, views,
+    causal, coarse_times, eventual, linearizable, release, sequential, sessions, siblings, transactions,
+    views,
 };
 
-/// What the objects of a history are.
+#[doc(hidden)]
+pub use self::{
+    CheckOutcome as Judgement, applicable_models as ladder, check as judge,
+    check_and_shrink as judge_and_shrink,
+};
+
+/// The type of the objects on which a history operates.
 pub enum Objects<'a> {
     /// One of the built-in specifications.
     Spec(Spec),
-    /// The user's own.
+    /// A user-defined specification.
     Own(&'a mut dyn Machine),
-    /// Keys with several values at a time: see [`siblings`].
+    /// Multi-value registers, whose reads return all concurrent values: see [`siblings`].
     Siblings,
-    /// Keys whose versions are known, as (key, values in their order): for transactions, whose levels are then
-    /// decided without a search.
+    /// Registers with a known version order, as (key, values from oldest to newest). Only for transactions:
+    /// with this order, isolation levels are decided without a search.
     Versions(Vec<(u32, Vec<u32>)>),
 }
 
-/// A verdict, and if it is bad the smallest part of the history that shows it.
+/// A verdict, with a minimal counterexample if the model is violated.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Judgement {
+pub struct CheckOutcome {
     /// The verdict.
     pub verdict: Verdict,
-    /// The part that fails by itself.
+    /// A sub-history that violates the model on its own.
     pub counterexample: Option<Counterexample>,
 }
 
-/// Holds a history against a model, with the strongest algorithm there is for it.
+/// Checks a history against a model, with the best available algorithm.
 ///
 /// # Errors
-/// What the model or the specification is not defined for: see [`Error`].
-pub fn judge(
+/// Returns an [`Error`] if the model or the specification is not defined for the history.
+pub fn check(
     history: &History,
     model: Model,
     objects: &mut Objects<'_>,
@@ -48,17 +55,20 @@ pub fn judge(
         return Err(Error::NotDefined {
             model,
             what: "transactions".to_owned(),
-            hint: "use one from read-committed to strict-serializable".to_owned(),
+            hint: "use an isolation level from read-committed to strict-serializable".to_owned(),
         });
     }
     match (model, objects) {
-        (_, Objects::Siblings) => touching::judge_by_intervals(history, budget, &mut |history, budget| {
-            siblings::check(history, model, budget)
-        }),
+        (_, Objects::Siblings) => {
+            coarse_times::check_by_intervals(history, budget, &mut |history, budget| {
+                siblings::check(history, model, budget)
+            })
+        }
         (_, Objects::Versions(_)) if !model.is_transactional() => Err(Error::NotDefined {
             model,
             what: "known versions".to_owned(),
-            hint: "they help with the levels from read-committed to strict-serializable".to_owned(),
+            hint: "a version order applies only to isolation levels (read-committed to strict-serializable)"
+                .to_owned(),
         }),
         (_, Objects::Versions(versions)) => {
             transactions::check_with_versions(history, model, versions, budget)
@@ -77,7 +87,7 @@ pub fn judge(
         ) => sessions::check(history, model, budget),
         (Model::Eventual, _) => eventual::check(history, budget),
         (Model::Release | Model::LazyRelease, _) => {
-            touching::judge_by_intervals(history, budget, &mut |history, budget| {
+            coarse_times::check_by_intervals(history, budget, &mut |history, budget| {
                 release::check(history, model, budget)
             })
         }
@@ -85,35 +95,37 @@ pub fn judge(
     }
 }
 
-/// As [`judge`]; a bad verdict comes with a minimal counterexample, which the verdict also names by row.
-/// The reason, the anomaly, the culprits and the cycle are those of the counterexample. Where leaving out updates could
-/// create another violation, as with counters, it is the smallest part found that fails for the same reason as the whole.
-/// A counterexample of transactions shows the same anomaly as the whole.
+/// Checks a history like [`check`], and shrinks a violation to a minimal counterexample.
+///
+/// The verdict lists the rows of the counterexample, and its reason, anomaly, culprits and cycle refer to the
+/// counterexample. If removing updates could create a different violation, as with counters, the
+/// counterexample is the smallest sub-history found that fails for the same reason as the whole. A
+/// counterexample of transactions shows the same anomaly as the whole.
 ///
 /// # Errors
-/// As [`judge`].
-pub fn judge_and_shrink(
+/// Returns the same errors as [`check`].
+pub fn check_and_shrink(
     history: &History,
     model: Model,
     objects: &mut Objects<'_>,
     budget: &Budget<'_>,
-) -> Result<Judgement, Error> {
-    let mut verdict = judge(history, model, objects, budget)?;
-    let Some(flaw) = &mut verdict.flaw else { return Ok(Judgement { verdict, counterexample: None }) };
-    let is_own = matches!(objects, Objects::Own(_));
+) -> Result<CheckOutcome, Error> {
+    let mut verdict = check(history, model, objects, budget)?;
+    let Some(flaw) = &mut verdict.flaw else { return Ok(CheckOutcome { verdict, counterexample: None }) };
+    let is_custom = matches!(objects, Objects::Own(_));
     let mut flaw_of = |rows: &[u32], part: &History| {
-        let judged = match &mut *objects {
+        let result = match &mut *objects {
             Objects::Own(machine) => {
                 let mut machine = Renumbered { machine: &mut **machine, rows };
-                judge(part, model, &mut Objects::Own(&mut machine), budget)
+                check(part, model, &mut Objects::Own(&mut machine), budget)
             }
-            spec => judge(part, model, spec, budget),
+            spec => check(part, model, spec, budget),
         };
-        judged.ok()?.flaw
+        result.ok()?.flaw
     };
     let (mut found, mut shown) = shrunk(history, flaw, EFFORT, &mut flaw_of);
     let has_state = matches!(model, Model::Linearizable | Model::Sequential);
-    if has_state && shown.reason != flaw.reason && lacks_an_update(history, &found.rows, is_own) {
+    if has_state && shown.reason != flaw.reason && lacks_an_update(history, &found.rows, is_custom) {
         let effort = EFFORT_FOR_SAME_REASON + 4 * history.len() as u64;
         let mut same =
             |rows: &[u32], part: &History| flaw_of(rows, part).filter(|it| it.reason == flaw.reason);
@@ -125,7 +137,7 @@ pub fn judge_and_shrink(
         (found, shown) = shrunk(history, flaw, EFFORT, &mut same);
     }
     *flaw = Flaw { counterexample: found.rows.clone(), ..shown };
-    Ok(Judgement { verdict, counterexample: Some(found) })
+    Ok(CheckOutcome { verdict, counterexample: Some(found) })
 }
 
 /// Returns the anomaly of a flaw, and the common name with which its reason may begin, as in `lost update: ...`.
@@ -134,64 +146,65 @@ fn names(flaw: &Flaw) -> (&str, Option<&str>) {
     (&flaw.anomaly, flaw.reason.split_once(':').map(|(name, _)| name).filter(is_name))
 }
 
-/// Rows that may be checked in all while the reason must stay the same. Few operations can be left out then, and proving
-/// that of each takes quadratic time.
+/// Maximum total number of rows to check while shrinking with a fixed reason. Few operations can be removed
+/// in that mode, and trying each of them takes quadratic time.
 const EFFORT_FOR_SAME_REASON: u64 = 300_000;
 
-/// Returns the smallest part for which `flaw_of` finds a flaw, and that flaw.
+/// Returns the smallest sub-history in which `flaw_of` finds a violation, and that violation.
 fn shrunk(
     history: &History,
     flaw: &Flaw,
     effort: u64,
     flaw_of: &mut dyn FnMut(&[u32], &History) -> Option<Flaw>,
 ) -> (Counterexample, Flaw) {
-    // The shrinker keeps every part that fails, so the last flaw is that of the counterexample.
+    // The shrinker accepts every candidate that fails, so the last violation is that of the counterexample.
     let mut last = None;
     let mut fails = |rows: &[u32], part: &History| flaw_of(rows, part).map(|it| last = Some(it)).is_some();
     let found = smallest_within(history, flaw, effort, &mut fails);
-    let flaw = last.map_or_else(|| flaw.clone(), |it| in_whole(it, &found.rows));
+    let flaw = last.map_or_else(|| flaw.clone(), |it| renumber_flaw(it, &found.rows));
     (found, flaw)
 }
 
-/// Returns `true` if the part with these rows may fail only because an earlier update was left out.
+/// Returns `true` if the sub-history of `rows` might fail only because an earlier update was removed.
 ///
-/// A write is kept with the reads of its value, but no such link keeps an increment or a removal: without its
-/// increments, any correct read of a counter fails. The effect of a user's operations is not known at all.
-fn lacks_an_update(history: &History, rows: &[u32], is_own: bool) -> bool {
+/// The shrinker keeps a write together with the reads of its value, but there is no such link for an
+/// increment or a removal: without its increments, any correct read of a counter fails. The effects of
+/// user-defined operations are unknown, so all of them count as unlinked.
+fn lacks_an_update(history: &History, rows: &[u32], is_custom: bool) -> bool {
     const OBSERVERS: [Kind; 5] = [Kind::READ, Kind::SCAN, Kind::CONTAINS, Kind::PEEK, Kind::HOLDER];
     const LINKED: [Kind; 6] = [Kind::WRITE, Kind::CAS, Kind::SWAP, Kind::ENQUEUE, Kind::PUSH, Kind::ACQUIRE];
     let end = rows.iter().map(|row| history.completed[*row as usize]).max().unwrap_or(0);
     (0..history.len()).filter(|row| rows.binary_search(&(*row as u32)).is_err()).any(|row| {
         let kind = &history.kind[row];
-        let is_update = !OBSERVERS.contains(kind) && (is_own || !LINKED.contains(kind));
+        let is_update = !OBSERVERS.contains(kind) && (is_custom || !LINKED.contains(kind));
         is_update && history.invoked[row] < end && history.status[row] != Outcome::Fail
     })
 }
 
-/// Returns the flaw of a part with the row numbers of the whole history, in which the part has `rows`.
-fn in_whole(mut flaw: Flaw, rows: &[u32]) -> Flaw {
+/// Translates the row numbers in a violation of the sub-history `rows` to those of the whole history.
+fn renumber_flaw(mut flaw: Flaw, rows: &[u32]) -> Flaw {
     let ends = flaw.cycle.iter_mut().flat_map(|edge| [&mut edge.from, &mut edge.to]);
     for row in flaw.culprits.iter_mut().chain(ends) {
         *row = rows[*row as usize];
     }
-    flaw.accesses.clear(); // they index the part, all of whose accesses matter
+    flaw.accesses.clear(); // They index the sub-history, in which all accesses are relevant.
     flaw
 }
 
-/// A machine that knows operations by their rows in a whole history, for a part of it.
+/// Adapts a machine that uses the row numbers of a whole history to the sub-history of `rows`.
 struct Renumbered<'a> {
     machine: &'a mut dyn Machine,
     rows: &'a [u32],
 }
 
 impl Machine for Renumbered<'_> {
-    fn initial(&mut self, group: u32) -> Result<u32, Broken> {
+    fn initial(&mut self, group: u32) -> Result<u32, SpecError> {
         self.machine.initial(group)
     }
-    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, Broken> {
+    fn step(&mut self, state: u32, row: u32) -> Result<Option<u32>, SpecError> {
         self.machine.step(state, self.rows[row as usize])
     }
-    fn partition(&mut self, row: u32) -> Result<u32, Broken> {
+    fn partition(&mut self, row: u32) -> Result<u32, SpecError> {
         self.machine.partition(self.rows[row as usize])
     }
     fn observes(&self, row: u32) -> bool {
@@ -202,8 +215,8 @@ impl Machine for Renumbered<'_> {
     }
 }
 
-/// The models that say something about a history, strongest first in each branch of the ladder.
-pub fn ladder(history: &History) -> Vec<Model> {
+/// Returns the models that apply to a history. A model precedes the weaker models that it implies.
+pub fn applicable_models(history: &History) -> Vec<Model> {
     let has = |kinds: &[Kind]| history.kind.iter().any(|kind| kinds.contains(kind));
     let only = |kinds: &[Kind]| history.kind.iter().all(|kind| kinds.contains(kind));
     const PLAIN: [Kind; 2] = [Kind::READ, Kind::WRITE];
@@ -233,15 +246,15 @@ mod tests {
             operations: 3 + chance.below(6) as usize,
             keys: 1 + chance.below(2),
             values: chance.below(2) * 2,
-            lies: chance.below(60),
+            bad_reads: chance.below(60),
             unknown: chance.below(30),
         }
     }
 
-    /// Every model of the ladder on random histories: what one implies holds wherever it holds.
+    /// Whenever a model holds on a random history, all models that it implies hold too.
     #[test]
     #[ignore = "slow: make test-all"]
-    fn the_ladder_holds_on_random_histories() {
+    fn implications_between_models_hold_on_random_histories() {
         let mut held = [0; Model::ALL.len()];
         let runs = 8_000;
         for seed in 0..runs {
@@ -253,8 +266,9 @@ mod tests {
             }
             for history in [&plain, &plain.as_transactions()] {
                 let ok =
-                    |model| judge(history, model, &mut SPEC(), &Budget::default()).expect("it is defined").ok;
-                let verdicts: Vec<_> = ladder(history).into_iter().map(|model| (model, ok(model))).collect();
+                    |model| check(history, model, &mut SPEC(), &Budget::default()).expect("it is defined").ok;
+                let verdicts: Vec<_> =
+                    applicable_models(history).into_iter().map(|model| (model, ok(model))).collect();
                 for (model, ok) in &verdicts {
                     held[*model as usize] += u64::from(*ok == Some(true));
                     let implied = model.all_implied();
@@ -271,21 +285,22 @@ mod tests {
         }
     }
 
-    /// Counterexamples fail, and nothing can be left out of them.
+    /// Every counterexample fails, and passes when any part of it is removed.
     #[test]
     fn counterexamples_are_minimal() {
         let mut shrunk = [0; Model::ALL.len()];
         for seed in 0..1_500 {
             let mut chance = Chance::new(seed);
-            let shape = Shape { operations: 6 + chance.below(10) as usize, lies: 40, ..shape(&mut chance) };
+            let shape =
+                Shape { operations: 6 + chance.below(10) as usize, bad_reads: 40, ..shape(&mut chance) };
             let plain = registers(&mut chance, shape);
             for history in [&plain, &plain.as_transactions()] {
-                for model in ladder(history) {
+                for model in applicable_models(history) {
                     let flaw_of = |part: &History| {
-                        judge(part, model, &mut SPEC(), &Budget::default()).expect("defined").flaw
+                        check(part, model, &mut SPEC(), &Budget::default()).expect("defined").flaw
                     };
-                    let judged = judge_and_shrink(history, model, &mut SPEC(), &Budget::default());
-                    let Judgement { verdict, counterexample } = judged.expect("defined");
+                    let result = check_and_shrink(history, model, &mut SPEC(), &Budget::default());
+                    let CheckOutcome { verdict, counterexample } = result.expect("defined");
                     let (Some(flaw), Some(found)) = (verdict.flaw, counterexample) else { continue };
                     let is_alike = |it: Flaw| !model.is_transactional() || names(&it) == names(&flaw);
                     let fails = |part: &History| flaw_of(part).is_some_and(is_alike);
