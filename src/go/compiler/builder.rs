@@ -1,64 +1,66 @@
-//! A function while it is made: its registers, its instructions, and jumps to places that are not known yet.
+//! The function under construction: register allocation, instruction emission and patching of forward jumps.
 use std::sync::Arc;
 
 use distlab_sim::SortedMap;
 
-use super::problem::{Sense, wrong};
+use super::diagnostic::{CompileResult, error};
 use super::types::Ty;
 use crate::runtime::{Binary, Function, Instr, Kind, Reg};
 
-/// Registers from here on lie behind the function's own: arguments and results of calls.
-pub(crate) const BEHIND: Reg = 50_000;
-/// The most registers, and the most instructions, of one function.
-const MOST_REGISTERS: usize = 40_000;
-const MOST_INSTRUCTIONS: usize = 60_000;
+/// Register numbers from this one on stand for the argument area, which holds the arguments and results of
+/// calls. [`Builder::finish`] relocates them to follow the function's registers.
+pub(crate) const ARGUMENT_AREA: Reg = 50_000;
+/// Maximum number of registers, and of instructions, in one function.
+const MAX_REGISTERS: usize = 40_000;
+const MAX_INSTRUCTIONS: usize = 60_000;
 
 /// A local variable.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Local {
     pub(crate) reg: Reg,
     pub(crate) of: Ty,
-    /// Whether the register holds a reference to where the value is.
+    /// Whether the variable lives on the heap, so that the register holds a reference to it.
     pub(crate) boxed: bool,
 }
 
-/// A jump whose goal is not known yet, by its place in the code.
+/// The index of a jump instruction whose target is not known yet.
 pub(crate) type Jump = usize;
 
-/// Something that `break` and `continue` leave.
+/// An enclosing loop, `switch` or `select`, with its unpatched `break` and `continue` jumps.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Left {
+pub(crate) struct BreakTarget {
     pub(crate) label: Option<Arc<str>>,
     pub(crate) is_loop: bool,
     pub(crate) breaks: Vec<Jump>,
     pub(crate) continues: Vec<Jump>,
 }
 
-/// A function while it is made.
+/// A function under construction.
 #[derive(Debug, Default)]
 pub(crate) struct Builder {
     pub(crate) function: Function,
-    /// Registers that nobody uses, by what they can hold.
+    /// Unused registers, keyed by whether they hold references.
     free: SortedMap<bool, Vec<Reg>>,
-    /// Registers that are free again when the statement ends.
+    /// Registers to free at the end of the current statement.
     pub(crate) temporary: Vec<Reg>,
-    /// The same for blocks.
+    /// Registers to free at the end of the current block.
     pub(crate) scoped: Vec<Reg>,
-    /// By where they are declared.
+    /// The local variables, keyed by the source offset of their declaration.
     pub(crate) locals: SortedMap<u32, Local>,
     pub(crate) results: Vec<Ty>,
-    /// Where results are until the function returns, if they have names or something is deferred.
+    /// The variables that hold the results until the function returns. Used if the results are named or the
+    /// function defers calls.
     pub(crate) result_variables: Vec<Local>,
-    pub(crate) leaves: Vec<Left>,
-    /// Jumps to where the function returns.
+    pub(crate) break_targets: Vec<BreakTarget>,
+    /// Unpatched jumps to the function's epilogue.
     pub(crate) returns: Vec<Jump>,
     pub(crate) defers: bool,
-    /// Where the statement stands that is made now, and in which line.
+    /// The source offset of the current statement. `line` is its line.
     pub(crate) at: u32,
     pub(crate) line: u32,
-    /// Something may jump to here: what stands before is not to be changed any more.
+    /// The index of the latest jump target. Peephole optimizations must not touch the instructions before it.
     barrier: usize,
-    /// How many functions without a name there were in it.
+    /// Number of function literals so far, used to name them.
     pub(crate) inner: u32,
 }
 
@@ -69,61 +71,61 @@ impl Builder {
 
     // --- registers ------------------------------------------------------------------------------------
 
-    /// A register that stays.
-    pub(crate) fn register(&mut self, kind: Kind) -> Sense<Reg> {
+    /// Allocates a register, reusing a free one if possible. It is not freed automatically.
+    pub(crate) fn register(&mut self, kind: Kind) -> CompileResult<Reg> {
         if let Some(free) = self.free.get_mut(&(kind == Kind::Reference)).and_then(Vec::pop) {
             return Ok(free);
         }
         self.fresh(kind)
     }
 
-    /// A register that nobody has used before.
-    pub(crate) fn fresh(&mut self, kind: Kind) -> Sense<Reg> {
+    /// Allocates a register that has never been used.
+    pub(crate) fn fresh(&mut self, kind: Kind) -> CompileResult<Reg> {
         let count = self.function.registers.len();
-        if count >= MOST_REGISTERS {
-            return wrong(self.at, format!("a function that needs more than {MOST_REGISTERS} registers"));
+        if count >= MAX_REGISTERS {
+            return error(self.at, format!("the function needs more than {MAX_REGISTERS} registers"));
         }
         self.function.registers.push(kind);
         Ok(count as Reg)
     }
 
-    /// A register until the statement ends.
-    pub(crate) fn temporary(&mut self, kind: Kind) -> Sense<Reg> {
+    /// Allocates a register until the end of the statement.
+    pub(crate) fn temporary(&mut self, kind: Kind) -> CompileResult<Reg> {
         let it = self.register(kind)?;
         self.temporary.push(it);
         Ok(it)
     }
 
-    /// A register until the block ends.
-    pub(crate) fn scoped(&mut self, kind: Kind) -> Sense<Reg> {
+    /// Allocates a register until the end of the block.
+    pub(crate) fn scoped(&mut self, kind: Kind) -> CompileResult<Reg> {
         let it = self.register(kind)?;
         self.scoped.push(it);
         Ok(it)
     }
 
-    fn release(&mut self, them: Vec<Reg>) {
-        for it in them {
+    fn release(&mut self, items: Vec<Reg>) {
+        for it in items {
             let kind = self.function.registers[usize::from(it)];
             self.free.entry(kind == Kind::Reference).or_default().push(it);
         }
     }
 
-    /// The temporary registers from there on are free again.
+    /// Frees the temporary registers that were allocated since `temporary` had the length `from`.
     pub(crate) fn end_statement(&mut self, from: usize) {
-        let them = self.temporary.split_off(from);
-        self.release(them);
+        let items = self.temporary.split_off(from);
+        self.release(items);
     }
 
     pub(crate) fn end_scope(&mut self, from: usize) {
-        let them = self.scoped.split_off(from);
-        self.release(them);
+        let items = self.scoped.split_off(from);
+        self.release(items);
     }
 
-    /// A word behind the registers.
-    pub(crate) fn behind(&mut self, place: usize) -> Reg {
+    /// Reserves a word of the argument area, and returns its provisional register number.
+    pub(crate) fn argument_slot(&mut self, place: usize) -> Reg {
         let room = &mut self.function.room;
         *room = (*room).max(place as u16 + 1);
-        BEHIND + place as Reg
+        ARGUMENT_AREA + place as Reg
     }
 
     // --- instructions ---------------------------------------------------------------------------------
@@ -138,7 +140,7 @@ impl Builder {
         self.barrier
     }
 
-    /// A jump to where nobody knows yet.
+    /// Emits a jump whose target will be patched later.
     pub(crate) fn jump(&mut self, instr: Instr) -> Jump {
         self.emit(instr);
         self.function.code.len() - 1
@@ -148,25 +150,26 @@ impl Builder {
         self.emit(Instr::Jump { to: to as u32 });
     }
 
-    /// The jumps lead to the next instruction.
-    pub(crate) fn land(&mut self, jumps: impl IntoIterator<Item = Jump>) {
+    /// Patches `jumps` to lead to the next instruction.
+    pub(crate) fn patch_here(&mut self, jumps: impl IntoIterator<Item = Jump>) {
         let to = self.here();
-        self.lead(jumps, to);
+        self.patch_to(jumps, to);
     }
 
-    pub(crate) fn lead(&mut self, jumps: impl IntoIterator<Item = Jump>, goal: usize) {
+    pub(crate) fn patch_to(&mut self, jumps: impl IntoIterator<Item = Jump>, destination: usize) {
         for jump in jumps {
             match &mut self.function.code[jump] {
                 Instr::Jump { to } | Instr::JumpIf { to, .. } | Instr::JumpUnless { to, .. } => {
-                    *to = goal as u32
+                    *to = destination as u32
                 }
-                Instr::JumpIfLess { to, .. } | Instr::JumpUnlessLess { to, .. } => *to = goal as u16,
-                other => unreachable!("{other:?} is no jump"),
+                Instr::JumpIfLess { to, .. } | Instr::JumpUnlessLess { to, .. } => *to = destination as u16,
+                other => unreachable!("{other:?} is not a jump"),
             }
         }
     }
 
-    /// Copies a word; if it was just made and nobody else wants it, it is made there at once.
+    /// Emits a copy. If the previous instruction has just written the temporary `from`, redirects it to write
+    /// `to` instead.
     pub(crate) fn copy(&mut self, to: Reg, from: Reg) {
         if to == from {
             return;
@@ -174,17 +177,18 @@ impl Builder {
         let just = self.function.code.len() > self.barrier && self.temporary.contains(&from);
         if just
             && let Some(last) = self.function.code.last_mut()
-            && (to < BEHIND || is_movable(*last))
-            && let Some(made) = target(last)
-            && *made == from
+            && (to < ARGUMENT_AREA || is_movable(*last))
+            && let Some(written) = target(last)
+            && *written == from
         {
-            *made = to;
+            *written = to;
             return;
         }
         self.emit(Instr::Copy { to, from });
     }
 
-    /// A jump that is taken if a register is true, or false. If it was just compared, both are one instruction.
+    /// Returns a jump that is taken if register `is` equals `when`. A preceding comparison is fused into the
+    /// jump.
     pub(crate) fn jump_on(&mut self, is: Reg, when: bool) -> Instr {
         let code = &mut self.function.code;
         if code.len() > self.barrier
@@ -206,19 +210,19 @@ impl Builder {
         if when { Instr::JumpIf { is, to: 0 } } else { Instr::JumpUnless { is, to: 0 } }
     }
 
-    /// The function is complete.
-    pub(crate) fn finish(mut self) -> Sense<Function> {
-        if self.function.code.len() > MOST_INSTRUCTIONS {
-            return wrong(self.at, format!("a function of more than {MOST_INSTRUCTIONS} instructions"));
+    /// Relocates the argument area, and returns the finished function.
+    pub(crate) fn finish(mut self) -> CompileResult<Function> {
+        if self.function.code.len() > MAX_INSTRUCTIONS {
+            return error(self.at, format!("the function has more than {MAX_INSTRUCTIONS} instructions"));
         }
-        // Results begin where the registers do.
+        // Results are returned in the first registers, so there must be enough of them.
         while self.function.registers.len() < self.results.len() {
             self.function.registers.push(Kind::Plain);
         }
         let own = self.function.registers.len() as Reg;
         let place = |it: &mut Reg| {
-            if *it >= BEHIND && *it != crate::runtime::NOWHERE {
-                *it = *it - BEHIND + own;
+            if *it >= ARGUMENT_AREA && *it != crate::runtime::NO_REG {
+                *it = *it - ARGUMENT_AREA + own;
             }
         };
         for instr in &mut self.function.code {
@@ -235,12 +239,13 @@ impl Builder {
     }
 }
 
-/// Whether an instruction may write behind the registers: what others notice must not.
+/// Returns `true` if the instruction may write to the argument area. Instructions that other goroutines can
+/// observe must not.
 fn is_movable(instr: Instr) -> bool {
     matches!(instr, Instr::Int { .. } | Instr::Constant { .. } | Instr::Text { .. } | Instr::Copy { .. })
 }
 
-/// Where an instruction writes what it makes, if that can be changed.
+/// Returns the destination register of an instruction, if it can be redirected.
 fn target(instr: &mut Instr) -> Option<&mut Reg> {
     match instr {
         Instr::Int { to, .. }

@@ -1,49 +1,50 @@
-//! Calls: of functions, methods and conversions, at once, later, or in a goroutine of their own.
-use super::compile::{Compiler, Meaning, Method};
+//! Calls of functions and methods, including `go` and `defer` statements.
+use super::compile::{Compiler, Method, Symbol};
+use super::diagnostic::{CompileResult, error};
 use super::library::{Member, Std};
-use super::problem::{Sense, wrong};
 use super::syntax::{Call, Expr, Kind, Name};
 use super::types::{Form, INT, Signature, Ty};
-use super::value::{Constant, Held, Value, show};
+use super::value::{Constant, Operand, Value, show};
 use crate::runtime::{Instr, Kind as Word, Reg};
 
-/// What is called.
+/// The target of a call.
 pub(crate) enum Callee {
-    /// A function by its number, with a receiver or with what it captures.
+    /// A statically known function: its index, signature, receiver and captured variables.
     Function(u32, Signature, Option<Value>, Vec<Reg>),
     Value(Reg, Signature),
     Std(Std),
-    /// A method of a type of Go's packages.
+    /// A method of a standard library type, with its receiver.
     StdMethod(Value, Name),
     BuiltIn(&'static str),
     Conversion(Ty),
 }
 
-/// When something is called.
+/// Distinguishes a `defer` statement from a `go` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum When {
+pub(crate) enum CallMode {
     Deferred,
     InGoroutine,
 }
 
-/// The functions that need no package.
+/// The names of the built-in functions.
 const BUILT_IN: [&str; 13] = [
     "append", "cap", "clear", "close", "copy", "delete", "len", "make", "max", "min", "new", "panic",
     "recover",
 ];
 
-/// An argument: its value, and the expression that it comes from.
+/// An evaluated argument, and its expression for error messages.
 pub(crate) type Argument<'a> = (Value, &'a Expr);
 
-/// A method, and the embedded fields that lead to it.
-pub(crate) type Found = (Vec<(u16, Ty)>, Option<Method>, Ty);
+/// The result of a method lookup: the path of embedded fields, the method (`None` for the standard library),
+/// and the receiver's base type.
+pub(crate) type MethodLookup = (Vec<(u16, Ty)>, Option<Method>, Ty);
 
 impl Compiler {
-    pub(crate) fn call(&mut self, call: &Call, it: &Expr) -> Sense<Value> {
+    pub(crate) fn call(&mut self, call: &Call, it: &Expr) -> CompileResult<Value> {
         let callee = self.callee(&call.callee)?;
         if let Callee::Conversion(to) = callee {
             let [one] = &call.arguments[..] else {
-                return wrong(
+                return error(
                     it.at,
                     format!("wrong argument count in conversion to {}", self.types.name(to)),
                 );
@@ -57,15 +58,15 @@ impl Compiler {
         self.call_with(callee, &arguments, it)
     }
 
-    /// What an expression in front of arguments means.
-    pub(crate) fn callee(&mut self, it: &Expr) -> Sense<Callee> {
+    /// Resolves the function expression of a call.
+    pub(crate) fn callee(&mut self, it: &Expr) -> CompileResult<Callee> {
         if let Some(of) = self.type_if(it)? {
             return Ok(Callee::Conversion(of));
         }
         match &it.kind {
             Kind::Grouped(it) => return self.callee(it),
-            Kind::Name(name) if !self.resolved.uses.contains_key(&it.at) => match self.meanings.get(name) {
-                Some(Meaning::Function(number, signature)) => {
+            Kind::Name(name) if !self.resolved.uses.contains_key(&it.at) => match self.symbols.get(name) {
+                Some(Symbol::Function(number, signature)) => {
                     return Ok(Callee::Function(*number, signature.clone(), None, Vec::new()));
                 }
                 None => {
@@ -89,46 +90,47 @@ impl Compiler {
         let value = self.expr(it, None)?;
         let Form::Function(signature) = self.types.form(value.of).clone() else {
             let description = self.describe(&value, it);
-            return wrong(it.at, format!("invalid operation: cannot call non-function {description}"));
+            return error(it.at, format!("invalid operation: cannot call non-function {description}"));
         };
         Ok(Callee::Value(self.reg(&value)?, signature))
     }
 
-    /// A function of a package, or a method.
-    fn selected(&mut self, of: &Expr, name: &Name) -> Sense<Option<Callee>> {
+    /// Resolves `of.name` to a package function or a method. Returns `None` if it is a field.
+    fn selected(&mut self, of: &Expr, name: &Name) -> CompileResult<Option<Callee>> {
         if let Kind::Name(package) = &of.kind
             && !self.resolved.uses.contains_key(&of.at)
-            && let Some(Meaning::Package(number)) = self.meanings.get(package).cloned()
+            && let Some(Symbol::Package(number)) = self.symbols.get(package).cloned()
         {
             return match self.member(number, name)? {
                 Member::Function(std) => Ok(Some(Callee::Std(std))),
-                _ => wrong(
+                _ => error(
                     name.at,
                     format!("invalid operation: cannot call non-function {package}.{}", name.text),
                 ),
             };
         }
         let receiver = self.expr(of, None)?;
-        let Some((way, method, base)) = self.method(receiver.of, &name.text, 0) else {
-            if self.way_to_field(receiver.of, &name.text, 0).is_some() {
+        let Some((path, method, base)) = self.method(receiver.of, &name.text, 0) else {
+            if self.field_path(receiver.of, &name.text, 0).is_some() {
                 return Ok(None);
             }
             let kind = self.types.name(receiver.of).to_owned();
             let known = self.known_methods(receiver.of);
-            let known = if known.is_empty() { String::new() } else { format!("; known are {known}") };
+            let known =
+                if known.is_empty() { String::new() } else { format!("; supported methods: {known}") };
             let text = format!(
                 "{}.{} undefined (type {kind} has no field or method {}{known})",
                 show(of),
                 name.text,
                 name.text
             );
-            return wrong(name.at, text);
+            return error(name.at, text);
         };
-        let place = if way.is_empty() {
+        let place = if path.is_empty() {
             None
         } else {
             let reg = self.reg(&receiver)?;
-            Some(self.follow(reg, &way)?)
+            Some(self.follow(reg, &path)?)
         };
         let receiver = match &place {
             Some(place) => self.read(place)?,
@@ -139,7 +141,8 @@ impl Compiler {
         Ok(Some(Callee::Function(method.function, method.signature, Some(receiver), Vec::new())))
     }
 
-    /// The receiver as the method wants it: `r.area()` may mean `(&r).area()`, and `p.perim()` `(*p).perim()`.
+    /// Converts the receiver to the type that the method declares: `r.area()` may mean `(&r).area()`, and
+    /// `p.perim()` may mean `(*p).perim()`.
     fn receiver(
         &mut self,
         value: Value,
@@ -147,13 +150,13 @@ impl Compiler {
         base: Ty,
         of: &Expr,
         place: Option<super::places::Place>,
-    ) -> Sense<Value> {
+    ) -> CompileResult<Value> {
         let is_pointer = matches!(self.types.form(value.of), Form::Pointer(_));
         let pointer = self.types.of(Form::Pointer(base));
         let is_box = self.types.is_box(base);
         match (method.by_pointer, is_pointer) {
             (true, true) | (false, false) => Ok(value),
-            // The reference to a box is a pointer to it.
+            // The reference to a boxed value also serves as a pointer to it.
             (true, false) if is_box => Ok(Value { of: pointer, ..value }),
             (true, false) => {
                 let place = match place {
@@ -162,12 +165,12 @@ impl Compiler {
                 };
                 match place {
                     Some(place) => self.pointer_to(&place, of),
-                    None => wrong(of.at, format!("cannot call pointer method on {}", self.types.name(base))),
+                    None => error(of.at, format!("cannot call pointer method on {}", self.types.name(base))),
                 }
             }
             (false, true) if is_box => {
                 let reg = self.reg(&value)?;
-                Ok(Value::kept(base, reg))
+                Ok(Value::aliased(base, reg))
             }
             (false, true) => {
                 let (from, to) = (self.reg(&value)?, self.temporary(base)?);
@@ -177,8 +180,8 @@ impl Compiler {
         }
     }
 
-    /// A method of a type, of what it points at, or of an embedded field; without a function, one of Go's packages.
-    pub(crate) fn method(&self, of: Ty, name: &str, depth: u32) -> Option<Found> {
+    /// Looks up a method of a type, of its pointee, or of an embedded field.
+    pub(crate) fn method(&self, of: Ty, name: &str, depth: u32) -> Option<MethodLookup> {
         let base = if let Form::Pointer(to) = self.types.form(of) { *to } else { of };
         if let Some(method) = self.methods.get(&(base, name.into())) {
             return Some((Vec::new(), Some(method.clone()), base));
@@ -192,9 +195,9 @@ impl Compiler {
         }
         fields.iter().enumerate().filter(|(_, it)| it.embedded).find_map(|(at, it)| {
             let (inner, method, base) = self.method(it.of, name, depth + 1)?;
-            let mut way = vec![(at as u16, it.of)];
-            way.extend(inner);
-            Some((way, method, base))
+            let mut path = vec![(at as u16, it.of)];
+            path.extend(inner);
+            Some((path, method, base))
         })
     }
 
@@ -205,36 +208,41 @@ impl Compiler {
 
     // --- arguments ------------------------------------------------------------------------------------
 
-    fn arguments<'a>(&mut self, callee: &Callee, call: &'a Call, it: &'a Expr) -> Sense<Vec<Argument<'a>>> {
+    fn arguments<'a>(
+        &mut self,
+        callee: &Callee,
+        call: &'a Call,
+        it: &'a Expr,
+    ) -> CompileResult<Vec<Argument<'a>>> {
         let signature = match callee {
             Callee::Function(_, signature, ..) | Callee::Value(_, signature) => Some(signature.clone()),
             _ => None,
         };
         let Some(signature) = signature else {
             if call.spreads {
-                return wrong(
+                return error(
                     it.at,
-                    "a list of arguments behind ... is known here only for functions of the program",
+                    "passing a slice with ... is supported only for functions that the program declares",
                 );
             }
-            return self.loose_arguments(call);
+            return self.unchecked_arguments(call);
         };
         let wanted = &signature.parameters;
-        // `f(g())`: all results of one call.
+        // In `f(g())`, all results of `g` become the arguments.
         if let ([one], true) = (&call.arguments[..], wanted.len() > 1)
             && matches!(one.kind, Kind::Call(_))
         {
             let value = self.expr(one, None)?;
-            if let Held::Several(them) = &value.held {
-                let them: Vec<Value> = them.iter().map(|(reg, of)| Value::fresh(*of, *reg)).collect();
-                return self.fit_arguments(
+            if let Operand::Results(items) = &value.operand {
+                let items: Vec<Value> = items.iter().map(|(reg, of)| Value::fresh(*of, *reg)).collect();
+                return self.coerce_arguments(
                     &signature,
-                    them.into_iter().map(|value| (value, one)).collect(),
+                    items.into_iter().map(|value| (value, one)).collect(),
                     call,
                     it,
                 );
             }
-            return self.fit_arguments(&signature, vec![(value, one)], call, it);
+            return self.coerce_arguments(&signature, vec![(value, one)], call, it);
         }
         let last = wanted.len().saturating_sub(1);
         let mut found = Vec::new();
@@ -250,20 +258,20 @@ impl Compiler {
             };
             found.push((self.expr(argument, want)?, argument));
         }
-        self.fit_arguments(&signature, found, call, it)
+        self.coerce_arguments(&signature, found, call, it)
     }
 
-    /// Arguments of functions that take many things.
-    fn loose_arguments<'a>(&mut self, call: &'a Call) -> Sense<Vec<Argument<'a>>> {
+    /// Evaluates the arguments of a built-in or standard library function, which checks their types itself.
+    fn unchecked_arguments<'a>(&mut self, call: &'a Call) -> CompileResult<Vec<Argument<'a>>> {
         let mut found = Vec::new();
         for argument in &call.arguments {
             let value = self.expr(argument, None)?;
-            match value.held {
-                Held::Several(them) if !them.is_empty() => {
-                    found.extend(them.into_iter().map(|(reg, of)| (Value::fresh(of, reg), argument)));
+            match value.operand {
+                Operand::Results(items) if !items.is_empty() => {
+                    found.extend(items.into_iter().map(|(reg, of)| (Value::fresh(of, reg), argument)));
                 }
-                Held::Several(_) => {
-                    return wrong(argument.at, format!("{} (no value) used as value", show(argument)));
+                Operand::Results(_) => {
+                    return error(argument.at, format!("{} (no value) used as value", show(argument)));
                 }
                 _ => found.push((value, argument)),
             }
@@ -271,24 +279,24 @@ impl Compiler {
         Ok(found)
     }
 
-    fn fit_arguments<'a>(
+    fn coerce_arguments<'a>(
         &mut self,
         signature: &Signature,
         given: Vec<Argument<'a>>,
         call: &'a Call,
         it: &'a Expr,
-    ) -> Sense<Vec<Argument<'a>>> {
+    ) -> CompileResult<Vec<Argument<'a>>> {
         let fixed = signature.parameters.len() - usize::from(signature.variadic);
         let packs = signature.variadic && !call.spreads;
         let enough = if packs { given.len() >= fixed } else { given.len() == signature.parameters.len() };
         if !enough {
             let many = if given.len() < fixed { "not enough" } else { "too many" };
-            let list = |them: Vec<&str>| them.join(", ");
+            let list = |items: Vec<&str>| items.join(", ");
             let have = list(
                 given.iter().map(|it| self.types.name(it.0.of).trim_start_matches("untyped ")).collect(),
             );
             let want = list(signature.parameters.iter().map(|it| self.types.name(*it)).collect());
-            return wrong(
+            return error(
                 it.at,
                 format!("{many} arguments in call to {}: have ({have}), want ({want})", show(&call.callee)),
             );
@@ -299,29 +307,29 @@ impl Compiler {
             if packs && number >= fixed {
                 rest.push((value, expr));
             } else {
-                found.push((self.fit(value, signature.parameters[number], expr, "argument")?, expr));
+                found.push((self.coerce(value, signature.parameters[number], expr, "argument")?, expr));
             }
         }
         if packs {
             let of = *signature.parameters.last().expect("a variadic function has a last parameter");
-            found.push((self.packed(of, rest, it.at)?, it));
+            found.push((self.pack_variadic(of, rest, it.at)?, it));
         }
         Ok(found)
     }
 
-    /// Arguments that are left, as a slice.
-    fn packed(&mut self, of: Ty, them: Vec<Argument>, at: u32) -> Sense<Value> {
+    /// Packs the variadic arguments into a slice.
+    fn pack_variadic(&mut self, of: Ty, items: Vec<Argument>, at: u32) -> CompileResult<Value> {
         let Form::Slice(inner) = *self.types.form(of) else {
-            return wrong(at, "a variadic parameter is a slice");
+            return error(at, "a variadic parameter must have a slice type");
         };
-        if them.is_empty() {
+        if items.is_empty() {
             return Ok(Value::constant(of, Constant::Nil));
         }
-        let array = self.types.of(Form::Array(them.len() as u32, inner));
+        let array = self.types.of(Form::Array(items.len() as u32, inner));
         let into = self.new_box(array, at)?;
-        for (place, (value, expr)) in them.into_iter().enumerate() {
-            let value = self.fit(value, inner, expr, "argument")?;
-            let from = self.own(&value)?;
+        for (place, (value, expr)) in items.into_iter().enumerate() {
+            let value = self.coerce(value, inner, expr, "argument")?;
+            let from = self.owned_reg(&value)?;
             let index = self.temporary(INT)?;
             self.load_constant(index, &Constant::Int(place as i128))?;
             if self.types.is_box(inner) {
@@ -333,7 +341,7 @@ impl Compiler {
             }
         }
         for place in 0..3 {
-            let to = self.builder.behind(place);
+            let to = self.builder.argument_slot(place);
             self.emit(Instr::Int { to, value: -1 });
         }
         let to = self.temporary(of)?;
@@ -343,96 +351,114 @@ impl Compiler {
 
     // --- calling --------------------------------------------------------------------------------------
 
-    pub(crate) fn call_with(&mut self, callee: Callee, arguments: &[Argument], it: &Expr) -> Sense<Value> {
+    pub(crate) fn call_with(
+        &mut self,
+        callee: Callee,
+        arguments: &[Argument],
+        it: &Expr,
+    ) -> CompileResult<Value> {
         let (instr, signature) = match callee {
             Callee::Std(std) => return self.std(std, arguments, it),
             Callee::StdMethod(receiver, name) => return self.std_method(&receiver, &name, arguments, it),
             Callee::Function(function, signature, receiver, captures) => {
-                self.hand_over(receiver.as_ref(), arguments, &captures)?;
+                self.pass_arguments(receiver.as_ref(), arguments, &captures)?;
                 (Instr::Call { function }, signature)
             }
             Callee::Value(function, signature) => {
-                self.hand_over(None, arguments, &[])?;
+                self.pass_arguments(None, arguments, &[])?;
                 (Instr::CallValue { function }, signature)
             }
-            Callee::BuiltIn(_) | Callee::Conversion(_) => unreachable!("they take other things than values"),
+            Callee::BuiltIn(_) | Callee::Conversion(_) => {
+                unreachable!("the caller compiles built-ins and conversions")
+            }
         };
         self.emit(instr);
         let mut results = Vec::new();
         for (place, of) in signature.results.iter().enumerate() {
-            let (from, to) = (self.builder.behind(place), self.temporary(*of)?);
+            let (from, to) = (self.builder.argument_slot(place), self.temporary(*of)?);
             self.emit(Instr::Copy { to, from });
             results.push((to, *of));
         }
         Ok(match results[..] {
             [(reg, of)] => Value::fresh(of, reg),
-            _ => Value { of: super::types::NIL, held: Held::Several(results) },
+            _ => Value { of: super::types::NIL, operand: Operand::Results(results) },
         })
     }
 
-    /// Puts what a function begins with behind the registers.
-    fn hand_over(&mut self, receiver: Option<&Value>, arguments: &[Argument], captures: &[Reg]) -> Sense {
+    /// Copies the receiver, the arguments and the captured variables into the argument area.
+    fn pass_arguments(
+        &mut self,
+        receiver: Option<&Value>,
+        arguments: &[Argument],
+        captures: &[Reg],
+    ) -> CompileResult {
         let values: Vec<&Value> = receiver.into_iter().chain(arguments.iter().map(|it| &it.0)).collect();
         let mut regs = Vec::new();
         for value in &values {
-            // Constants are made where they are needed.
-            regs.push(if let Held::Constant(_) = value.held { None } else { Some(self.own(value)?) });
+            // Constants are loaded directly into the argument area below.
+            regs.push(if let Operand::Constant(_) = value.operand {
+                None
+            } else {
+                Some(self.owned_reg(value)?)
+            });
         }
         for (place, (value, reg)) in values.iter().zip(regs).enumerate() {
-            let to = self.builder.behind(place);
-            match (reg, &value.held) {
+            let to = self.builder.argument_slot(place);
+            match (reg, &value.operand) {
                 (Some(from), _) => self.emit(Instr::Copy { to, from }),
-                (None, Held::Constant(it)) => self.load_constant(to, it)?,
-                _ => unreachable!("it is in a register or constant"),
+                (None, Operand::Constant(it)) => self.load_constant(to, it)?,
+                _ => unreachable!("an argument is in a register or is a constant"),
             }
         }
         for (place, from) in captures.iter().enumerate() {
-            let to = self.builder.behind(values.len() + place);
+            let to = self.builder.argument_slot(values.len() + place);
             self.emit(Instr::Copy { to, from: *from });
         }
         Ok(())
     }
 
-    /// `go f(x)` and `defer f(x)`: arguments are worked out now.
-    pub(crate) fn call_elsewhere(&mut self, when: When, it: &Expr) -> Sense {
-        let Kind::Call(call) = &it.kind else { return wrong(it.at, "expression must be function call") };
+    /// Compiles `go f(x)` or `defer f(x)`. The arguments are evaluated immediately.
+    pub(crate) fn go_or_defer(&mut self, when: CallMode, it: &Expr) -> CompileResult {
+        let Kind::Call(call) = &it.kind else { return error(it.at, "expression must be function call") };
         let callee = self.callee(&call.callee)?;
-        let go = when == When::InGoroutine;
+        let go = when == CallMode::InGoroutine;
         match callee {
-            Callee::Conversion(_) => wrong(it.at, "expression must be function call"),
+            Callee::Conversion(_) => error(it.at, "expression must be function call"),
             Callee::Function(function, signature, receiver, captures) => {
                 let named = Callee::Function(function, signature, None, Vec::new());
                 let arguments = self.arguments(&named, call, it)?;
-                self.hand_over(receiver.as_ref(), &arguments, &captures)?;
+                self.pass_arguments(receiver.as_ref(), &arguments, &captures)?;
                 self.emit(if go { Instr::Go { function } } else { Instr::Defer { function } });
                 Ok(())
             }
             Callee::Value(function, signature) => {
                 let arguments = self.arguments(&Callee::Value(function, signature), call, it)?;
-                self.hand_over(None, &arguments, &[])?;
+                self.pass_arguments(None, &arguments, &[])?;
                 self.emit(if go { Instr::GoValue { function } } else { Instr::DeferValue { function } });
                 Ok(())
             }
-            Callee::Std(_) | Callee::StdMethod(..) | Callee::BuiltIn(_) => self.wrapped(callee, call, it, go),
+            Callee::Std(_) | Callee::StdMethod(..) | Callee::BuiltIn(_) => {
+                self.wrap_in_function(callee, call, it, go)
+            }
         }
     }
 
-    /// What is no function of the program gets one around it.
-    fn wrapped(&mut self, callee: Callee, call: &Call, it: &Expr, go: bool) -> Sense {
-        let arguments = self.loose_arguments(call)?;
-        let mut handed: Vec<(Reg, Ty)> = Vec::new();
-        let mut inner = |compiler: &mut Self, value: &Value| -> Sense<Value> {
-            if let Held::Constant(_) = value.held {
+    /// Compiles `go` or `defer` of a built-in or standard library function, by generating a wrapper function.
+    fn wrap_in_function(&mut self, callee: Callee, call: &Call, it: &Expr, go: bool) -> CompileResult {
+        let arguments = self.unchecked_arguments(call)?;
+        let mut passed: Vec<(Reg, Ty)> = Vec::new();
+        let mut inner = |compiler: &mut Self, value: &Value| -> CompileResult<Value> {
+            if let Operand::Constant(_) = value.operand {
                 return Ok(value.clone());
             }
-            // A lock is not copied: the method is called on the one that there is.
+            // A lock must not be copied: the method is called on the original.
             let from = if compiler.types.holds_lock(value.of) {
                 compiler.reg(value)?
             } else {
-                compiler.own(value)?
+                compiler.owned_reg(value)?
             };
-            handed.push((from, value.of));
-            Ok(Value::fresh(value.of, handed.len() as Reg - 1))
+            passed.push((from, value.of));
+            Ok(Value::fresh(value.of, passed.len() as Reg - 1))
         };
         let callee = match callee {
             Callee::StdMethod(receiver, name) => Callee::StdMethod(inner(self, &receiver)?, name),
@@ -443,14 +469,14 @@ impl Compiler {
             given.push((inner(self, value)?, *expr));
         }
         let (name, line) = (show(&call.callee), self.line_of(it.at));
-        let parameters = handed.clone();
-        let function = self.inside(&name, line, |compiler| {
+        let parameters = passed.clone();
+        let function = self.compile_nested(&name, line, |compiler| {
             for (_, of) in &parameters {
                 let kind = compiler.types.kind(*of);
                 compiler.builder.fresh(kind)?;
             }
             compiler.builder.function.parameters = parameters.len() as u16;
-            compiler.place(it.at);
+            compiler.set_position(it.at);
             match callee {
                 Callee::BuiltIn(name) => compiler.built_in_with(name, &given, it)?,
                 callee => compiler.call_with(callee, &given, it)?,
@@ -458,26 +484,26 @@ impl Compiler {
             compiler.emit(Instr::Return);
             Ok(())
         })?;
-        for (place, (from, _)) in handed.into_iter().enumerate() {
-            let to = self.builder.behind(place);
+        for (place, (from, _)) in passed.into_iter().enumerate() {
+            let to = self.builder.argument_slot(place);
             self.emit(Instr::Copy { to, from });
         }
         self.emit(if go { Instr::Go { function } } else { Instr::Defer { function } });
         Ok(())
     }
 
-    /// `wg.Go(f)`: adds one, calls `f` in a goroutine, and is done.
-    pub(crate) fn group_go(&mut self, group: Reg, function: Reg, it: &Expr) -> Sense {
+    /// Compiles `wg.Go(f)`: `wg.Add(1)`, then a goroutine that calls `f` and `wg.Done()`.
+    pub(crate) fn group_go(&mut self, group: Reg, function: Reg, it: &Expr) -> CompileResult {
         let by = self.temporary(INT)?;
         self.load_constant(by, &Constant::Int(1))?;
         self.emit(Instr::GroupAdd { group, by });
         let name = format!("{}.Go", self.function_name());
         let line = self.line_of(it.at);
-        let wrapper = self.inside(&name, line, |compiler| {
+        let wrapper = self.compile_nested(&name, line, |compiler| {
             let (function, group) =
                 (compiler.builder.fresh(Word::Reference)?, compiler.builder.fresh(Word::Reference)?);
             compiler.builder.function.parameters = 2;
-            compiler.place(it.at);
+            compiler.set_position(it.at);
             compiler.emit(Instr::CallValue { function });
             let by = compiler.temporary(INT)?;
             compiler.load_constant(by, &Constant::Int(-1))?;
@@ -486,7 +512,7 @@ impl Compiler {
             Ok(())
         })?;
         for (place, from) in [function, group].into_iter().enumerate() {
-            let to = self.builder.behind(place);
+            let to = self.builder.argument_slot(place);
             self.emit(Instr::Copy { to, from });
         }
         self.emit(Instr::Go { function: wrapper });
@@ -494,7 +520,7 @@ impl Compiler {
     }
 }
 
-/// The methods of Go's own types that are known.
+/// Returns the names of the supported methods of a standard library type.
 fn std_methods(of: Ty, form: &Form) -> &'static [&'static str] {
     match (of, form) {
         (super::types::TICKER, _) => &["Reset", "Stop"],

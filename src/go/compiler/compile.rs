@@ -1,30 +1,31 @@
-//! From a tree to a program: what stands at the top level, functions, and what the other parts share.
+//! Code generation: top-level declarations, type expressions, and the state that all parts of the compiler
+//! share.
 use std::sync::Arc;
 
 use distlab_sim::SortedMap;
 
 use super::builder::{Builder, Local};
+use super::diagnostic::{CompileError, CompileResult, Diagnostic, error};
 use super::library::{Member, PACKAGES, missing, package_name, unknown_package};
-use super::problem::{Problem, Sense, Wrong, wrong};
 use super::resolve::{Resolved, resolve};
 use super::syntax::{Constants, Declaration, Expr, File, Kind, Name, Parameter, Variables};
 use super::types::{Field, Form, NAMES, Signature, Ty, Types};
 use super::value::{Constant, Value};
 use crate::runtime::{Function, Instr, Program, Reg, Site};
 
-/// What a name means at the top level.
+/// The entity that a top-level name, or a local constant or type name, denotes.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Meaning {
-    /// A variable, by its number.
+pub(crate) enum Symbol {
+    /// A global variable: its index and type.
     Global(u32, Ty),
     Constant(Value),
     Type(Ty),
-    /// A function, by its number.
+    /// A function: its index and signature.
     Function(u32, Signature),
     Package(usize),
 }
 
-/// A method: the function, whether its receiver is a pointer, and the rest of its signature.
+/// A method: its function index, whether it has a pointer receiver, and its signature without the receiver.
 #[derive(Clone, Debug)]
 pub(crate) struct Method {
     pub(crate) function: u32,
@@ -32,46 +33,51 @@ pub(crate) struct Method {
     pub(crate) signature: Signature,
 }
 
-/// Everything that is known while a program is made.
+/// The state of a compilation.
 pub(crate) struct Compiler {
     pub(crate) lines: Vec<u32>,
     pub(crate) resolved: Resolved,
     pub(crate) types: Types,
     pub(crate) program: Program,
-    pub(crate) meanings: SortedMap<Arc<str>, Meaning>,
+    pub(crate) symbols: SortedMap<Arc<str>, Symbol>,
     pub(crate) methods: SortedMap<(Ty, Arc<str>), Method>,
-    /// Local constants and types, by where they are declared.
-    pub(crate) local_meanings: SortedMap<u32, Meaning>,
+    /// Local constants and types, keyed by the source offset of their declaration.
+    pub(crate) local_symbols: SortedMap<u32, Symbol>,
     pub(crate) builder: Builder,
     pub(crate) outer: Vec<Builder>,
-    /// Whether loops have one variable for all rounds, as before Go 1.22.
+    /// Whether all iterations of a loop share its variables, as before Go 1.22.
     pub(crate) shared_loops: bool,
-    /// What Go would refuse, though it is clear what is meant.
-    pub(crate) warnings: Vec<Wrong>,
+    /// Problems that Go would reject, but whose intent is clear.
+    pub(crate) warnings: Vec<CompileError>,
     imported: SortedMap<&'static str, (u32, bool)>,
-    /// What the next thing that is made will be called.
-    pub(crate) called: Option<Arc<str>>,
-    /// The names that get the values which are made next; empty for what has none.
+    /// The name for the next allocation site.
+    pub(crate) next_name: Option<Arc<str>>,
+    /// The names of the variables that receive the values compiled next; an empty string for a target without
+    /// a name.
     pub(crate) names: Vec<Arc<str>>,
     texts: SortedMap<Arc<str>, u32>,
 }
 
-/// Makes a program of a tree.
-pub(crate) fn compile(text: &str, file: &File, shared_loops: bool) -> Sense<(Program, Vec<Problem>)> {
+/// Compiles a syntax tree into a program, and returns it with its warnings.
+pub(crate) fn compile(
+    text: &str,
+    file: &File,
+    shared_loops: bool,
+) -> CompileResult<(Program, Vec<Diagnostic>)> {
     let mut compiler = Compiler {
         lines: text.match_indices('\n').map(|(at, _)| at as u32).collect(),
         resolved: Resolved::default(),
         types: Types::new(),
         program: Program::default(),
-        meanings: SortedMap::new(),
+        symbols: SortedMap::new(),
         methods: SortedMap::new(),
-        local_meanings: SortedMap::new(),
+        local_symbols: SortedMap::new(),
         builder: Builder::default(),
         outer: Vec::new(),
         shared_loops,
         warnings: Vec::new(),
         imported: SortedMap::new(),
-        called: None,
+        next_name: None,
         names: Vec::new(),
         texts: SortedMap::new(),
     };
@@ -85,7 +91,7 @@ pub(crate) fn compile(text: &str, file: &File, shared_loops: bool) -> Sense<(Pro
 impl Compiler {
     // --- the top level --------------------------------------------------------------------------------
 
-    fn file(&mut self, file: &File) -> Sense {
+    fn file(&mut self, file: &File) -> CompileResult {
         self.imports(file)?;
         self.types_and_constants(file)?;
         let functions: Vec<_> = file
@@ -100,17 +106,17 @@ impl Compiler {
             .collect();
         let values: Vec<&Expr> = variables.iter().flat_map(|it| &it.values).collect();
         self.resolved = resolve(&functions, &values);
-        // Number 0 is where the main goroutine begins.
+        // Function 0 is the entry point of the main goroutine.
         self.program.functions.push(Function::default());
         let mut numbers = Vec::new();
         for function in &functions {
-            numbers.push(self.announce(function)?);
+            numbers.push(self.declare_function(function)?);
         }
-        let Some(Meaning::Function(main, signature)) = self.meanings.get("main").cloned() else {
-            return wrong(0, "function main is undeclared in the main package");
+        let Some(Symbol::Function(main, signature)) = self.symbols.get("main").cloned() else {
+            return error(0, "function main is undeclared in the main package");
         };
         if signature != Signature::default() {
-            return wrong(0, "func main must have no arguments and no return values");
+            return error(0, "func main must have no arguments and no return values");
         }
         self.builder = Builder::new("main", 1);
         for variables in variables {
@@ -119,11 +125,11 @@ impl Compiler {
         for (function, number) in
             functions.iter().zip(&numbers).filter(|(it, _)| &*it.name.text == "init" && it.receiver.is_none())
         {
-            self.place(function.name.at);
+            self.set_position(function.name.at);
             self.emit(Instr::Call { function: *number });
         }
         let end = functions.iter().find(|it| &*it.name.text == "main" && it.receiver.is_none());
-        self.place(end.map_or(0, |it| it.body.end));
+        self.set_position(end.map_or(0, |it| it.body.end));
         self.emit(Instr::Call { function: main });
         self.emit(Instr::Return);
         self.program.functions[0] = std::mem::take(&mut self.builder).finish()?;
@@ -136,11 +142,11 @@ impl Compiler {
             self.function_body(&parameters, variadic, &function.signature.results, &function.body)?;
             self.program.functions[number as usize] = std::mem::take(&mut self.builder).finish()?;
         }
-        self.unused(file);
+        self.warn_unused(file);
         Ok(())
     }
 
-    fn full_name(&mut self, function: &super::syntax::Function) -> Sense<String> {
+    fn full_name(&mut self, function: &super::syntax::Function) -> CompileResult<String> {
         let name = &function.name.text;
         Ok(match &function.receiver {
             None => name.to_string(),
@@ -151,31 +157,31 @@ impl Compiler {
         })
     }
 
-    fn imports(&mut self, file: &File) -> Sense {
+    fn imports(&mut self, file: &File) -> CompileResult {
         if !file.package && !file.snippet {
-            self.warn(0, "expected 'package': package main is added");
+            self.warn(0, "expected 'package': assuming package main");
         }
         for (at, name, path) in &file.imports {
             let Some(package) = PACKAGES.iter().position(|it| *it.0 == **path) else {
-                return wrong(*at, unknown_package(path));
+                return error(*at, unknown_package(path));
             };
-            let called = name
+            let local_name = name
                 .as_ref()
                 .map_or_else(|| package_name(PACKAGES[package].0).into(), |it| Arc::clone(&it.text));
-            if self.meanings.insert(called, Meaning::Package(package)).is_some() {
-                return wrong(*at, format!("{} redeclared in this block", package_name(path)));
+            if self.symbols.insert(local_name, Symbol::Package(package)).is_some() {
+                return error(*at, format!("{} redeclared in this block", package_name(path)));
             }
             self.imported.insert(PACKAGES[package].0, (*at, false));
         }
-        // Books leave out what every reader knows.
+        // Books often omit imports, so every supported package is in scope.
         for (number, (path, _)) in PACKAGES.iter().enumerate() {
             let name: Arc<str> = package_name(path).into();
-            self.meanings.entry(name).or_insert(Meaning::Package(number));
+            self.symbols.entry(name).or_insert(Symbol::Package(number));
         }
         Ok(())
     }
 
-    fn unused(&mut self, file: &File) {
+    fn warn_unused(&mut self, file: &File) {
         for (path, (at, used)) in std::mem::take(&mut self.imported) {
             if !used {
                 self.warn(at, &format!("{path:?} imported and not used"));
@@ -192,23 +198,23 @@ impl Compiler {
             self.warn(at, &format!("declared and not used: {name}"));
         }
         if file.snippet {
-            self.warn(0, "non-declaration statement outside function body: it is taken for the body of main");
+            self.warn(0, "non-declaration statement outside function body: treated as the body of main");
         }
     }
 
     pub(crate) fn warn(&mut self, at: u32, message: &str) {
-        self.warnings.push(Wrong { at, message: message.to_owned() });
+        self.warnings.push(CompileError { at, message: message.to_owned() });
     }
 
-    /// A member of a package.
-    pub(crate) fn member(&mut self, package: usize, name: &Name) -> Sense<Member> {
+    /// Looks up a member of a package, and marks the package as used.
+    pub(crate) fn member(&mut self, package: usize, name: &Name) -> CompileResult<Member> {
         let (path, members) = PACKAGES[package];
         match self.imported.get_mut(path) {
             Some(it) => it.1 = true,
             None if path != "lab" => {
                 let at = name.at;
                 self.imported.insert(path, (at, true));
-                self.warn(at, &format!("undefined: {}: import {path:?} is added", package_name(path)));
+                self.warn(at, &format!("undefined: {}: assuming import {path:?}", package_name(path)));
             }
             None => {}
         }
@@ -217,10 +223,10 @@ impl Compiler {
             || {
                 let known: Vec<&str> = members.iter().map(|it| it.0).collect();
                 let package = package_name(path);
-                wrong(
+                error(
                     name.at,
                     format!(
-                        "{package}.{} is not known here; known of {package} are {}",
+                        "{package}.{} is not supported; supported members of {package}: {}",
                         name.text,
                         known.join(", ")
                     ),
@@ -230,12 +236,12 @@ impl Compiler {
         )
     }
 
-    fn types_and_constants(&mut self, file: &File) -> Sense {
+    fn types_and_constants(&mut self, file: &File) -> CompileResult {
         let mut declared = Vec::new();
         for it in &file.declarations {
             if let Declaration::Type(name, of) = it {
                 let number = self.types.declare(&name.text);
-                self.mean(name, Meaning::Type(number))?;
+                self.declare_symbol(name, Symbol::Type(number))?;
                 declared.push((name, number, of));
             }
         }
@@ -243,15 +249,16 @@ impl Compiler {
         for it in &file.declarations {
             if let Declaration::Constants(it) = it {
                 for (name, value) in self.constants(it)? {
-                    self.mean(&name, Meaning::Constant(value))?;
+                    self.declare_symbol(&name, Symbol::Constant(value))?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Types may refer to each other, and to themselves by pointers: those come last that are made of others.
-    fn define_all(&mut self, declared: &[(&Name, Ty, &Expr)]) -> Sense {
+    /// Defines the declared types in dependency order. They may refer to each other, and to themselves
+    /// through pointers.
+    fn define_all(&mut self, declared: &[(&Name, Ty, &Expr)]) -> CompileResult {
         let mut left: Vec<_> = declared.to_vec();
         while !left.is_empty() {
             let before = left.len();
@@ -265,64 +272,64 @@ impl Compiler {
                 }
             }
             if later.len() == before {
-                return wrong(later[0].0.at, format!("invalid recursive type {}", later[0].0.text));
+                return error(later[0].0.at, format!("invalid recursive type {}", later[0].0.text));
             }
             left = later;
         }
         for (name, number, _) in declared {
             if !self.types.is_finite(*number) {
-                return wrong(
+                return error(
                     name.at,
-                    format!("invalid recursive type {}, or one that is too large", name.text),
+                    format!("invalid recursive type {}, or the type is too large", name.text),
                 );
             }
         }
         Ok(())
     }
 
-    fn mean(&mut self, name: &Name, meaning: Meaning) -> Sense {
+    fn declare_symbol(&mut self, name: &Name, symbol: Symbol) -> CompileResult {
         if &*name.text == "_" {
             return Ok(());
         }
-        match self.meanings.insert(Arc::clone(&name.text), meaning) {
-            None | Some(Meaning::Package(_)) => Ok(()),
-            Some(_) => wrong(name.at, format!("{} redeclared in this block", name.text)),
+        match self.symbols.insert(Arc::clone(&name.text), symbol) {
+            None | Some(Symbol::Package(_)) => Ok(()),
+            Some(_) => error(name.at, format!("{} redeclared in this block", name.text)),
         }
     }
 
-    pub(crate) fn constants(&mut self, it: &Constants) -> Sense<Vec<(Name, Value)>> {
+    pub(crate) fn constants(&mut self, it: &Constants) -> CompileResult<Vec<(Name, Value)>> {
         let of = it.of.as_ref().map(|of| self.type_of(of)).transpose()?;
         let mut found = Vec::new();
         for (number, name) in it.names.iter().enumerate() {
             let Some(expr) = it.values.get(number) else {
-                return wrong(name.at, "missing init expr for const declaration");
+                return error(name.at, "missing init expr for const declaration");
             };
-            self.meanings.insert(
+            self.symbols.insert(
                 "iota".into(),
-                Meaning::Constant(Value::constant(super::types::UNTYPED_INT, Constant::Int(it.iota))),
+                Symbol::Constant(Value::constant(super::types::UNTYPED_INT, Constant::Int(it.iota))),
             );
             let value = self.expr(expr, None);
-            self.meanings.remove("iota");
+            self.symbols.remove("iota");
             let mut value = value?;
             if let Some(of) = of {
-                value = self.fit(value, of, expr, "constant declaration")?;
+                value = self.coerce(value, of, expr, "constant declaration")?;
             }
-            if !matches!(value.held, super::value::Held::Constant(_)) {
-                return wrong(expr.at, format!("{} is not constant", super::value::show(expr)));
+            if !matches!(value.operand, super::value::Operand::Constant(_)) {
+                return error(expr.at, format!("{} is not constant", super::value::show(expr)));
             }
             found.push((name.clone(), value));
         }
         Ok(found)
     }
 
-    /// Gives a function its number, before anybody calls it.
-    fn announce(&mut self, function: &super::syntax::Function) -> Sense<u32> {
+    /// Assigns an index to a function and declares it, before any call to it is compiled.
+    fn declare_function(&mut self, function: &super::syntax::Function) -> CompileResult<u32> {
         let number = self.program.functions.len() as u32;
         self.program.functions.push(Function::default());
         let signature = self.signature(&function.signature)?;
         match &function.receiver {
             None if &*function.name.text == "init" => {}
-            None => self.mean(&function.name, Meaning::Function(number, signature))?,
+            None => self.declare_symbol(&function.name, Symbol::Function(number, signature))?,
             Some(receiver) => {
                 let of = self.type_of(&receiver.of)?;
                 let (base, by_pointer) = match self.types.form(of) {
@@ -332,21 +339,21 @@ impl Compiler {
                 let method = Method { function: number, by_pointer, signature };
                 if self.methods.insert((base, Arc::clone(&function.name.text)), method).is_some() {
                     let name = format!("{}.{}", self.types.name(base), function.name.text);
-                    return wrong(function.name.at, format!("method {name} already declared"));
+                    return error(function.name.at, format!("method {name} already declared"));
                 }
             }
         }
-        // Whoever calls it before it is made must know how many parameters it has.
+        // A call that is compiled before the function's body needs the number of parameters.
         let parameters = function.signature.parameters.len() + usize::from(function.receiver.is_some());
         self.program.functions[number as usize].parameters = parameters as u16;
         Ok(number)
     }
 
-    /// Global variables get their values before the main function begins.
-    fn globals(&mut self, it: &Variables) -> Sense {
+    /// Compiles a declaration of global variables. They are initialized before `main` starts.
+    fn globals(&mut self, it: &Variables) -> CompileResult {
         let of = it.of.as_ref().map(|of| self.type_of(of)).transpose()?;
         let mark = self.builder.temporary.len();
-        self.place(it.names[0].at);
+        self.set_position(it.names[0].at);
         let values = if it.values.is_empty() {
             Vec::new()
         } else {
@@ -358,14 +365,14 @@ impl Compiler {
             let of = match (of, value) {
                 (Some(of), _) => of,
                 (None, Some(value)) => self.default_type(value.0.of),
-                (None, None) => return wrong(name.at, "a variable needs a type or a value"),
+                (None, None) => return error(name.at, "a variable needs a type or a value"),
             };
             let site = self.site(&name.text, name.at, of)?;
             let global = self.program.globals.len() as u32;
             self.program.globals.push(site);
-            self.mean(name, Meaning::Global(global, of))?;
+            self.declare_symbol(name, Symbol::Global(global, of))?;
             if let Some((value, expr)) = value {
-                let value = self.fit(value.clone(), of, expr, "variable declaration")?;
+                let value = self.coerce(value.clone(), of, expr, "variable declaration")?;
                 let into = self.temporary_reference()?;
                 let from = self.reg(&value)?;
                 self.emit(Instr::Global { to: into, index: global });
@@ -382,7 +389,7 @@ impl Compiler {
 
     // --- types ----------------------------------------------------------------------------------------
 
-    pub(crate) fn signature(&mut self, it: &super::syntax::Signature) -> Sense<Signature> {
+    pub(crate) fn signature(&mut self, it: &super::syntax::Signature) -> CompileResult<Signature> {
         let mut parameters = Vec::new();
         for parameter in &it.parameters {
             parameters.push(self.type_of(&parameter.of)?);
@@ -392,32 +399,32 @@ impl Compiler {
         {
             *last = self.types.of(Form::Slice(*last));
         }
-        let results = it.results.iter().map(|it| self.type_of(&it.of)).collect::<Sense<_>>()?;
+        let results = it.results.iter().map(|it| self.type_of(&it.of)).collect::<CompileResult<_>>()?;
         Ok(Signature { parameters, results, variadic: it.variadic })
     }
 
-    /// The type that an expression names.
-    pub(crate) fn type_of(&mut self, it: &Expr) -> Sense<Ty> {
+    /// Returns the type that an expression denotes, or an error if it denotes none.
+    pub(crate) fn type_of(&mut self, it: &Expr) -> CompileResult<Ty> {
         match self.type_if(it)? {
             Some(of) => Ok(of),
             None => {
                 use super::value::show;
-                // What belongs to a package that is not known is not known either.
+                // For a type from an unsupported package, report the package.
                 let missing = if let Kind::Select(of, _) = &it.kind { missing(&show(of)) } else { None };
-                wrong(it.at, missing.unwrap_or_else(|| format!("{} is not a type", show(it))))
+                error(it.at, missing.unwrap_or_else(|| format!("{} is not a type", show(it))))
             }
         }
     }
 
-    /// The same, if it names one.
-    pub(crate) fn type_if(&mut self, it: &Expr) -> Sense<Option<Ty>> {
+    /// Returns the type that an expression denotes, or `None` if it is not a type.
+    pub(crate) fn type_if(&mut self, it: &Expr) -> CompileResult<Option<Ty>> {
         let form = match &it.kind {
             Kind::Grouped(it) => return self.type_if(it),
             Kind::Name(name) => return self.type_by_name(name, it.at),
             Kind::Select(package, name) => {
                 let Kind::Name(text) = &package.kind else { return Ok(None) };
                 let local = self.resolved.uses.contains_key(&package.at);
-                let Some(Meaning::Package(number)) = self.meanings.get(text).cloned() else {
+                let Some(Symbol::Package(number)) = self.symbols.get(text).cloned() else {
                     return Ok(None);
                 };
                 if local {
@@ -435,21 +442,21 @@ impl Compiler {
             Kind::SliceType(of) => Form::Slice(self.type_of(of)?),
             Kind::ArrayType(Some(length), of) => {
                 let Some(count) = self.expr(length, None)?.as_int() else {
-                    return wrong(length.at, format!("invalid array length {}", super::value::show(length)));
+                    return error(length.at, format!("invalid array length {}", super::value::show(length)));
                 };
                 let of = self.type_of(of)?;
                 match u32::try_from(count) {
                     Ok(count) if count <= 1 << 22 => Form::Array(count, of),
                     _ => {
-                        return wrong(
+                        return error(
                             length.at,
-                            format!("invalid array length {count}: from 0 to {} is known here", 1 << 22),
+                            format!("invalid array length {count}: the supported range is 0 to {}", 1 << 22),
                         );
                     }
                 }
             }
             Kind::ArrayType(None, _) => {
-                return wrong(it.at, "invalid use of [...] array (outside a composite literal)");
+                return error(it.at, "invalid use of [...] array (outside a composite literal)");
             }
             Kind::MapType(key, value) => {
                 let (at, key, value) = (key.at, self.type_of(key)?, self.type_of(value)?);
@@ -458,10 +465,10 @@ impl Compiler {
                     Form::Int { .. } | Form::Text | Form::Bool | Form::Duration
                 ) {
                     let name = self.types.name(key);
-                    return wrong(
+                    return error(
                         at,
                         format!(
-                            "maps with keys of type {name} are not known here; known are numbers, texts and bool"
+                            "maps with keys of type {name} are not supported; keys must be integers, strings or booleans"
                         ),
                     );
                 }
@@ -479,20 +486,20 @@ impl Compiler {
         Ok(Some(self.types.of(form)))
     }
 
-    fn type_by_name(&mut self, name: &Arc<str>, at: u32) -> Sense<Option<Ty>> {
-        let meaning = match self.resolved.uses.get(&at) {
-            Some(declared) => self.local_meanings.get(declared),
-            None => self.meanings.get(name),
+    fn type_by_name(&mut self, name: &Arc<str>, at: u32) -> CompileResult<Option<Ty>> {
+        let symbol = match self.resolved.uses.get(&at) {
+            Some(declared) => self.local_symbols.get(declared),
+            None => self.symbols.get(name),
         };
-        Ok(match meaning {
-            Some(Meaning::Type(of)) => Some(*of),
+        Ok(match symbol {
+            Some(Symbol::Type(of)) => Some(*of),
             Some(_) => None,
             None if self.resolved.uses.contains_key(&at) => None,
             None => NAMES.iter().find(|it| *it.0 == **name).map(|it| it.1),
         })
     }
 
-    fn struct_type(&mut self, fields: &[Parameter]) -> Sense<Form> {
+    fn struct_type(&mut self, fields: &[Parameter]) -> CompileResult<Form> {
         let mut found: Vec<Field> = Vec::new();
         for field in fields {
             let of = self.type_of(&field.of)?;
@@ -504,21 +511,21 @@ impl Compiler {
                 }
             };
             if &*name != "_" && found.iter().any(|it| it.name == name) {
-                return wrong(field.of.at, format!("{name} redeclared"));
+                return error(field.of.at, format!("{name} redeclared"));
             }
             found.push(Field { name, of, embedded: field.name.is_none() });
         }
         Ok(Form::Struct(found))
     }
 
-    // --- what all parts use ---------------------------------------------------------------------------
+    // --- shared helpers -------------------------------------------------------------------------------
 
     pub(crate) fn line_of(&self, at: u32) -> u32 {
         if at == u32::MAX { 1 } else { self.lines.partition_point(|it| *it < at) as u32 + 1 }
     }
 
-    /// What is made from now on stands there in the text.
-    pub(crate) fn place(&mut self, at: u32) {
+    /// Attributes the instructions emitted from now on to the source offset `at`.
+    pub(crate) fn set_position(&mut self, at: u32) {
         self.builder.at = at;
         self.builder.line = self.line_of(at);
     }
@@ -527,19 +534,19 @@ impl Compiler {
         self.builder.emit(instr);
     }
 
-    pub(crate) fn temporary(&mut self, of: Ty) -> Sense<Reg> {
+    pub(crate) fn temporary(&mut self, of: Ty) -> CompileResult<Reg> {
         let kind = self.types.kind(of);
         self.builder.temporary(kind)
     }
 
-    pub(crate) fn temporary_reference(&mut self) -> Sense<Reg> {
+    pub(crate) fn temporary_reference(&mut self) -> CompileResult<Reg> {
         self.builder.temporary(crate::runtime::Kind::Reference)
     }
 
-    /// A place where something is made.
-    pub(crate) fn site(&mut self, name: &str, at: u32, of: Ty) -> Sense<u32> {
+    /// Registers an allocation site, and returns its index.
+    pub(crate) fn site(&mut self, name: &str, at: u32, of: Ty) -> CompileResult<u32> {
         if !self.types.is_finite(of) {
-            return wrong(at, format!("a value of type {} is too large", self.types.name(of)));
+            return error(at, format!("a value of type {} is too large", self.types.name(of)));
         }
         let site = Site { name: name.into(), line: self.line_of(at), of };
         if self.program.sites.last() != Some(&site) {
@@ -548,10 +555,10 @@ impl Compiler {
         Ok(self.program.sites.len() as u32 - 1)
     }
 
-    /// The same, by a number that fits beside two registers.
-    pub(crate) fn small_site(&mut self, name: &str, at: u32, of: Ty) -> Sense<u16> {
+    /// Like `site`, for instructions that have only 16 bits for the index.
+    pub(crate) fn small_site(&mut self, name: &str, at: u32, of: Ty) -> CompileResult<u16> {
         u16::try_from(self.site(name, at, of)?)
-            .or_else(|_| wrong(at, "a program that makes more than 65535 things"))
+            .or_else(|_| error(at, "the program has more than 65535 allocation sites"))
     }
 
     pub(crate) fn text_index(&mut self, text: &Arc<str>) -> u32 {
@@ -563,12 +570,12 @@ impl Compiler {
         index
     }
 
-    /// What the thing is called that is made now: by the variable that gets it, else by its type.
+    /// Returns the name for a new allocation: the variable that it is assigned to, or else its type.
     pub(crate) fn name_for(&mut self, of: Ty) -> Arc<str> {
-        self.called.take().unwrap_or_else(|| self.types.name(of).trim_start_matches(['*', '&']).into())
+        self.next_name.take().unwrap_or_else(|| self.types.name(of).trim_start_matches(['*', '&']).into())
     }
 
-    /// A local variable that has a value.
+    /// Binds the variable declared at the source offset `declared` to its register.
     pub(crate) fn local(&mut self, declared: u32, it: Local) {
         self.builder.locals.insert(declared, it);
     }

@@ -1,15 +1,15 @@
-//! What `fmt` is given: formats, and values between blanks.
+//! Compilation of the arguments of `fmt` functions into format pieces.
 use super::calls::Argument;
 use super::compile::Compiler;
-use super::problem::{Sense, wrong};
+use super::diagnostic::{CompileResult, error};
 use super::syntax::Expr;
 use super::types::{Form, TEXT};
-use super::value::{Constant, Held, Value};
+use super::value::{Constant, Operand, Value};
 use crate::runtime::{Piece, Verb};
 
 impl Compiler {
-    /// `Println`: blanks between all, and a line's end.
-    pub(crate) fn spaced(&mut self, arguments: &[Argument]) -> Sense<Vec<Piece>> {
+    /// Returns the pieces for `Println`: spaces between all operands, and a newline.
+    pub(crate) fn spaced(&mut self, arguments: &[Argument]) -> CompileResult<Vec<Piece>> {
         let mut pieces = Vec::new();
         for (number, (value, expr)) in arguments.iter().enumerate() {
             if number > 0 {
@@ -21,8 +21,8 @@ impl Compiler {
         Ok(pieces)
     }
 
-    /// `Print`: blanks only between two that are no texts.
-    pub(crate) fn unspaced(&mut self, arguments: &[Argument]) -> Sense<Vec<Piece>> {
+    /// Returns the pieces for `Print`: a space between two operands only if neither is a string.
+    pub(crate) fn unspaced(&mut self, arguments: &[Argument]) -> CompileResult<Vec<Piece>> {
         let mut pieces = Vec::new();
         let mut after_text = true;
         for (value, expr) in arguments {
@@ -37,31 +37,31 @@ impl Compiler {
         Ok(pieces)
     }
 
-    fn piece(&mut self, pieces: &mut Vec<Piece>, value: &Value, verb: Verb, expr: &Expr) -> Sense {
-        if let (Held::Constant(Constant::Text(it)), 'v' | 's', 0, None) =
-            (&value.held, verb.letter, verb.width, verb.precision)
+    fn piece(&mut self, pieces: &mut Vec<Piece>, value: &Value, verb: Verb, expr: &Expr) -> CompileResult {
+        if let (Operand::Constant(Constant::Text(it)), 'v' | 's', 0, None) =
+            (&value.operand, verb.letter, verb.width, verb.precision)
         {
             text(pieces, it);
             return Ok(());
         }
-        if value.held == Held::Constant(Constant::Nil) {
+        if value.operand == Operand::Constant(Constant::Nil) {
             text(pieces, "<nil>");
             return Ok(());
         }
         let of = self.default_type(value.of);
-        let value = self.fit(value.clone(), of, expr, "argument")?;
-        let from = self.own(&value)?;
+        let value = self.coerce(value.clone(), of, expr, "argument")?;
+        let from = self.owned_reg(&value)?;
         pieces.push(Piece::Value { from, of, verb });
         Ok(())
     }
 
-    /// `Printf`: the format has to be known now.
-    pub(crate) fn formatted(&mut self, arguments: &[Argument], it: &Expr) -> Sense<Vec<Piece>> {
+    /// Returns the pieces for `Printf`. The format must be a constant.
+    pub(crate) fn formatted(&mut self, arguments: &[Argument], it: &Expr) -> CompileResult<Vec<Piece>> {
         let Some(((format, first), rest)) = arguments.split_first() else {
-            return wrong(it.at, "not enough arguments in call: have (), want (string, ...any)");
+            return error(it.at, "not enough arguments in call: have (), want (string, ...any)");
         };
-        let Held::Constant(Constant::Text(format)) = &format.held else {
-            return wrong(first.at, "a format is known here only as a constant text");
+        let Operand::Constant(Constant::Text(format)) = &format.operand else {
+            return error(first.at, "the format must be a constant string; other formats are not supported");
         };
         let (mut pieces, mut rest) = (Vec::new(), rest.iter());
         let mut left = &**format;
@@ -76,7 +76,7 @@ impl Compiler {
             match rest.next() {
                 _ if length == 0 => text(&mut pieces, "%!(NOVERB)"),
                 None => text(&mut pieces, &format!("%!{}(MISSING)", verb.letter)),
-                // An error that is wrapped is written like any value.
+                // `%w` formats like `%v`.
                 Some((value, expr)) => {
                     let letter = if verb.letter == 'w' { 'v' } else { verb.letter };
                     self.piece(&mut pieces, value, Verb { letter, ..verb }, expr)?;
@@ -98,14 +98,14 @@ impl Compiler {
         Ok(pieces)
     }
 
-    /// Keeps what is printed or formatted, and gives its number.
+    /// Adds the pieces to the program's table, and returns their index.
     pub(crate) fn pieces(&mut self, pieces: Vec<Piece>) -> u32 {
         self.program.prints.push(pieces);
         self.program.prints.len() as u32 - 1
     }
 
-    /// Pieces as one text.
-    pub(crate) fn joined(&mut self, pieces: Vec<Piece>) -> Sense<Value> {
+    /// Emits code that formats the pieces into a string.
+    pub(crate) fn joined(&mut self, pieces: Vec<Piece>) -> CompileResult<Value> {
         let index = self.pieces(pieces);
         let to = self.temporary(TEXT)?;
         self.emit(crate::runtime::Instr::Format { to, index });
@@ -124,7 +124,7 @@ fn text(pieces: &mut Vec<Piece>, more: &str) {
     }
 }
 
-/// What stands behind a `%`, and how long it is.
+/// Parses the verb that follows a `%`. Returns it with its length in bytes.
 fn read_verb(rest: &str) -> (Verb, usize) {
     let mut verb = Verb::letter('v');
     let mut chars = rest.char_indices().peekable();
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn verbs_are_read_with_all_that_belongs_to_them() {
+    fn verbs_are_parsed_with_flags_width_and_precision() {
         let (verb, length) = read_verb("-8.3f|");
         assert_eq!((verb.letter, verb.left, verb.width, verb.precision, length), ('f', true, 8, Some(3), 5));
         assert_eq!(read_verb("05d").0.width, 5);

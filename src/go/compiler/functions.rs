@@ -1,23 +1,23 @@
-//! Functions: their parameters, what they capture, how they return.
+//! Code generation for functions: parameters, results, closures and local variables.
 use std::sync::Arc;
 
 use super::builder::{Builder, Local};
 use super::compile::Compiler;
-use super::problem::{Sense, wrong};
-use super::syntax::{Block, Expr, Kind, Name, Parameter, Signature as Written, Statement, What};
+use super::diagnostic::{CompileResult, error};
+use super::syntax::{Block, Expr, Kind, Name, Parameter, Signature as Written, Statement, StatementKind};
 use super::types::{Form, Signature, Ty};
 use super::value::{Constant, Value};
 use crate::runtime::{Function, Instr, Kind as Word, Reg};
 
 impl Compiler {
-    /// Everything between the braces of a function, whose builder is the present one.
+    /// Compiles a function's parameters and body into the current builder.
     pub(crate) fn function_body(
         &mut self,
         parameters: &[&Parameter],
         variadic: bool,
         results: &[Parameter],
         body: &Block,
-    ) -> Sense {
+    ) -> CompileResult {
         self.function_with(&[], parameters, variadic, results, body)
     }
 
@@ -28,7 +28,7 @@ impl Compiler {
         variadic: bool,
         results: &[Parameter],
         body: &Block,
-    ) -> Sense {
+    ) -> CompileResult {
         let mut given = Vec::new();
         for (number, parameter) in parameters.iter().enumerate() {
             let mut of = self.type_of(&parameter.of)?;
@@ -53,20 +53,20 @@ impl Compiler {
         }
         self.results(results)?;
         self.block(body)?;
-        self.place(body.end);
-        if ends(&body.statements) {
+        self.set_position(body.end);
+        if is_terminating(&body.statements) {
             if self.builder.defers {
-                self.leave_function()?;
+                self.emit_epilogue()?;
             }
         } else if results.is_empty() {
-            self.leave_function()?;
+            self.emit_epilogue()?;
         } else {
-            return wrong(body.end, "missing return");
+            return error(body.end, "missing return");
         }
         Ok(())
     }
 
-    fn parameter(&mut self, name: &Name, of: Ty, reg: Reg) -> Sense {
+    fn parameter(&mut self, name: &Name, of: Ty, reg: Reg) -> CompileResult {
         if !self.needs_box(name.at, of) {
             self.local(name.at, Local { reg, of, boxed: false });
             return Ok(());
@@ -79,8 +79,9 @@ impl Compiler {
         Ok(())
     }
 
-    /// Results that have names are variables. If something is deferred, the others are, too: it runs in between.
-    fn results(&mut self, results: &[Parameter]) -> Sense {
+    /// Declares the result variables. Named results are always variables. Unnamed results are too if the
+    /// function defers calls, because these run between evaluating the results and returning.
+    fn results(&mut self, results: &[Parameter]) -> CompileResult {
         for result in results {
             let of = self.type_of(&result.of)?;
             self.builder.results.push(of);
@@ -101,11 +102,11 @@ impl Compiler {
         Ok(())
     }
 
-    /// What happens at the end of a function: what was deferred, then the results go to the caller.
-    fn leave_function(&mut self) -> Sense {
+    /// Emits the function's epilogue, which runs the deferred calls and returns the results.
+    fn emit_epilogue(&mut self) -> CompileResult {
         if self.builder.defers {
             let jumps = std::mem::take(&mut self.builder.returns);
-            self.builder.land(jumps);
+            self.builder.patch_here(jumps);
             self.builder.function.exit = self.builder.here() as u32;
             self.emit(Instr::RunDeferred);
         }
@@ -114,23 +115,23 @@ impl Compiler {
         for it in variables {
             values.push(self.load_local(it)?);
         }
-        self.hand_back(&values)
+        self.emit_return(&values)
     }
 
-    /// Results lie where the function's registers begin.
-    fn hand_back(&mut self, values: &[Value]) -> Sense {
+    /// Moves the results into the function's first registers, and returns.
+    fn emit_return(&mut self, values: &[Value]) -> CompileResult {
         let mut regs = Vec::new();
         for value in values {
-            regs.push(self.own(value)?);
+            regs.push(self.owned_reg(value)?);
         }
         let count = regs.len();
         let overlap = count > 1
             && regs.iter().enumerate().any(|(at, it)| usize::from(*it) < count && usize::from(*it) != at);
         if overlap {
             for (place, reg) in regs.iter_mut().enumerate() {
-                let behind = self.builder.behind(place);
-                self.emit(Instr::Copy { to: behind, from: *reg });
-                *reg = behind;
+                let argument_slot = self.builder.argument_slot(place);
+                self.emit(Instr::Copy { to: argument_slot, from: *reg });
+                *reg = argument_slot;
             }
         }
         for (to, from) in regs.into_iter().enumerate() {
@@ -142,18 +143,18 @@ impl Compiler {
         Ok(())
     }
 
-    pub(crate) fn return_statement(&mut self, at: u32, exprs: &[Expr]) -> Sense {
+    pub(crate) fn return_statement(&mut self, at: u32, exprs: &[Expr]) -> CompileResult {
         let results = self.builder.results.clone();
         let variables = self.builder.result_variables.clone();
         if exprs.is_empty() && !results.is_empty() && variables.len() != results.len() {
-            return wrong(at, "not enough return values");
+            return error(at, "not enough return values");
         }
         if !exprs.is_empty() || results.is_empty() {
             let values =
                 self.values(exprs, results.len(), results.first().copied(), at, "return statement")?;
-            let mut fitted = Vec::new();
+            let mut coerced = Vec::new();
             for ((value, expr), of) in values.into_iter().zip(&results) {
-                fitted.push(self.fit(value, *of, expr, "return statement")?);
+                coerced.push(self.coerce(value, *of, expr, "return statement")?);
             }
             if variables.is_empty() {
                 if self.builder.defers {
@@ -161,10 +162,10 @@ impl Compiler {
                     self.builder.returns.push(jump);
                     return Ok(());
                 }
-                return self.hand_back(&fitted);
+                return self.emit_return(&coerced);
             }
-            let fitted = self.steady(fitted)?;
-            for (value, variable) in fitted.iter().zip(&variables) {
+            let coerced = self.snapshot(coerced)?;
+            for (value, variable) in coerced.iter().zip(&variables) {
                 self.store_local(*variable, value)?;
             }
         }
@@ -173,14 +174,15 @@ impl Compiler {
             self.builder.returns.push(jump);
             return Ok(());
         }
-        self.leave_function()
+        self.emit_epilogue()
     }
 
-    // --- functions without a name ---------------------------------------------------------------------
+    // --- function literals ----------------------------------------------------------------------------
 
-    /// Makes the function that an expression is; gives its number and the registers of what it captures.
-    pub(crate) fn literal(&mut self, it: &Expr) -> Sense<(u32, Signature, Vec<Reg>)> {
-        let Kind::Function(inner) = &it.kind else { unreachable!("only those come here") };
+    /// Compiles a function literal. Returns its index, its signature and the registers of its captured
+    /// variables.
+    pub(crate) fn literal(&mut self, it: &Expr) -> CompileResult<(u32, Signature, Vec<Reg>)> {
+        let Kind::Function(inner) = &it.kind else { unreachable!("expected a function literal") };
         let (written, body): (&Written, &Block) = (&inner.0, &inner.1);
         let signature = self.signature(written)?;
         let captured = self.resolved.captures.get(&it.at).cloned().unwrap_or_default();
@@ -190,37 +192,42 @@ impl Compiler {
         let name = format!("{}.func{}", self.builder.function.name, self.builder.inner);
         let line = self.line_of(it.at);
         let parameters: Vec<&Parameter> = written.parameters.iter().collect();
-        let number = self.inside(&name, line, |compiler| {
+        let number = self.compile_nested(&name, line, |compiler| {
             compiler.function_with(&captures, &parameters, written.variadic, &written.results, body)
         })?;
         Ok((number, signature, captures.into_iter().map(|it| it.1.reg).collect()))
     }
 
-    /// Makes one more function while another one is made.
-    pub(crate) fn inside(
+    /// Compiles a new function in the middle of the current one, and returns its index.
+    pub(crate) fn compile_nested(
         &mut self,
         name: &str,
         line: u32,
-        make: impl FnOnce(&mut Self) -> Sense,
-    ) -> Sense<u32> {
+        body: impl FnOnce(&mut Self) -> CompileResult,
+    ) -> CompileResult<u32> {
         let number = self.program.functions.len() as u32;
         self.program.functions.push(Function::default());
         let outer = std::mem::replace(&mut self.builder, Builder::new(name, line));
-        let called = self.called.take();
+        let next_name = self.next_name.take();
         self.outer.push(outer);
-        let made = make(self);
-        let outer = self.outer.pop().expect("it was put there");
+        let result = body(self);
+        let outer = self.outer.pop().expect("the outer builder was pushed above");
         let inner = std::mem::replace(&mut self.builder, outer);
-        self.called = called;
-        made?;
+        self.next_name = next_name;
+        result?;
         self.program.functions[number as usize] = inner.finish()?;
         Ok(number)
     }
 
-    /// A function as a value.
-    pub(crate) fn closure(&mut self, number: u32, signature: Signature, captures: &[Reg]) -> Sense<Value> {
+    /// Emits code that creates a function value.
+    pub(crate) fn closure(
+        &mut self,
+        number: u32,
+        signature: Signature,
+        captures: &[Reg],
+    ) -> CompileResult<Value> {
         for (place, from) in captures.iter().enumerate() {
-            let to = self.builder.behind(place);
+            let to = self.builder.argument_slot(place);
             self.emit(Instr::Copy { to, from: *from });
         }
         let of = self.types.of(Form::Function(signature));
@@ -231,10 +238,10 @@ impl Compiler {
 
     // --- variables ------------------------------------------------------------------------------------
 
-    /// Whether a variable must be where others find it.
+    /// Returns `true` if a variable escapes its register and must be allocated on the heap.
     pub(crate) fn needs_box(&self, declared: u32, of: Ty) -> bool {
         if self.types.is_box(of) {
-            return false; // it lies in a box anyway
+            return false; // values of this type are on the heap anyway
         }
         let Some(variable) = self.resolved.variables.get(&declared) else { return false };
         let by_method = variable.has_methods_called
@@ -242,13 +249,13 @@ impl Compiler {
         by_method || variable.is_boxed(self.shared_loops)
     }
 
-    /// A new variable with a value, or zero.
-    pub(crate) fn declare(&mut self, name: &Name, of: Ty, value: Option<&Value>) -> Sense {
+    /// Declares a local variable, initialized with `value` or with its zero value.
+    pub(crate) fn declare(&mut self, name: &Name, of: Ty, value: Option<&Value>) -> CompileResult {
         if &*name.text == "_" {
             return Ok(());
         }
         if self.needs_box(name.at, of) {
-            let from = value.map(|it| self.own(it)).transpose()?;
+            let from = value.map(|it| self.owned_reg(it)).transpose()?;
             let site = self.site(&name.text, name.at, of)?;
             let reg = self.builder.scoped(Word::Reference)?;
             self.emit(Instr::New { to: reg, site });
@@ -260,7 +267,7 @@ impl Compiler {
         }
         match value {
             Some(value) => {
-                let from = self.own(value)?;
+                let from = self.owned_reg(value)?;
                 let reg = self.builder.scoped(self.types.kind(of))?;
                 self.builder.copy(reg, from);
                 self.local(name.at, Local { reg, of, boxed: false });
@@ -274,8 +281,8 @@ impl Compiler {
         Ok(())
     }
 
-    /// The zero value of a type.
-    pub(crate) fn zero(&mut self, to: Reg, of: Ty, name: &str, at: u32) -> Sense {
+    /// Loads the zero value of a type into register `to`.
+    pub(crate) fn zero(&mut self, to: Reg, of: Ty, name: &str, at: u32) -> CompileResult {
         if self.types.is_box(of) {
             let site = self.site(name, at, of)?;
             self.emit(Instr::New { to, site });
@@ -284,16 +291,16 @@ impl Compiler {
         self.load_constant(to, &Constant::Int(0))
     }
 
-    pub(crate) fn load_local(&mut self, it: Local) -> Sense<Value> {
+    pub(crate) fn load_local(&mut self, it: Local) -> CompileResult<Value> {
         if !it.boxed {
-            return Ok(Value::kept(it.of, it.reg));
+            return Ok(Value::aliased(it.of, it.reg));
         }
         let to = self.temporary(it.of)?;
         self.emit(Instr::Load { to, from: it.reg, place: 0 });
-        Ok(Value::kept(it.of, to))
+        Ok(Value::aliased(it.of, to))
     }
 
-    pub(crate) fn store_local(&mut self, it: Local, value: &Value) -> Sense {
+    pub(crate) fn store_local(&mut self, it: Local, value: &Value) -> CompileResult {
         let from = self.reg(value)?;
         if it.boxed {
             self.emit(Instr::Store { into: it.reg, place: 0, from });
@@ -305,16 +312,16 @@ impl Compiler {
         Ok(())
     }
 
-    /// Of several values, none changes while the others are stored.
-    pub(crate) fn steady(&mut self, values: Vec<Value>) -> Sense<Vec<Value>> {
+    /// Copies the values of a tuple assignment to temporaries, so that storing one cannot change another.
+    pub(crate) fn snapshot(&mut self, values: Vec<Value>) -> CompileResult<Vec<Value>> {
         if values.len() < 2 {
             return Ok(values);
         }
-        let mut steady = Vec::new();
+        let mut snapshot = Vec::new();
         for value in values {
-            steady.push(match value.held {
-                super::value::Held::Register(from, fresh) => {
-                    let from = if fresh { from } else { self.own(&value)? };
+            snapshot.push(match value.operand {
+                super::value::Operand::Register(from, fresh) => {
+                    let from = if fresh { from } else { self.owned_reg(&value)? };
                     let to = self.temporary(value.of)?;
                     self.emit(Instr::Copy { to, from });
                     Value::fresh(value.of, to)
@@ -322,83 +329,88 @@ impl Compiler {
                 _ => value,
             });
         }
-        Ok(steady)
+        Ok(snapshot)
     }
 
-    /// The name of the present function, for those that are made in it without one.
+    /// Returns the name of the current function, from which the names of generated functions are derived.
     pub(crate) fn function_name(&self) -> Arc<str> {
         Arc::clone(&self.builder.function.name)
     }
 }
 
-/// Whether something is deferred there, not counting functions within.
-fn defers(them: &[Statement]) -> bool {
-    them.iter().any(|it| match &it.what {
-        What::Defer(_) => true,
-        What::Block(it) => defers(&it.statements),
-        What::Labeled(_, it) => defers(std::slice::from_ref(it)),
-        What::If(it) => {
+/// Returns `true` if the statements contain a `defer`, not counting nested function literals.
+fn defers(items: &[Statement]) -> bool {
+    items.iter().any(|it| match &it.stmt {
+        StatementKind::Defer(_) => true,
+        StatementKind::Block(it) => defers(&it.statements),
+        StatementKind::Labeled(_, it) => defers(std::slice::from_ref(it)),
+        StatementKind::If(it) => {
             defers(&it.then.statements)
                 || it.otherwise.as_ref().is_some_and(|it| defers(std::slice::from_ref(it)))
         }
-        What::For(it) => defers(&it.body.statements),
-        What::Switch(it) => it.cases.iter().any(|it| defers(&it.body.statements)),
-        What::Select(cases) => cases.iter().any(|it| defers(&it.body.statements)),
+        StatementKind::For(it) => defers(&it.body.statements),
+        StatementKind::Switch(it) => it.cases.iter().any(|it| defers(&it.body.statements)),
+        StatementKind::Select(cases) => cases.iter().any(|it| defers(&it.body.statements)),
         _ => false,
     })
 }
 
-/// Whether nothing that stands behind is ever reached ("terminating statements" of the language's specification).
-pub(crate) fn ends(them: &[Statement]) -> bool {
-    let Some(last) = them.last() else { return false };
-    match &last.what {
-        What::Return(_) => true,
-        What::Expression(Expr { kind: Kind::Call(it), .. }) => {
+/// Returns `true` if the list ends in a terminating statement, as the Go specification defines it.
+pub(crate) fn is_terminating(items: &[Statement]) -> bool {
+    let Some(last) = items.last() else { return false };
+    match &last.stmt {
+        StatementKind::Return(_) => true,
+        StatementKind::Expression(Expr { kind: Kind::Call(it), .. }) => {
             matches!(&it.callee.kind, Kind::Name(name) if &**name == "panic")
         }
-        What::Block(it) => ends(&it.statements),
-        What::Labeled(label, it) => {
-            ends(std::slice::from_ref(it)) && !breaks(std::slice::from_ref(it), Some(&label.text), false)
+        StatementKind::Block(it) => is_terminating(&it.statements),
+        StatementKind::Labeled(label, it) => {
+            is_terminating(std::slice::from_ref(it))
+                && !breaks(std::slice::from_ref(it), Some(&label.text), false)
         }
-        What::If(it) => {
-            ends(&it.then.statements)
-                && it.otherwise.as_ref().is_some_and(|it| ends(std::slice::from_ref(it)))
+        StatementKind::If(it) => {
+            is_terminating(&it.then.statements)
+                && it.otherwise.as_ref().is_some_and(|it| is_terminating(std::slice::from_ref(it)))
         }
-        What::For(it) => {
+        StatementKind::For(it) => {
             let endless = matches!(&it.head, super::syntax::Head::Clauses { condition: None, .. });
             endless && !breaks(&it.body.statements, None, true)
         }
-        What::Switch(it) => {
-            let all =
-                it.cases.iter().all(|it| ends_case(&it.body) && !breaks(&it.body.statements, None, true));
+        StatementKind::Switch(it) => {
+            let all = it
+                .cases
+                .iter()
+                .all(|it| is_terminating_case(&it.body) && !breaks(&it.body.statements, None, true));
             all && it.cases.iter().any(|it| it.values.is_none())
         }
-        What::Select(cases) => {
-            cases.iter().all(|it| ends(&it.body.statements) && !breaks(&it.body.statements, None, true))
-        }
+        StatementKind::Select(cases) => cases
+            .iter()
+            .all(|it| is_terminating(&it.body.statements) && !breaks(&it.body.statements, None, true)),
         _ => false,
     }
 }
 
-fn ends_case(body: &Block) -> bool {
-    let falls = matches!(body.statements.last().map(|it| &it.what), Some(What::Leave("fallthrough", _)));
-    falls || ends(&body.statements)
+fn is_terminating_case(body: &Block) -> bool {
+    let falls =
+        matches!(body.statements.last().map(|it| &it.stmt), Some(StatementKind::Leave("fallthrough", _)));
+    falls || is_terminating(&body.statements)
 }
 
-/// Whether a `break` there leaves what is around: one with this label, or, if `plain`, one without.
-fn breaks(them: &[Statement], label: Option<&str>, plain: bool) -> bool {
-    them.iter().any(|it| match &it.what {
-        What::Leave("break", None) => plain,
-        What::Leave("break", Some(name)) => label == Some(&*name.text),
-        What::Block(it) => breaks(&it.statements, label, plain),
-        What::Labeled(_, it) => breaks(std::slice::from_ref(it), label, plain),
-        What::If(it) => {
+/// Returns `true` if the statements contain a `break` out of the enclosing statement: one with `label`, or an
+/// unlabeled one if `plain` is set.
+fn breaks(items: &[Statement], label: Option<&str>, plain: bool) -> bool {
+    items.iter().any(|it| match &it.stmt {
+        StatementKind::Leave("break", None) => plain,
+        StatementKind::Leave("break", Some(name)) => label == Some(&*name.text),
+        StatementKind::Block(it) => breaks(&it.statements, label, plain),
+        StatementKind::Labeled(_, it) => breaks(std::slice::from_ref(it), label, plain),
+        StatementKind::If(it) => {
             breaks(&it.then.statements, label, plain)
                 || it.otherwise.as_ref().is_some_and(|it| breaks(std::slice::from_ref(it), label, plain))
         }
-        What::For(it) => breaks(&it.body.statements, label, false),
-        What::Switch(it) => it.cases.iter().any(|it| breaks(&it.body.statements, label, false)),
-        What::Select(cases) => cases.iter().any(|it| breaks(&it.body.statements, label, false)),
+        StatementKind::For(it) => breaks(&it.body.statements, label, false),
+        StatementKind::Switch(it) => it.cases.iter().any(|it| breaks(&it.body.statements, label, false)),
+        StatementKind::Select(cases) => cases.iter().any(|it| breaks(&it.body.statements, label, false)),
         _ => false,
     })
 }

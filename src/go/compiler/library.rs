@@ -1,19 +1,19 @@
-//! What is known of Go's packages: names, and what they mean.
+//! The supported subset of the standard library: packages and their members.
 use super::types::{
     ATOMIC_BOOL, ATOMIC_INT32, ATOMIC_INT64, DURATION, INT32, INT64, MUTEX, ONCE, RW_MUTEX, TICKER, TIME,
     TIMER, Ty, WAIT_GROUP,
 };
 
-/// Something that a package offers.
+/// A member of a package.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Member {
     Function(Std),
     Type(Ty),
-    /// A constant: a duration.
+    /// A constant of type `time.Duration`, in nanoseconds.
     Duration(i64),
 }
 
-/// The functions that are known.
+/// The supported standard library functions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Std {
     Print,
@@ -34,7 +34,7 @@ pub(crate) enum Std {
     Now,
     Since,
     Intn,
-    /// Any whole number that is not negative.
+    /// `rand.Int`: a random non-negative integer.
     RandomInt,
     RandomFloat,
     Seed,
@@ -43,7 +43,7 @@ pub(crate) enum Std {
     NumCpu,
     NumGoroutine,
     Goexit,
-    /// On an int32 or an int64.
+    /// The atomic functions carry their operand type, `int32` or `int64`.
     AtomicAdd(Ty),
     AtomicLoad(Ty),
     AtomicStore(Ty),
@@ -55,7 +55,7 @@ pub(crate) enum Std {
     Exit,
 }
 
-/// The packages that are known, by their paths.
+/// The supported packages, by import path.
 pub(crate) const PACKAGES: [(&str, &[(&str, Member)]); 10] = {
     use Member::{Duration, Function, Type};
     [
@@ -150,7 +150,8 @@ const RANDOM: &[(&str, Member)] = &[
     ("Seed", Member::Function(Std::Seed)),
 ];
 
-/// What Go knows under a name, and is missing here, beside what there is.
+/// Returns an error message if `name` is a built-in function or package that exists in Go but is not
+/// supported.
 pub(crate) fn missing(name: &str) -> Option<String> {
     const BUILT_IN: [&str; 5] = ["complex", "imag", "print", "println", "real"];
     const OTHERS: [&str; 14] = [
@@ -159,18 +160,18 @@ pub(crate) fn missing(name: &str) -> Option<String> {
     ];
     if BUILT_IN.contains(&name) {
         let known = "append, cap, close, copy, delete, len, make, max, min, new, panic, recover";
-        return Some(format!("{name} is not known here; known are {known}"));
+        return Some(format!("{name} is not supported; supported built-in functions: {known}"));
     }
     OTHERS.contains(&name).then(|| unknown_package(name))
 }
 
-/// What is wrong with a package that is not known.
+/// Returns the error message for an unsupported package.
 pub(crate) fn unknown_package(path: &str) -> String {
     let known: Vec<&str> = PACKAGES.iter().map(|it| it.0).collect();
-    format!("package {path} is not known here; known are {}", known.join(", "))
+    format!("package {path} is not supported; supported packages: {}", known.join(", "))
 }
 
-/// What a package calls itself: the last part of its path that is no version.
+/// Returns the name of a package: the last element of its path that is not a version.
 pub(crate) fn package_name(path: &str) -> &str {
     path.rsplit('/').find(|it| *it != "v2").unwrap_or(path)
 }

@@ -1,29 +1,29 @@
-//! Go text to programs that the scheduler runs: what listings about concurrency use.
+//! A compiler for the subset of Go that textbook examples of concurrency use.
 //!
-//! A text becomes tokens, a tree, and a program of `distlab_go::runtime`. What Go's compiler says, is said in its words, and
-//! what is not known here is said with what is. Pieces as books print them are taken for what they mean: without
-//! `package main`, without imports, even without a function around them. Go would refuse them, so there is a warning for
-//! each.
+//! The source is tokenized, parsed and compiled to a bytecode program for `distlab_go::runtime`. Errors use
+//! the wording of Go's compiler, and an error about an unsupported feature lists the supported alternatives.
+//! Fragments as printed in books are accepted: `package main`, the imports and even the enclosing function
+//! may be missing. Go would reject these, so each omission produces a warning.
 //!
 //! ```
 //! let text = "func main() {\n\tfmt.Println(1 + 2)\n}";
-//! let made = distlab_go::compiler::compile(text, &distlab_go::compiler::Options::default())?;
-//! assert_eq!(made.warnings.len(), 2); // no package, no import
-//! # Ok::<(), distlab_go::compiler::Problem>(())
+//! let compiled = distlab_go::compiler::compile(text, &distlab_go::compiler::Options::default())?;
+//! assert_eq!(compiled.warnings.len(), 2); // no package, no import
+//! # Ok::<(), distlab_go::compiler::Diagnostic>(())
 //! ```
 mod builder;
 mod builtins;
 mod calls;
 mod compile;
+mod diagnostic;
 mod expr;
-mod expressions;
 mod flow;
 mod format;
 mod functions;
 mod library;
+mod parse_expr;
 mod parser;
 mod places;
-mod problem;
 mod resolve;
 mod standard;
 mod statements;
@@ -34,47 +34,56 @@ mod token;
 mod types;
 mod value;
 
-pub use problem::Problem;
+pub use diagnostic::Diagnostic;
+// Earlier names.
+#[doc(hidden)]
+pub use {Compiled as Made, Diagnostic as Problem, MAX_SOURCE_BYTES as LONGEST};
 
 use crate::runtime::Program;
 
-/// The longest text, in bytes.
-pub const LONGEST: usize = 1 << 18;
+/// Maximum length of a source text, in bytes.
+pub const MAX_SOURCE_BYTES: usize = 1 << 18;
 
-/// How a text is read.
+/// Compiler options.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// Whether a loop has one variable for all its rounds, as before Go 1.22. A line `//go:build go1.21` says the same.
+    /// Whether all iterations of a loop share its variables, as before Go 1.22. A `//go:build go1.21` line
+    /// has the same effect.
     pub shared_loops: bool,
 }
 
-/// A program, and what Go would say of its text.
+/// A compiled program and its warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Made {
+pub struct Compiled {
     /// The program.
     pub program: Program,
-    /// What Go would refuse, or warn of, though it is clear what is meant.
-    pub warnings: Vec<Problem>,
+    /// Problems that Go would reject or warn about, but whose intent is clear.
+    pub warnings: Vec<Diagnostic>,
 }
 
-/// Makes a program of a text.
+/// Compiles Go source into a program.
 ///
 /// # Errors
-/// If something in it makes no sense, or is not known here.
-pub fn compile(text: &str, options: &Options) -> Result<Made, Problem> {
-    if text.len() > LONGEST {
-        return Err(Problem { line: 1, column: 1, message: format!("a text of more than {LONGEST} bytes") });
+/// If the source is not valid Go, or uses an unsupported feature.
+pub fn compile(text: &str, options: &Options) -> Result<Compiled, Diagnostic> {
+    if text.len() > MAX_SOURCE_BYTES {
+        return Err(Diagnostic {
+            line: 1,
+            column: 1,
+            message: format!("the source is longer than {MAX_SOURCE_BYTES} bytes"),
+        });
     }
-    let made = token::tokens(text).and_then(|tokens| parser::Parser::new(tokens).file()).and_then(|file| {
-        let shared_loops = options.shared_loops || is_old(text);
-        compile::compile(text, &file, shared_loops)
-    });
-    let (program, warnings) = made.map_err(|it| it.in_text(text))?;
-    Ok(Made { program, warnings })
+    let compiled =
+        token::tokens(text).and_then(|tokens| parser::Parser::new(tokens).file()).and_then(|file| {
+            let shared_loops = options.shared_loops || targets_go_before_1_22(text);
+            compile::compile(text, &file, shared_loops)
+        });
+    let (program, warnings) = compiled.map_err(|it| it.in_text(text))?;
+    Ok(Compiled { program, warnings })
 }
 
-/// Whether a line says that the text is for a version before 1.22.
-fn is_old(text: &str) -> bool {
+/// Returns `true` if a `//go:build` line selects a Go version before 1.22.
+fn targets_go_before_1_22(text: &str) -> bool {
     let version = text.lines().find_map(|it| it.trim().strip_prefix("//go:build go1."));
     version.and_then(|it| it.trim().parse::<u32>().ok()).is_some_and(|it| it < 22)
 }

@@ -1,77 +1,79 @@
-//! From tokens to a tree: declarations, types and statements. Expressions stand in `expressions.rs`.
+//! The parser for declarations, types and statements. Expressions are parsed in `parse_expr.rs`.
 //!
 //! The parser is hand-written to save a heavy dependency, such as tree-sitter with its C runtime and generated Go grammar.
 use std::sync::Arc;
 
-use super::problem::{Sense, wrong};
+use super::diagnostic::{CompileResult, error};
 use super::syntax::{
     Block, Case, Communication, Constants, Declaration, Expr, File, For, Function, Head, If, Kind, Name,
-    Parameter, Signature, Statement, Subject, Switch, Variables, What,
+    Parameter, Signature, Statement, StatementKind, Subject, Switch, Variables,
 };
-use super::token::{Placed, Token};
+use super::token::{Spanned, Token};
 
-/// How deep a text may be nested.
-const DEEPEST: u32 = 100;
+/// Maximum nesting depth of the source.
+const MAX_NESTING: u32 = 100;
 
 pub(crate) struct Parser {
-    tokens: Vec<Placed>,
-    place: usize,
+    tokens: Vec<Spanned>,
+    position: usize,
     depth: u32,
-    /// Whether a brace would begin a block, not a value: in the head of `if x == y {`.
+    /// Whether the parser is in the header of a statement such as `if x == y {`, where `{` begins the block
+    /// and not a composite literal.
     pub(super) in_head: bool,
 }
 
-/// What Go says of statements that stand alone.
-pub(crate) const OUTSIDE: &str = "syntax error: non-declaration statement outside function body";
+/// Go's error message for a statement at the top level.
+pub(crate) const STATEMENT_OUTSIDE_FUNCTION: &str =
+    "syntax error: non-declaration statement outside function body";
 
 impl Parser {
-    pub(crate) fn new(tokens: Vec<Placed>) -> Self {
-        Self { tokens, place: 0, depth: 0, in_head: false }
+    pub(crate) fn new(tokens: Vec<Spanned>) -> Self {
+        Self { tokens, position: 0, depth: 0, in_head: false }
     }
 
     // --- tokens ---------------------------------------------------------------------------------------
 
     pub(super) fn at(&self) -> u32 {
-        self.tokens[self.place].at
+        self.tokens[self.position].at
     }
 
     pub(super) fn peek(&self) -> &Token {
-        &self.tokens[self.place].token
+        &self.tokens[self.position].token
     }
 
     pub(super) fn peek_second(&self) -> &Token {
-        &self.tokens[(self.place + 1).min(self.tokens.len() - 1)].token
+        &self.tokens[(self.position + 1).min(self.tokens.len() - 1)].token
     }
 
     pub(super) fn next(&mut self) -> Token {
-        let token = self.tokens[self.place].token.clone();
-        self.place = (self.place + 1).min(self.tokens.len() - 1);
+        let token = self.tokens[self.position].token.clone();
+        self.position = (self.position + 1).min(self.tokens.len() - 1);
         token
     }
 
-    pub(super) fn is(&self, sign: &str) -> bool {
-        matches!(self.peek(), Token::Sign(it) | Token::Keyword(it) if *it == sign)
+    pub(super) fn is(&self, operator: &str) -> bool {
+        matches!(self.peek(), Token::Operator(it) | Token::Keyword(it) if *it == operator)
     }
 
-    /// Passes over a sign or a keyword, if it is there.
-    pub(super) fn takes(&mut self, sign: &str) -> bool {
-        let there = self.is(sign);
-        if there {
+    /// Consumes the next token if it is the given operator or keyword, and returns whether it was.
+    pub(super) fn eat(&mut self, operator: &str) -> bool {
+        let matched = self.is(operator);
+        if matched {
             self.next();
         }
-        there
+        matched
     }
 
-    pub(super) fn expect(&mut self, sign: &str, context: &str) -> Sense<u32> {
+    pub(super) fn expect(&mut self, operator: &str, context: &str) -> CompileResult<u32> {
         let at = self.at();
-        if self.takes(sign) { Ok(at) } else { self.unexpected(&format!(", expected {sign}{context}")) }
+        if self.eat(operator) { Ok(at) } else { self.unexpected(&format!(", expected {operator}{context}")) }
     }
 
-    pub(super) fn unexpected<T>(&self, context: &str) -> Sense<T> {
-        wrong(self.at(), format!("syntax error: unexpected {}{context}", self.peek()))
+    pub(super) fn unexpected<T>(&self, context: &str) -> CompileResult<T> {
+        error(self.at(), format!("syntax error: unexpected {}{context}", self.peek()))
     }
 
-    pub(super) fn name(&mut self) -> Sense<Name> {
+    pub(super) fn name(&mut self) -> CompileResult<Name> {
         let at = self.at();
         match self.peek() {
             Token::Name(text) => {
@@ -83,21 +85,21 @@ impl Parser {
         }
     }
 
-    fn semicolon(&mut self, context: &str) -> Sense {
+    fn semicolon(&mut self, context: &str) -> CompileResult {
         match self.peek() {
             Token::Semicolon(_) => {
                 self.next();
                 Ok(())
             }
-            Token::Sign(")" | "}") | Token::End => Ok(()),
+            Token::Operator(")" | "}") | Token::End => Ok(()),
             _ => self.unexpected(context),
         }
     }
 
-    /// Reads something that may contain more of its kind, unless it is too deep.
-    pub(super) fn deeper<T>(&mut self, read: impl FnOnce(&mut Self) -> Sense<T>) -> Sense<T> {
-        if self.depth == DEEPEST {
-            return wrong(self.at(), format!("nested more than {DEEPEST} levels deep"));
+    /// Calls `read` one nesting level deeper, or fails if the nesting limit is reached.
+    pub(super) fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> CompileResult<T>) -> CompileResult<T> {
+        if self.depth == MAX_NESTING {
+            return error(self.at(), format!("nested more than {MAX_NESTING} levels deep"));
         }
         self.depth += 1;
         let found = read(self);
@@ -105,17 +107,17 @@ impl Parser {
         found
     }
 
-    /// Things between brackets, with commas between them.
+    /// Parses a comma-separated list, up to and including the closing bracket `close`.
     pub(super) fn list<T>(
         &mut self,
         close: &str,
         context: &str,
-        mut read: impl FnMut(&mut Self) -> Sense<T>,
-    ) -> Sense<Vec<T>> {
+        mut read: impl FnMut(&mut Self) -> CompileResult<T>,
+    ) -> CompileResult<Vec<T>> {
         let mut found = Vec::new();
         while !self.is(close) {
             found.push(read(self)?);
-            if !self.takes(",") && !self.is(close) {
+            if !self.eat(",") && !self.is(close) {
                 return self.unexpected(&format!(" in {context}; possibly missing comma or {close}"));
             }
         }
@@ -125,37 +127,37 @@ impl Parser {
 
     // --- a file ---------------------------------------------------------------------------------------
 
-    pub(crate) fn file(&mut self) -> Sense<File> {
+    pub(crate) fn file(&mut self) -> CompileResult<File> {
         let mut file = File::default();
-        self.blank();
-        if self.takes("package") {
+        self.skip_semicolons();
+        if self.eat("package") {
             self.name()?;
             self.semicolon(" after package clause")?;
             file.package = true;
         }
         loop {
-            self.blank();
-            if !self.takes("import") {
+            self.skip_semicolons();
+            if !self.eat("import") {
                 break;
             }
-            if self.takes("(") {
-                self.blank();
-                while !self.takes(")") {
+            if self.eat("(") {
+                self.skip_semicolons();
+                while !self.eat(")") {
                     file.imports.push(self.import()?);
                     self.semicolon(", expected semicolon, newline, or )")?;
-                    self.blank();
+                    self.skip_semicolons();
                 }
             } else {
                 file.imports.push(self.import()?);
             }
             self.semicolon(" after import")?;
         }
-        let begin = self.place;
+        let begin = self.position;
         match self.declarations() {
             Ok(declarations) => file.declarations = declarations,
-            // Books print pieces of functions, too.
-            Err(problem) if problem.message == OUTSIDE => {
-                self.place = begin;
+            // Books also print bare statements. Treat them as the body of `main`.
+            Err(problem) if problem.message == STATEMENT_OUTSIDE_FUNCTION => {
+                self.position = begin;
                 let Ok(statements) = self.statements() else { return Err(problem) };
                 if *self.peek() != Token::End {
                     return Err(problem);
@@ -170,49 +172,50 @@ impl Parser {
         Ok(file)
     }
 
-    fn blank(&mut self) {
+    fn skip_semicolons(&mut self) {
         while matches!(self.peek(), Token::Semicolon(_)) {
             self.next();
         }
     }
 
-    fn import(&mut self) -> Sense<(u32, Option<Name>, Arc<str>)> {
+    fn import(&mut self) -> CompileResult<(u32, Option<Name>, Arc<str>)> {
         let name = if let Token::Name(_) = self.peek() { Some(self.name()?) } else { None };
         let at = self.at();
         match self.next() {
             Token::Text(path) => Ok((at, name, path.trim().into())),
-            _ => wrong(at, "syntax error: missing import path; require quoted string"),
+            _ => error(at, "syntax error: missing import path; require quoted string"),
         }
     }
 
-    fn declarations(&mut self) -> Sense<Vec<Declaration>> {
+    fn declarations(&mut self) -> CompileResult<Vec<Declaration>> {
         let mut found = Vec::new();
         loop {
-            self.blank();
+            self.skip_semicolons();
             match self.peek() {
                 Token::End => return Ok(found),
                 Token::Keyword("func")
-                    if !matches!(self.peek_second(), Token::Sign("(")) || self.is_method() =>
+                    if !matches!(self.peek_second(), Token::Operator("(")) || self.is_method() =>
                 {
                     found.push(Declaration::Function(self.function()?));
                 }
                 Token::Keyword("var" | "const" | "type") => found.extend(self.declaration()?),
                 Token::Keyword("import") => {
-                    return wrong(self.at(), "syntax error: imports must appear before other declarations");
+                    return error(self.at(), "syntax error: imports must appear before other declarations");
                 }
-                _ => return wrong(self.at(), OUTSIDE),
+                _ => return error(self.at(), STATEMENT_OUTSIDE_FUNCTION),
             }
             self.semicolon(" after top level declaration")?;
         }
     }
 
-    /// Whether `func (` begins a method: behind the receiver stands a name.
+    /// Returns `true` if `func (` begins a method declaration, that is, if a name follows the closing
+    /// parenthesis.
     fn is_method(&self) -> bool {
         let mut open = 0;
-        for (at, it) in self.tokens.iter().enumerate().skip(self.place + 1) {
+        for (at, it) in self.tokens.iter().enumerate().skip(self.position + 1) {
             match it.token {
-                Token::Sign("(") => open += 1,
-                Token::Sign(")") => open -= 1,
+                Token::Operator("(") => open += 1,
+                Token::Operator(")") => open -= 1,
                 _ => {}
             }
             if open == 0 {
@@ -222,13 +225,13 @@ impl Parser {
         false
     }
 
-    fn function(&mut self) -> Sense<Function> {
+    fn function(&mut self) -> CompileResult<Function> {
         self.next();
         let receiver = if self.is("(") {
             let at = self.at();
             let (mut receivers, _) = self.parameters()?;
             if receivers.len() != 1 {
-                return wrong(at, "method has multiple receivers");
+                return error(at, "method has multiple receivers");
             }
             receivers.pop()
         } else {
@@ -236,54 +239,59 @@ impl Parser {
         };
         let name = self.name()?;
         if self.is("[") {
-            return wrong(self.at(), "type parameters are not known here");
+            return error(self.at(), "type parameters (generics) are not supported");
         }
         let signature = self.signature()?;
         if !self.is("{") {
-            return wrong(name.at, "missing function body");
+            return error(name.at, "missing function body");
         }
         let body = self.block()?;
         Ok(Function { name, receiver, signature, body })
     }
 
-    /// `var`, `const` or `type`, alone or in a group.
-    fn declaration(&mut self) -> Sense<Vec<Declaration>> {
-        let Token::Keyword(what) = self.next() else { unreachable!("it was looked at") };
+    /// Parses a `var`, `const` or `type` declaration, single or grouped.
+    fn declaration(&mut self) -> CompileResult<Vec<Declaration>> {
+        let Token::Keyword(keyword) = self.next() else { unreachable!("the caller has seen the keyword") };
         let mut found = Vec::new();
-        if !self.takes("(") {
-            found.push(self.one_declaration(what, 0, None)?);
+        if !self.eat("(") {
+            found.push(self.one_declaration(keyword, 0, None)?);
             return Ok(found);
         }
-        self.blank();
-        while !self.takes(")") {
+        self.skip_semicolons();
+        while !self.eat(")") {
             let before = match found.last() {
                 Some(Declaration::Constants(it)) => Some(it.clone()),
                 _ => None,
             };
-            found.push(self.one_declaration(what, found.len() as i128, before)?);
+            found.push(self.one_declaration(keyword, found.len() as i128, before)?);
             self.semicolon(", expected semicolon, newline, or )")?;
-            self.blank();
+            self.skip_semicolons();
         }
         Ok(found)
     }
 
-    fn one_declaration(&mut self, what: &str, iota: i128, before: Option<Constants>) -> Sense<Declaration> {
-        if what == "type" {
+    fn one_declaration(
+        &mut self,
+        keyword: &str,
+        iota: i128,
+        before: Option<Constants>,
+    ) -> CompileResult<Declaration> {
+        if keyword == "type" {
             let name = self.name()?;
-            self.takes("=");
+            self.eat("=");
             return Ok(Declaration::Type(name, self.type_expr()?));
         }
         let mut names = vec![self.name()?];
-        while self.takes(",") {
+        while self.eat(",") {
             names.push(self.name()?);
         }
-        let ends = |it: &Token| matches!(it, Token::Semicolon(_) | Token::Sign("=" | ")") | Token::End);
+        let ends = |it: &Token| matches!(it, Token::Semicolon(_) | Token::Operator("=" | ")") | Token::End);
         let of = if ends(self.peek()) { None } else { Some(self.type_expr()?) };
-        let values = if self.takes("=") { self.expressions()? } else { Vec::new() };
-        if what == "var" {
+        let values = if self.eat("=") { self.expressions()? } else { Vec::new() };
+        if keyword == "var" {
             return Ok(Declaration::Variables(Variables { names, of, values }));
         }
-        // Constants without a value are made like those before them.
+        // A constant without a value repeats the previous type and expressions.
         let (of, values) = match before {
             Some(before) if values.is_empty() && of.is_none() => (before.of, before.values),
             _ => (of, values),
@@ -293,11 +301,11 @@ impl Parser {
 
     // --- types ----------------------------------------------------------------------------------------
 
-    pub(super) fn signature(&mut self) -> Sense<Signature> {
+    pub(super) fn signature(&mut self) -> CompileResult<Signature> {
         let (parameters, variadic) = self.parameters()?;
         let results = match self.peek() {
-            Token::Sign("(") => self.parameters()?.0,
-            Token::Sign("*" | "[" | "<-")
+            Token::Operator("(") => self.parameters()?.0,
+            Token::Operator("*" | "[" | "<-")
             | Token::Name(_)
             | Token::Keyword("chan" | "func" | "map" | "struct" | "interface") => {
                 vec![Parameter { name: None, of: self.type_expr()? }]
@@ -307,16 +315,17 @@ impl Parser {
         Ok(Signature { parameters, results, variadic })
     }
 
-    /// Parameters between brackets: either all have names, or none.
-    fn parameters(&mut self) -> Sense<(Vec<Parameter>, bool)> {
+    /// Parses a parameter list, and returns whether it is variadic. Either all parameters are named or none
+    /// is.
+    fn parameters(&mut self) -> CompileResult<(Vec<Parameter>, bool)> {
         self.expect("(", "")?;
         let mut variadic = false;
         let given = self.list(")", "parameter list", |it| {
             let first = if it.is("...") { None } else { Some(it.type_expr()?) };
             let second = match it.peek() {
-                Token::Sign("," | ")") => None,
+                Token::Operator("," | ")") => None,
                 _ => {
-                    variadic |= it.takes("...");
+                    variadic |= it.eat("...");
                     Some(it.type_expr()?)
                 }
             };
@@ -329,7 +338,7 @@ impl Parser {
             let (name, own) = match (first, second) {
                 (Some(first), second) if named => {
                     let Kind::Name(text) = first.kind else {
-                        return wrong(first.at, "syntax error: mixed named and unnamed parameters");
+                        return error(first.at, "syntax error: mixed named and unnamed parameters");
                     };
                     of = second.or(of);
                     (Some(Name { at: first.at, text }), of.clone())
@@ -343,28 +352,28 @@ impl Parser {
         Ok((found, variadic))
     }
 
-    pub(super) fn type_expr(&mut self) -> Sense<Expr> {
-        self.deeper(|it| {
+    pub(super) fn type_expr(&mut self) -> CompileResult<Expr> {
+        self.nested(|it| {
             let at = it.at();
             let kind = match it.next() {
-                Token::Name(text) if it.takes(".") => {
+                Token::Name(text) if it.eat(".") => {
                     let package = Expr::new(at, Kind::Name(text))?;
                     Kind::Select(Box::new(package), it.name()?)
                 }
                 Token::Name(text) => Kind::Name(text),
-                Token::Sign("*") => Kind::Star(Box::new(it.type_expr()?)),
-                Token::Sign("(") => {
+                Token::Operator("*") => Kind::Star(Box::new(it.type_expr()?)),
+                Token::Operator("(") => {
                     let inner = it.type_expr()?;
                     it.expect(")", "")?;
                     inner.kind
                 }
-                Token::Sign("[") => it.array_type()?,
-                Token::Sign("<-") => {
+                Token::Operator("[") => it.array_type()?,
+                Token::Operator("<-") => {
                     it.expect("chan", "")?;
                     Kind::ChannelType(false, true, Box::new(it.type_expr()?))
                 }
                 Token::Keyword("chan") => {
-                    let sends_only = it.takes("<-");
+                    let sends_only = it.eat("<-");
                     Kind::ChannelType(true, !sends_only, Box::new(it.type_expr()?))
                 }
                 Token::Keyword("map") => {
@@ -377,72 +386,72 @@ impl Parser {
                 Token::Keyword("struct") => Kind::StructType(it.fields()?),
                 Token::Keyword("interface") => {
                     it.expect("{", "")?;
-                    if !it.takes("}") {
-                        return wrong(
+                    if !it.eat("}") {
+                        return error(
                             at,
-                            "interfaces with methods are not known here; known are error and any",
+                            "interfaces with methods are not supported; supported interfaces: error, any",
                         );
                     }
                     Kind::AnyType
                 }
-                token => return wrong(at, format!("syntax error: unexpected {token}, expected type")),
+                token => return error(at, format!("syntax error: unexpected {token}, expected type")),
             };
             Expr::new(at, kind)
         })
     }
 
-    /// Behind `[`: a slice, or an array with a length.
-    pub(super) fn array_type(&mut self) -> Sense<Kind> {
-        if self.takes("]") {
+    /// Parses a slice or array type, after the `[`.
+    pub(super) fn array_type(&mut self) -> CompileResult<Kind> {
+        if self.eat("]") {
             return Ok(Kind::SliceType(Box::new(self.type_expr()?)));
         }
-        let length = if self.takes("...") { None } else { Some(Box::new(self.expression()?)) };
+        let length = if self.eat("...") { None } else { Some(Box::new(self.expression()?)) };
         self.expect("]", "")?;
         Ok(Kind::ArrayType(length, Box::new(self.type_expr()?)))
     }
 
-    fn fields(&mut self) -> Sense<Vec<Parameter>> {
+    fn fields(&mut self) -> CompileResult<Vec<Parameter>> {
         self.expect("{", "")?;
         let mut fields = Vec::new();
-        self.blank();
-        while !self.takes("}") {
+        self.skip_semicolons();
+        while !self.eat("}") {
             let embedded = !matches!(self.peek(), Token::Name(_))
-                || matches!(self.peek_second(), Token::Sign("." | "}") | Token::Semicolon(_));
+                || matches!(self.peek_second(), Token::Operator("." | "}") | Token::Semicolon(_));
             if embedded {
                 fields.push(Parameter { name: None, of: self.type_expr()? });
             } else {
                 let mut names = vec![self.name()?];
-                while self.takes(",") {
+                while self.eat(",") {
                     names.push(self.name()?);
                 }
                 let of = self.type_expr()?;
                 fields.extend(names.into_iter().map(|name| Parameter { name: Some(name), of: of.clone() }));
             }
             if let Token::Text(_) = self.peek() {
-                self.next(); // a tag
+                self.next(); // ignore the field tag
             }
             self.semicolon(", expected semicolon, newline, or }")?;
-            self.blank();
+            self.skip_semicolons();
         }
         Ok(fields)
     }
 
     // --- statements -----------------------------------------------------------------------------------
 
-    pub(super) fn block(&mut self) -> Sense<Block> {
+    pub(super) fn block(&mut self) -> CompileResult<Block> {
         let outer = std::mem::take(&mut self.in_head);
         self.expect("{", "")?;
-        let statements = self.deeper(Self::statements)?;
+        let statements = self.nested(Self::statements)?;
         let end = self.expect("}", "")?;
         self.in_head = outer;
         Ok(Block { statements, end })
     }
 
-    fn statements(&mut self) -> Sense<Vec<Statement>> {
+    fn statements(&mut self) -> CompileResult<Vec<Statement>> {
         let mut found = Vec::new();
         loop {
-            self.blank();
-            if matches!(self.peek(), Token::End | Token::Sign("}") | Token::Keyword("case" | "default")) {
+            self.skip_semicolons();
+            if matches!(self.peek(), Token::End | Token::Operator("}") | Token::Keyword("case" | "default")) {
                 return Ok(found);
             }
             found.push(self.statement()?);
@@ -450,111 +459,111 @@ impl Parser {
         }
     }
 
-    fn statement(&mut self) -> Sense<Statement> {
+    fn statement(&mut self) -> CompileResult<Statement> {
         let at = self.at();
-        let what = match self.peek().clone() {
-            Token::Keyword("var" | "const" | "type") => What::Declares(self.declaration()?),
-            Token::Keyword("go") => What::Go(self.called("go")?),
-            Token::Keyword("defer") => What::Defer(self.called("defer")?),
+        let stmt = match self.peek().clone() {
+            Token::Keyword("var" | "const" | "type") => StatementKind::Declares(self.declaration()?),
+            Token::Keyword("go") => StatementKind::Go(self.call_operand("go")?),
+            Token::Keyword("defer") => StatementKind::Defer(self.call_operand("defer")?),
             Token::Keyword("return") => {
                 self.next();
-                let ends = matches!(self.peek(), Token::Semicolon(_) | Token::Sign("}") | Token::End);
-                What::Return(if ends { Vec::new() } else { self.expressions()? })
+                let ends = matches!(self.peek(), Token::Semicolon(_) | Token::Operator("}") | Token::End);
+                StatementKind::Return(if ends { Vec::new() } else { self.expressions()? })
             }
             Token::Keyword(it @ ("break" | "continue" | "fallthrough")) => {
                 self.next();
                 let label = if let Token::Name(_) = self.peek() { Some(self.name()?) } else { None };
-                What::Leave(it, label)
+                StatementKind::Leave(it, label)
             }
-            Token::Keyword("goto") => return wrong(at, "goto is not known here"),
-            Token::Sign("{") => What::Block(self.block()?),
-            Token::Keyword("if") => What::If(Box::new(self.deeper(Self::if_statement)?)),
-            Token::Keyword("for") => What::For(Box::new(self.for_statement()?)),
-            Token::Keyword("switch") => What::Switch(Box::new(self.switch()?)),
-            Token::Keyword("select") => What::Select(self.select()?),
-            Token::Name(_) if *self.peek_second() == Token::Sign(":") => {
+            Token::Keyword("goto") => return error(at, "goto is not supported"),
+            Token::Operator("{") => StatementKind::Block(self.block()?),
+            Token::Keyword("if") => StatementKind::If(Box::new(self.nested(Self::if_statement)?)),
+            Token::Keyword("for") => StatementKind::For(Box::new(self.for_statement()?)),
+            Token::Keyword("switch") => StatementKind::Switch(Box::new(self.switch()?)),
+            Token::Keyword("select") => StatementKind::Select(self.select()?),
+            Token::Name(_) if *self.peek_second() == Token::Operator(":") => {
                 let label = self.name()?;
                 self.next();
-                self.blank();
+                self.skip_semicolons();
                 if self.is("}") {
-                    What::Nothing
+                    StatementKind::Nothing
                 } else {
-                    What::Labeled(label, Box::new(self.deeper(Self::statement)?))
+                    StatementKind::Labeled(label, Box::new(self.nested(Self::statement)?))
                 }
             }
             _ => self.simple()?,
         };
-        Ok(Statement { at, what })
+        Ok(Statement { at, stmt })
     }
 
-    fn called(&mut self, what: &str) -> Sense<Expr> {
+    fn call_operand(&mut self, keyword: &str) -> CompileResult<Expr> {
         self.next();
         let call = self.expression()?;
         match call.kind {
             Kind::Call(_) => Ok(call),
-            _ => wrong(call.at, format!("syntax error: expression in {what} must be function call")),
+            _ => error(call.at, format!("syntax error: expression in {keyword} must be function call")),
         }
     }
 
-    /// A statement that may stand in the head of another one.
-    fn simple(&mut self) -> Sense<What> {
+    /// Parses a simple statement, which may also appear in the header of `if`, `for` or `switch`.
+    fn simple(&mut self) -> CompileResult<StatementKind> {
         let left = self.expressions()?;
         let at = self.at();
         let one = |mut left: Vec<Expr>| match (left.pop(), left.is_empty()) {
             (Some(it), true) => Ok(it),
-            _ => wrong(at, "syntax error: unexpected , at end of statement"),
+            _ => error(at, "syntax error: unexpected , at end of statement"),
         };
         match self.peek().clone() {
-            Token::Sign(":=") => {
+            Token::Operator(":=") => {
                 self.next();
                 let mut names = Vec::new();
                 for it in left {
                     let Kind::Name(text) = it.kind else {
-                        return wrong(it.at, "non-name on left side of :=");
+                        return error(it.at, "non-name on left side of :=");
                     };
                     names.push(Name { at: it.at, text });
                 }
-                Ok(What::Define(names, self.expressions()?))
+                Ok(StatementKind::Define(names, self.expressions()?))
             }
-            Token::Sign("=") => {
+            Token::Operator("=") => {
                 self.next();
-                Ok(What::Assign(left, self.expressions()?))
+                Ok(StatementKind::Assign(left, self.expressions()?))
             }
-            Token::Sign("<-") => {
+            Token::Operator("<-") => {
                 self.next();
-                Ok(What::Send(one(left)?, self.expression()?))
+                Ok(StatementKind::Send(one(left)?, self.expression()?))
             }
-            Token::Sign(it @ ("++" | "--")) => {
+            Token::Operator(it @ ("++" | "--")) => {
                 self.next();
-                Ok(What::Step(one(left)?, if it == "++" { 1 } else { -1 }))
+                Ok(StatementKind::Step(one(left)?, if it == "++" { 1 } else { -1 }))
             }
-            Token::Sign(
+            Token::Operator(
                 it @ ("+=" | "-=" | "*=" | "/=" | "%=" | "&=" | "|=" | "^=" | "<<=" | ">>=" | "&^="),
             ) => {
                 self.next();
-                Ok(What::Update(one(left)?, &it[..it.len() - 1], self.expression()?))
+                Ok(StatementKind::Update(one(left)?, &it[..it.len() - 1], self.expression()?))
             }
-            _ => Ok(What::Expression(one(left)?)),
+            _ => Ok(StatementKind::Expression(one(left)?)),
         }
     }
 
-    /// What stands before the block of `if`, `for` and `switch`: braces begin the block.
-    fn head<T>(&mut self, read: impl FnOnce(&mut Self) -> Sense<T>) -> Sense<T> {
+    /// Calls `read` in the header of `if`, `for` or `switch`, where `{` begins the block.
+    fn head<T>(&mut self, read: impl FnOnce(&mut Self) -> CompileResult<T>) -> CompileResult<T> {
         let outer = std::mem::replace(&mut self.in_head, true);
         let found = read(self);
         self.in_head = outer;
         found
     }
 
-    fn simple_statement(&mut self) -> Sense<Option<Statement>> {
+    fn simple_statement(&mut self) -> CompileResult<Option<Statement>> {
         let at = self.at();
-        if matches!(self.peek(), Token::Semicolon(_) | Token::Sign("{")) {
+        if matches!(self.peek(), Token::Semicolon(_) | Token::Operator("{")) {
             return Ok(None);
         }
-        Ok(Some(Statement { at, what: self.simple()? }))
+        Ok(Some(Statement { at, stmt: self.simple()? }))
     }
 
-    fn if_statement(&mut self) -> Sense<If> {
+    fn if_statement(&mut self) -> CompileResult<If> {
         let at = self.expect("if", "")?;
         let (first, condition) = self.head(|it| {
             let mut first = it.simple_statement()?;
@@ -566,30 +575,30 @@ impl Parser {
                 std::mem::swap(&mut first, &mut second);
             }
             match second {
-                Some(Statement { what: What::Expression(condition), .. }) => Ok((first, condition)),
-                Some(it) => wrong(it.at, "cannot use assignment as value in if; possibly == was meant"),
-                None => wrong(at, "missing condition in if statement"),
+                Some(Statement { stmt: StatementKind::Expression(condition), .. }) => Ok((first, condition)),
+                Some(it) => error(it.at, "cannot use assignment as value in if; possibly == was meant"),
+                None => error(at, "missing condition in if statement"),
             }
         })?;
         let then = self.block()?;
         let at = self.at();
-        let otherwise = if !self.takes("else") {
+        let otherwise = if !self.eat("else") {
             None
         } else if self.is("if") {
-            Some(Statement { at, what: What::If(Box::new(self.deeper(Self::if_statement)?)) })
+            Some(Statement { at, stmt: StatementKind::If(Box::new(self.nested(Self::if_statement)?)) })
         } else {
-            Some(Statement { at, what: What::Block(self.block()?) })
+            Some(Statement { at, stmt: StatementKind::Block(self.block()?) })
         };
         Ok(If { first, condition, then, otherwise })
     }
 
-    fn for_statement(&mut self) -> Sense<For> {
+    fn for_statement(&mut self) -> CompileResult<For> {
         self.next();
         let head = self.head(Self::for_head)?;
         Ok(For { head, body: self.block()? })
     }
 
-    fn for_head(&mut self) -> Sense<Head> {
+    fn for_head(&mut self) -> CompileResult<Head> {
         let range = |key, value, defines, it: &mut Self| {
             it.next();
             Ok(Head::Range { key, value, defines, over: it.expression()? })
@@ -597,30 +606,30 @@ impl Parser {
         if self.is("range") {
             return range(None, None, false, self);
         }
-        // `range` behind an assignment is looked for before the statement is read.
-        let begin = self.place;
-        if !matches!(self.peek(), Token::Semicolon(_) | Token::Sign("{")) {
+        // Look ahead for `range` after an assignment operator, and backtrack if there is none.
+        let begin = self.position;
+        if !matches!(self.peek(), Token::Semicolon(_) | Token::Operator("{")) {
             let mut left = self.expressions()?;
-            if let Token::Sign(sign @ (":=" | "=")) = *self.peek()
+            if let Token::Operator(operator @ (":=" | "=")) = *self.peek()
                 && *self.peek_second() == Token::Keyword("range")
             {
                 if left.len() > 2 {
-                    return wrong(left[2].at, "range clause permits at most two iteration variables");
+                    return error(left[2].at, "range clause permits at most two iteration variables");
                 }
                 let value = (left.len() == 2).then(|| left.pop()).flatten();
                 self.next();
-                return range(left.pop(), value, sign == ":=", self);
+                return range(left.pop(), value, operator == ":=", self);
             }
-            self.place = begin;
+            self.position = begin;
         }
         let first = self.simple_statement()?;
         if !matches!(self.peek(), Token::Semicolon(_)) {
             return match first {
                 None => Ok(Head::Clauses { first: None, condition: None, after: None }),
-                Some(Statement { what: What::Expression(condition), .. }) => {
+                Some(Statement { stmt: StatementKind::Expression(condition), .. }) => {
                     Ok(Head::Clauses { first: None, condition: Some(condition), after: None })
                 }
-                Some(it) => wrong(it.at, "syntax error: expected for loop condition"),
+                Some(it) => error(it.at, "syntax error: expected for loop condition"),
             };
         }
         self.next();
@@ -634,7 +643,7 @@ impl Parser {
         Ok(Head::Clauses { first, condition, after: self.simple_statement()? })
     }
 
-    fn switch(&mut self) -> Sense<Switch> {
+    fn switch(&mut self) -> CompileResult<Switch> {
         self.next();
         let (first, subject) = self.head(|it| {
             let mut first = it.simple_statement()?;
@@ -647,23 +656,23 @@ impl Parser {
             }
             Ok((first, second))
         })?;
-        let subject = match subject.map(|it| (it.at, it.what)) {
+        let subject = match subject.map(|it| (it.at, it.stmt)) {
             None => Subject::True,
-            Some((_, What::Expression(it))) => match it.kind {
+            Some((_, StatementKind::Expression(it))) => match it.kind {
                 Kind::Assert(value, of) if of.kind == Kind::AnyType && of.at == 0 => {
                     Subject::Type(None, *value)
                 }
                 _ => Subject::Value(it),
             },
-            Some((at, What::Define(mut names, mut values))) => {
+            Some((at, StatementKind::Define(mut names, mut values))) => {
                 match (names.pop(), values.pop().map(|it| it.kind)) {
                     (Some(name), Some(Kind::Assert(value, of))) if of.at == 0 && names.is_empty() => {
                         Subject::Type(Some(name), *value)
                     }
-                    _ => return wrong(at, "syntax error: cannot use assignment as value in switch"),
+                    _ => return error(at, "syntax error: cannot use assignment as value in switch"),
                 }
             }
-            Some((at, _)) => return wrong(at, "syntax error: expected a value to switch on"),
+            Some((at, _)) => return error(at, "syntax error: expected a value to switch on"),
         };
         let mut cases = Vec::new();
         self.cases(|it, at, default| {
@@ -674,31 +683,31 @@ impl Parser {
         Ok(Switch { first, subject, cases })
     }
 
-    /// Values or types: both may be compared with.
-    fn case_values(&mut self) -> Sense<Vec<Expr>> {
+    /// Parses the list of a `case`, which holds values or types.
+    fn case_values(&mut self) -> CompileResult<Vec<Expr>> {
         self.expressions()
     }
 
-    fn select(&mut self) -> Sense<Vec<Communication>> {
+    fn select(&mut self) -> CompileResult<Vec<Communication>> {
         self.next();
         let mut cases = Vec::new();
         self.cases(|it, at, default| {
             let begin = it.at();
-            let what = if default { None } else { Some(Statement { at: begin, what: it.simple()? }) };
-            cases.push(Communication { at, what, body: it.case_body()? });
+            let stmt = if default { None } else { Some(Statement { at: begin, stmt: it.simple()? }) };
+            cases.push(Communication { at, stmt, body: it.case_body()? });
             Ok(())
         })?;
         Ok(cases)
     }
 
-    fn cases(&mut self, mut read: impl FnMut(&mut Self, u32, bool) -> Sense) -> Sense {
+    fn cases(&mut self, mut read: impl FnMut(&mut Self, u32, bool) -> CompileResult) -> CompileResult {
         let outer = std::mem::take(&mut self.in_head);
         self.expect("{", "")?;
-        self.blank();
-        self.deeper(|it| {
-            while !it.takes("}") {
+        self.skip_semicolons();
+        self.nested(|it| {
+            while !it.eat("}") {
                 let at = it.at();
-                let default = it.takes("default");
+                let default = it.eat("default");
                 if !default {
                     it.expect("case", " or default or }")?;
                 }
@@ -710,7 +719,7 @@ impl Parser {
         Ok(())
     }
 
-    fn case_body(&mut self) -> Sense<Block> {
+    fn case_body(&mut self) -> CompileResult<Block> {
         self.expect(":", "")?;
         let statements = self.statements()?;
         Ok(Block { statements, end: self.at() })

@@ -1,28 +1,28 @@
-//! Places that hold values: variables, fields, elements, what pointers point at.
+//! Assignable locations (lvalues): variables, fields, elements, map entries and pointer indirections.
 use std::sync::Arc;
 
-use super::compile::{Compiler, Meaning};
-use super::problem::{Sense, wrong};
+use super::compile::{Compiler, Symbol};
+use super::diagnostic::{CompileResult, error};
 use super::syntax::{Expr, Kind, Name};
 use super::types::{Form, INT, Ty};
-use super::value::{Held, Value, show};
+use super::value::{Operand, Value, show};
 use crate::runtime::{Instr, Reg};
 
-/// A place, ready to be read and written.
+/// A location whose operands have been evaluated, so that it can be read and written.
 #[derive(Clone, Debug)]
 pub(crate) enum Place {
-    /// Nobody wants it: `_`.
+    /// The blank identifier `_`.
     Blank,
     /// A variable in a register.
     Register(Reg, Ty),
-    /// A word in a box: where it is, and how far behind.
+    /// A word of a heap object: the register with the reference, and the offset.
     Word(Reg, u16, Ty),
-    /// An element of an array, and of a slice.
+    /// An array element: the registers of the array and of the index. `Item` is the same for a slice.
     Element(Reg, Reg, Ty),
     Item(Reg, Reg, Ty),
-    /// The value of a key of a map.
+    /// A map entry: the registers of the map and of the key.
     Entry(Reg, Reg, Ty),
-    /// A struct or an array, which is a box itself.
+    /// A boxed value such as a struct or array, by the register that refers to it.
     Box(Reg, Ty),
 }
 
@@ -37,8 +37,8 @@ impl Place {
 }
 
 impl Compiler {
-    /// The place that an expression names; none if it is just a value.
-    pub(crate) fn place_if(&mut self, it: &Expr) -> Sense<Option<Place>> {
+    /// Returns the location that an expression denotes, or `None` if it is only a value.
+    pub(crate) fn place_if(&mut self, it: &Expr) -> CompileResult<Option<Place>> {
         match &it.kind {
             Kind::Grouped(it) => self.place_if(it),
             Kind::Name(name) => self.named_place(name, it.at),
@@ -46,7 +46,7 @@ impl Compiler {
                 let pointer = self.expr(to, None)?;
                 let Form::Pointer(to_type) = *self.types.form(pointer.of) else {
                     let description = self.describe(&pointer, to);
-                    return wrong(it.at, format!("invalid operation: cannot indirect {description}"));
+                    return error(it.at, format!("invalid operation: cannot indirect {description}"));
                 };
                 let reg = self.reg(&pointer)?;
                 Ok(Some(self.pointed(reg, to_type)))
@@ -64,7 +64,7 @@ impl Compiler {
         if self.types.is_box(to) { Place::Box(reg, to) } else { Place::Word(reg, 0, to) }
     }
 
-    fn named_place(&mut self, name: &Arc<str>, at: u32) -> Sense<Option<Place>> {
+    fn named_place(&mut self, name: &Arc<str>, at: u32) -> CompileResult<Option<Place>> {
         if &**name == "_" {
             return Ok(Some(Place::Blank));
         }
@@ -76,7 +76,7 @@ impl Compiler {
                 false => Place::Register(it.reg, it.of),
             }));
         }
-        let Some(Meaning::Global(index, of)) = self.meanings.get(name).cloned() else { return Ok(None) };
+        let Some(Symbol::Global(index, of)) = self.symbols.get(name).cloned() else { return Ok(None) };
         let to = self.temporary_reference()?;
         self.emit(Instr::Global { to, index });
         Ok(Some(self.pointed(to, of)))
@@ -84,21 +84,21 @@ impl Compiler {
 
     // --- fields ---------------------------------------------------------------------------------------
 
-    /// The field of a struct, or of what a pointer to one points at.
-    pub(crate) fn field(&mut self, value: Value, name: &Name, of: &Expr) -> Sense<Place> {
-        let Some(way) = self.way_to_field(value.of, &name.text, 0) else {
+    /// Returns the location of a field of a struct, or of the struct that a pointer points to.
+    pub(crate) fn field(&mut self, value: Value, name: &Name, of: &Expr) -> CompileResult<Place> {
+        let Some(path) = self.field_path(value.of, &name.text, 0) else {
             let (shown, kind) = (show(of), self.types.name(value.of));
-            return wrong(
+            return error(
                 name.at,
                 format!("{shown}.{} undefined (type {kind} has no field or method {})", name.text, name.text),
             );
         };
         let reg = self.reg(&value)?;
-        self.follow(reg, &way)
+        self.follow(reg, &path)
     }
 
-    /// The places of fields that lead to one of this name, through embedded ones.
-    pub(crate) fn way_to_field(&self, of: Ty, name: &str, depth: u32) -> Option<Vec<(u16, Ty)>> {
+    /// Returns the offsets and types of the fields that lead to the field `name`, through embedded fields.
+    pub(crate) fn field_path(&self, of: Ty, name: &str, depth: u32) -> Option<Vec<(u16, Ty)>> {
         let of = if let Form::Pointer(to) = self.types.form(of) { *to } else { of };
         let Form::Struct(fields) = self.types.form(of) else { return None };
         if let Some(at) = fields.iter().position(|it| &*it.name == name) {
@@ -108,16 +108,16 @@ impl Compiler {
             return None;
         }
         fields.iter().enumerate().filter(|(_, it)| it.embedded).find_map(|(at, it)| {
-            let mut way = vec![(at as u16, it.of)];
-            way.extend(self.way_to_field(it.of, name, depth + 1)?);
-            Some(way)
+            let mut path = vec![(at as u16, it.of)];
+            path.extend(self.field_path(it.of, name, depth + 1)?);
+            Some(path)
         })
     }
 
-    /// Goes along fields, from a struct on.
-    pub(crate) fn follow(&mut self, mut reg: Reg, way: &[(u16, Ty)]) -> Sense<Place> {
-        let Some((last, before)) = way.split_last() else {
-            return wrong(self.builder.at, "a field without a name");
+    /// Follows a field path from the struct in `reg`, and returns the location of the last field.
+    pub(crate) fn follow(&mut self, mut reg: Reg, path: &[(u16, Ty)]) -> CompileResult<Place> {
+        let Some((last, before)) = path.split_last() else {
+            return error(self.builder.at, "the field path is empty");
         };
         for (place, of) in before {
             let to = self.temporary(*of)?;
@@ -141,9 +141,9 @@ impl Compiler {
 
     // --- elements -------------------------------------------------------------------------------------
 
-    fn indexed(&mut self, of: &Expr, index: &Expr) -> Sense<Option<Place>> {
-        let whole = self.expr(of, None)?;
-        let form = self.types.form(whole.of).clone();
+    fn indexed(&mut self, of: &Expr, index: &Expr) -> CompileResult<Option<Place>> {
+        let container = self.expr(of, None)?;
+        let form = self.types.form(container.of).clone();
         let form = match form {
             Form::Pointer(to) if matches!(self.types.form(to), Form::Array(..)) => {
                 self.types.form(to).clone()
@@ -153,7 +153,7 @@ impl Compiler {
         match form {
             Form::Array(length, inner) => {
                 let index = self.index(index, Some(length))?;
-                let array = self.reg(&whole)?;
+                let array = self.reg(&container)?;
                 if self.types.is_box(inner) {
                     let to = self.temporary(inner)?;
                     self.emit(Instr::InnerAt { to, from: array, index });
@@ -163,7 +163,7 @@ impl Compiler {
             }
             Form::Slice(inner) => {
                 let index = self.index(index, None)?;
-                let slice = self.reg(&whole)?;
+                let slice = self.reg(&container)?;
                 if self.types.is_box(inner) {
                     let to = self.temporary(inner)?;
                     self.emit(Instr::InnerItem { to, from: slice, index });
@@ -173,24 +173,24 @@ impl Compiler {
             }
             Form::Map(key, value) => {
                 let found = self.expr(index, Some(key))?;
-                let found = self.fit(found, key, index, "map index")?;
-                Ok(Some(Place::Entry(self.reg(&whole)?, self.reg(&found)?, value)))
+                let found = self.coerce(found, key, index, "map index")?;
+                Ok(Some(Place::Entry(self.reg(&container)?, self.reg(&found)?, value)))
             }
             Form::Text => Ok(None),
-            _ if self.types.name(whole.of) == "untyped string" => Ok(None),
+            _ if self.types.name(container.of) == "untyped string" => Ok(None),
             _ => {
-                let description = self.describe(&whole, of);
-                wrong(index.at, format!("invalid operation: cannot index {description}"))
+                let description = self.describe(&container, of);
+                error(index.at, format!("invalid operation: cannot index {description}"))
             }
         }
     }
 
-    /// An index as a whole number; a constant one is looked at at once.
-    pub(crate) fn index(&mut self, it: &Expr, length: Option<u32>) -> Sense<Reg> {
+    /// Compiles an index into an integer register. A constant index is checked at compile time.
+    pub(crate) fn index(&mut self, it: &Expr, length: Option<u32>) -> CompileResult<Reg> {
         let value = self.expr(it, Some(INT))?;
         if let Some(number) = value.as_int() {
             if number < 0 {
-                return wrong(
+                return error(
                     it.at,
                     format!(
                         "invalid argument: index {} (constant of type int) must not be negative",
@@ -199,16 +199,16 @@ impl Compiler {
                 );
             }
             if let Some(length) = length.filter(|length| number >= i128::from(*length)) {
-                return wrong(it.at, format!("invalid argument: index {number} out of bounds [0:{length}]"));
+                return error(it.at, format!("invalid argument: index {number} out of bounds [0:{length}]"));
             }
         }
         if !self.types.is_integer(value.of) {
-            let untyped = matches!(value.held, Held::Constant(_)) && value.as_int().is_some();
+            let untyped = matches!(value.operand, Operand::Constant(_)) && value.as_int().is_some();
             if !untyped {
                 let description = self.describe(&value, it);
-                return wrong(it.at, format!("invalid argument: index {description} must be integer"));
+                return error(it.at, format!("invalid argument: index {description} must be integer"));
             }
-            let value = self.fit(value, INT, it, "index")?;
+            let value = self.coerce(value, INT, it, "index")?;
             return self.reg(&value);
         }
         self.reg(&value)
@@ -216,10 +216,10 @@ impl Compiler {
 
     // --- reading and writing --------------------------------------------------------------------------
 
-    pub(crate) fn read(&mut self, place: &Place) -> Sense<Value> {
-        let Some(of) = place.of() else { return wrong(self.builder.at, "cannot use _ as value") };
+    pub(crate) fn read(&mut self, place: &Place) -> CompileResult<Value> {
+        let Some(of) = place.of() else { return error(self.builder.at, "cannot use _ as value") };
         if let Place::Register(reg, _) | Place::Box(reg, _) = place {
-            return Ok(Value::kept(of, *reg));
+            return Ok(Value::aliased(of, *reg));
         }
         let to = self.temporary(of)?;
         match *place {
@@ -234,20 +234,20 @@ impl Compiler {
             }
             Place::Blank | Place::Register(..) | Place::Box(..) => {}
         }
-        Ok(Value::kept(of, to))
+        Ok(Value::aliased(of, to))
     }
 
-    /// A map has no struct for a key that is not there.
-    fn entry_or_zero(&mut self, to: Reg, of: Ty) -> Sense<Value> {
-        let there = self.temporary(INT)?;
-        self.emit(Instr::Also { to: there });
-        let jump = self.builder.jump(Instr::JumpIf { is: there, to: 0 });
+    /// Replaces the result of a map lookup by a new zero value if the key was absent. Boxed types need this.
+    fn entry_or_zero(&mut self, to: Reg, of: Ty) -> CompileResult<Value> {
+        let present = self.temporary(INT)?;
+        self.emit(Instr::Also { to: present });
+        let jump = self.builder.jump(Instr::JumpIf { is: present, to: 0 });
         self.zero(to, of, "value", self.builder.at)?;
-        self.builder.land([jump]);
-        Ok(Value::kept(of, to))
+        self.builder.patch_here([jump]);
+        Ok(Value::aliased(of, to))
     }
 
-    pub(crate) fn write(&mut self, place: &Place, value: &Value) -> Sense {
+    pub(crate) fn write(&mut self, place: &Place, value: &Value) -> CompileResult {
         let from = self.reg(value)?;
         match *place {
             Place::Blank => {}
@@ -257,16 +257,16 @@ impl Compiler {
             Place::Element(into, index, _) => self.emit(Instr::StoreAt { into, index, from }),
             Place::Item(into, index, _) => self.emit(Instr::StoreItem { into, index, from }),
             Place::Entry(map, key, _) => {
-                let from = self.own(value)?;
+                let from = self.owned_reg(value)?;
                 self.emit(Instr::MapSet { map, key, from });
             }
         }
         Ok(())
     }
 
-    /// A pointer to a place.
-    pub(crate) fn pointer_to(&mut self, place: &Place, it: &Expr) -> Sense<Value> {
-        let Some(to_type) = place.of() else { return wrong(it.at, "cannot use _ as value") };
+    /// Emits code that takes the address of a location.
+    pub(crate) fn pointer_to(&mut self, place: &Place, it: &Expr) -> CompileResult<Value> {
+        let Some(to_type) = place.of() else { return error(it.at, "cannot use _ as value") };
         let of = self.types.of(Form::Pointer(to_type));
         let to = self.temporary(of)?;
         match *place {
@@ -276,12 +276,12 @@ impl Compiler {
             Place::Element(from, index, _) => self.emit(Instr::PointAt { to, from, index }),
             Place::Item(from, index, _) => self.emit(Instr::PointItem { to, from, index }),
             Place::Entry(..) => {
-                return wrong(
+                return error(
                     it.at,
                     format!("invalid operation: cannot take address of {} (map index expression)", show(it)),
                 );
             }
-            Place::Register(..) | Place::Blank => unreachable!("a variable that is pointed at lies in a box"),
+            Place::Register(..) | Place::Blank => unreachable!("a variable whose address is taken is boxed"),
         }
         Ok(Value::fresh(of, to))
     }

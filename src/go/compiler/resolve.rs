@@ -1,59 +1,63 @@
-//! Which variable a name means, and what is done with it: so that it is known where it must live before it is declared.
+//! Name resolution and escape analysis. This pass runs before code generation, which must know where a
+//! variable lives when it reaches the declaration.
 //!
-//! A variable lives in a register unless somebody else could change it: a function that captures it while it gets new
-//! values, or whoever has a pointer to it. What a captured variable holds for good is simply copied.
+//! A variable lives in a register unless it escapes: its address is taken, or a closure captures it and it is
+//! reassigned. A captured variable that is never reassigned is copied into the closure.
 use std::sync::Arc;
 
 use distlab_sim::SortedMap;
 
 use super::syntax::{
     Block, Case, Constants, Declaration, Expr, For, Function, Head, Kind, Name, Signature, Statement,
-    Subject, What,
+    StatementKind, Subject,
 };
 
-/// What is known of all names. Names and functions are known by where they stand in the text.
+/// The result of name resolution. Names and functions are identified by their source offsets.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Resolved {
-    /// Of a name that means something local, where that is declared.
+    /// Maps each use of a local name to its declaration.
     pub(crate) uses: SortedMap<u32, u32>,
     pub(crate) variables: SortedMap<u32, Variable>,
-    /// Of a function without a name, what it captures, in order.
+    /// Maps each function literal to the declarations that it captures, in order.
     pub(crate) captures: SortedMap<u32, Vec<u32>>,
 }
 
-/// What is done with a variable.
+/// The ways in which a variable is used.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Variable {
     pub(crate) name: Arc<str>,
     pub(crate) used: bool,
     captured: bool,
-    /// Whether it gets another value than the first one, and whether that is between the rounds of its loop.
+    /// Whether the variable is reassigned. `steps` tells whether that happens between iterations, in a loop
+    /// header.
     assigned: bool,
     steps: bool,
-    /// Whether somebody takes its address, or calls a method that might.
-    pub(crate) pointed_at: bool,
+    /// Whether its address is taken. `has_methods_called` marks method calls, which may take it implicitly.
+    pub(crate) address_taken: bool,
     pub(crate) has_methods_called: bool,
 }
 
 impl Variable {
-    /// Whether it must be somewhere where others find it. `shared`: loops have one variable for all rounds.
+    /// Returns `true` if the variable must be allocated on the heap. `shared` tells whether all iterations of
+    /// a loop share its variables.
     pub(crate) fn is_boxed(&self, shared: bool) -> bool {
-        self.pointed_at || self.captured && (self.assigned || shared && self.steps)
+        self.address_taken || self.captured && (self.assigned || shared && self.steps)
     }
 }
 
 #[derive(Default)]
 struct Resolver {
     found: Resolved,
-    /// Names by scope, with the function in which they are.
+    /// The stack of scopes. Each entry is a name, its declaration, and the nesting depth of the declaring
+    /// function.
     scopes: Vec<Vec<(Arc<str>, u32, usize)>>,
-    /// The functions around the present place; each is known by where it stands.
+    /// The source offsets of the enclosing functions.
     functions: Vec<u32>,
-    /// Whether this is what happens between the rounds of a loop.
-    between: bool,
+    /// Whether the current code runs between iterations: in the condition or post statement of a loop.
+    in_loop_header: bool,
 }
 
-/// Looks at a function with a name.
+/// Resolves the names in all top-level functions and in the initializers of global variables.
 pub(crate) fn resolve(functions: &[&Function], globals: &[&Expr]) -> Resolved {
     let mut resolver = Resolver::default();
     for expr in globals {
@@ -80,7 +84,7 @@ impl Resolver {
         }
         for name in signature.results.iter().filter_map(|it| it.name.as_ref()) {
             self.parameter(name);
-            // Every return gives it a value.
+            // Every `return` assigns to a named result.
             self.variable(name.at).assigned = true;
         }
         self.block(body);
@@ -103,7 +107,8 @@ impl Resolver {
         self.variable(name.at).name = Arc::clone(&name.text);
     }
 
-    /// Where a name is declared, if it is local. Functions between there and here capture it.
+    /// Returns the declaration of a local name. Every function literal between the declaration and this use
+    /// captures it.
     fn look_up(&mut self, text: &str, at: u32) -> Option<u32> {
         let all = self.scopes.iter().rev().flat_map(|it| it.iter().rev());
         let (_, declared, function) = all.into_iter().find(|it| &*it.0 == text)?.clone();
@@ -114,18 +119,18 @@ impl Resolver {
                 captures.push(declared);
             }
         }
-        let (captured, between) = (function < self.functions.len(), self.between);
+        let (captured, in_loop_header) = (function < self.functions.len(), self.in_loop_header);
         let variable = self.variable(declared);
         variable.captured |= captured;
-        variable.assigned |= captured && between;
+        variable.assigned |= captured && in_loop_header;
         Some(declared)
     }
 
     fn assign(&mut self, text: &str, at: u32) {
-        let between = self.between;
+        let in_loop_header = self.in_loop_header;
         if let Some(declared) = self.look_up(text, at) {
             let variable = self.variable(declared);
-            if between { variable.steps = true } else { variable.assigned = true }
+            if in_loop_header { variable.steps = true } else { variable.assigned = true }
         }
     }
 
@@ -138,21 +143,21 @@ impl Resolver {
     }
 
     fn statement(&mut self, it: &Statement) {
-        match &it.what {
-            What::Nothing | What::Leave(..) => {}
-            What::Declares(them) => them.iter().for_each(|it| self.declaration(it)),
-            What::Expression(it) | What::Go(it) | What::Defer(it) => self.expr(it),
-            What::Send(a, b) => [a, b].into_iter().for_each(|it| self.expr(it)),
-            What::Step(it, _) => self.target(it),
-            What::Update(it, _, value) => {
+        match &it.stmt {
+            StatementKind::Nothing | StatementKind::Leave(..) => {}
+            StatementKind::Declares(items) => items.iter().for_each(|it| self.declaration(it)),
+            StatementKind::Expression(it) | StatementKind::Go(it) | StatementKind::Defer(it) => self.expr(it),
+            StatementKind::Send(a, b) => [a, b].into_iter().for_each(|it| self.expr(it)),
+            StatementKind::Step(it, _) => self.target(it),
+            StatementKind::Update(it, _, value) => {
                 self.expr(value);
                 self.target(it);
             }
-            What::Assign(targets, values) => {
+            StatementKind::Assign(targets, values) => {
                 values.iter().for_each(|it| self.expr(it));
                 targets.iter().for_each(|it| self.target(it));
             }
-            What::Define(names, values) => {
+            StatementKind::Define(names, values) => {
                 values.iter().for_each(|it| self.expr(it));
                 for name in names {
                     let scope = self.scopes.last().expect("there is a scope");
@@ -163,10 +168,10 @@ impl Resolver {
                     }
                 }
             }
-            What::Return(them) => them.iter().for_each(|it| self.expr(it)),
-            What::Block(it) => self.block(it),
-            What::Labeled(_, it) => self.statement(it),
-            What::If(it) => {
+            StatementKind::Return(items) => items.iter().for_each(|it| self.expr(it)),
+            StatementKind::Block(it) => self.block(it),
+            StatementKind::Labeled(_, it) => self.statement(it),
+            StatementKind::If(it) => {
                 self.scopes.push(Vec::new());
                 it.first.iter().for_each(|it| self.statement(it));
                 self.expr(&it.condition);
@@ -174,8 +179,8 @@ impl Resolver {
                 it.otherwise.iter().for_each(|it| self.statement(it));
                 self.scopes.pop();
             }
-            What::For(it) => self.for_loop(it),
-            What::Switch(it) => {
+            StatementKind::For(it) => self.for_loop(it),
+            StatementKind::Switch(it) => {
                 self.scopes.push(Vec::new());
                 it.first.iter().for_each(|it| self.statement(it));
                 if let Subject::Value(it) | Subject::Type(_, it) = &it.subject {
@@ -184,10 +189,10 @@ impl Resolver {
                 it.cases.iter().for_each(|case| self.case(case, &it.subject));
                 self.scopes.pop();
             }
-            What::Select(cases) => {
+            StatementKind::Select(cases) => {
                 for case in cases {
                     self.scopes.push(Vec::new());
-                    case.what.iter().for_each(|it| self.statement(it));
+                    case.stmt.iter().for_each(|it| self.statement(it));
                     self.block(&case.body);
                     self.scopes.pop();
                 }
@@ -195,7 +200,8 @@ impl Resolver {
         }
     }
 
-    /// In a switch on types, every case has a variable of its own, which stands where the case does.
+    /// Resolves one case. In a type switch, each case has its own variable, identified by the offset of the
+    /// case.
     fn case(&mut self, case: &Case, subject: &Subject) {
         self.scopes.push(Vec::new());
         case.values.iter().flatten().for_each(|it| self.expr(it));
@@ -212,10 +218,10 @@ impl Resolver {
         match &it.head {
             Head::Clauses { first, condition, after } => {
                 first.iter().for_each(|it| self.statement(it));
-                let outer = std::mem::replace(&mut self.between, true);
+                let outer = std::mem::replace(&mut self.in_loop_header, true);
                 condition.iter().for_each(|it| self.expr(it));
                 after.iter().for_each(|it| self.statement(it));
-                self.between = outer;
+                self.in_loop_header = outer;
             }
             Head::Range { key, value, defines, over } => {
                 self.expr(over);
@@ -271,13 +277,13 @@ impl Resolver {
                     self.variable(declared).used = true;
                 }
             }
-            Kind::Function(it_) => {
+            Kind::Function(literal) => {
                 self.functions.push(it.at);
                 self.found.captures.entry(it.at).or_default();
-                // What happens in it does not happen between the rounds of a loop around it.
-                let outer = std::mem::replace(&mut self.between, false);
-                self.function(&it_.0, &it_.1);
-                self.between = outer;
+                // The body of a function literal is not part of an enclosing loop header.
+                let outer = std::mem::replace(&mut self.in_loop_header, false);
+                self.function(&literal.0, &literal.1);
+                self.in_loop_header = outer;
                 self.functions.pop();
             }
             Kind::Composite(of, values) => {
@@ -289,13 +295,13 @@ impl Resolver {
             }
             Kind::Call(call) => {
                 if let Kind::Select(of, _) = &call.callee.kind {
-                    self.note(of, |it| it.has_methods_called = true);
+                    self.mark(of, |it| it.has_methods_called = true);
                 }
                 self.expr(&call.callee);
                 call.arguments.iter().for_each(|it| self.expr(it));
             }
             Kind::Unary("&", of) => {
-                self.note(of, |it| it.pointed_at = true);
+                self.mark(of, |it| it.address_taken = true);
                 self.expr(of);
             }
             Kind::Select(of, _)
@@ -326,13 +332,13 @@ impl Resolver {
         }
     }
 
-    /// Notes something of the variable that an expression is, if it is one.
-    fn note(&mut self, it: &Expr, what: impl FnOnce(&mut Variable)) {
+    /// Applies `update` to the variable that an expression names, if it names one.
+    fn mark(&mut self, it: &Expr, update: impl FnOnce(&mut Variable)) {
         match &it.kind {
-            Kind::Grouped(it) => self.note(it, what),
+            Kind::Grouped(it) => self.mark(it, update),
             Kind::Name(text) => {
                 if let Some(declared) = self.look_up(text, it.at) {
-                    what(self.variable(declared));
+                    update(self.variable(declared));
                 }
             }
             _ => {}

@@ -1,59 +1,59 @@
-//! What the functions and methods of Go's packages do.
+//! Code generation for the functions and methods of the standard library.
 use super::calls::Argument;
 use super::compile::Compiler;
+use super::diagnostic::{CompileResult, error};
 use super::library::Std;
-use super::problem::{Sense, wrong};
 use super::syntax::{Expr, Name};
 use super::types::{
     ANY, BOOL, DURATION, ERROR, FLOAT, Form, INT, INT64, Signature, TEXT, TICKER, TIME, TIMER, Ty,
 };
-use super::value::{Constant, Held, Value, show};
-use crate::runtime::{Atomic, Binary, Instr, NOWHERE, Reg, Unary};
+use super::value::{Constant, Operand, Value, show};
+use crate::runtime::{Atomic, Binary, Instr, NO_REG, Reg, Unary};
 
 impl Compiler {
-    /// The arguments in registers, if they have these types.
-    fn given<const N: usize>(
+    /// Checks the arguments against `types`, and returns their registers.
+    fn check_arguments<const N: usize>(
         &mut self,
         arguments: &[Argument],
         types: [Ty; N],
         it: &Expr,
-    ) -> Sense<[Reg; N]> {
+    ) -> CompileResult<[Reg; N]> {
         if arguments.len() != N {
             let many = if arguments.len() < N { "not enough" } else { "too many" };
-            return wrong(it.at, format!("{many} arguments in call: {} wants {N}", show(it)));
+            return error(it.at, format!("{many} arguments in call: {} takes {N}", show(it)));
         }
         let mut regs = [0; N];
         for (number, (value, expr)) in arguments.iter().enumerate() {
-            let value = self.fit(value.clone(), types[number], expr, "argument")?;
-            regs[number] = self.own(&value)?;
+            let value = self.coerce(value.clone(), types[number], expr, "argument")?;
+            regs[number] = self.owned_reg(&value)?;
         }
         Ok(regs)
     }
 
-    fn number(&mut self, it: i128) -> Sense<Reg> {
+    fn number(&mut self, it: i128) -> CompileResult<Reg> {
         let to = self.temporary(INT)?;
         self.load_constant(to, &Constant::Int(it))?;
         Ok(to)
     }
 
-    /// Makes an instruction that gives a value.
-    fn gives(&mut self, of: Ty, instr: impl FnOnce(Reg) -> Instr) -> Sense<Value> {
+    /// Emits an instruction that produces a value of type `of` in a new temporary.
+    fn emit_value(&mut self, of: Ty, instr: impl FnOnce(Reg) -> Instr) -> CompileResult<Value> {
         let to = self.temporary(of)?;
         self.emit(instr(to));
         Ok(Value::fresh(of, to))
     }
 
-    fn does(&mut self, instr: Instr) -> Sense<Value> {
+    fn emit_void(&mut self, instr: Instr) -> CompileResult<Value> {
         self.emit(instr);
         Ok(Value::nothing())
     }
 
-    pub(crate) fn std(&mut self, std: Std, arguments: &[Argument], it: &Expr) -> Sense<Value> {
+    pub(crate) fn std(&mut self, std: Std, arguments: &[Argument], it: &Expr) -> CompileResult<Value> {
         match std {
             Std::Print | Std::Println | Std::Printf => {
                 let pieces = self.printed(std, arguments, it)?;
                 let index = self.pieces(pieces);
-                self.does(Instr::Print { index })
+                self.emit_void(Instr::Print { index })
             }
             Std::Sprint | Std::Sprintln | Std::Sprintf => {
                 let pieces = self.printed(std, arguments, it)?;
@@ -64,33 +64,32 @@ impl Compiler {
                 let text = self.joined(pieces)?;
                 let text = self.reg(&text)?;
                 let wrapped = arguments.iter().skip(1).find(|it| it.0.of == ERROR);
-                let format =
-                    matches!(&arguments[0].0.held, Held::Constant(Constant::Text(it)) if it.contains("%w"));
+                let format = matches!(&arguments[0].0.operand, Operand::Constant(Constant::Text(it)) if it.contains("%w"));
                 let wraps = match wrapped.filter(|_| format) {
                     Some((value, _)) => self.reg(value)?,
-                    None => NOWHERE,
+                    None => NO_REG,
                 };
-                self.gives(ERROR, |to| Instr::Error { to, text, wraps })
+                self.emit_value(ERROR, |to| Instr::Error { to, text, wraps })
             }
             Std::NewError => {
-                let [text] = self.given(arguments, [TEXT], it)?;
-                self.gives(ERROR, |to| Instr::Error { to, text, wraps: NOWHERE })
+                let [text] = self.check_arguments(arguments, [TEXT], it)?;
+                self.emit_value(ERROR, |to| Instr::Error { to, text, wraps: NO_REG })
             }
             Std::IsError => {
-                let [a, b] = self.given(arguments, [ERROR; 2], it)?;
-                self.gives(BOOL, |to| Instr::ErrorIs { to, a, b })
+                let [a, b] = self.check_arguments(arguments, [ERROR; 2], it)?;
+                self.emit_value(BOOL, |to| Instr::ErrorIs { to, a, b })
             }
             Std::Intn => {
-                let [below] = self.given(arguments, [INT], it)?;
-                self.gives(INT, |to| Instr::Random { to, below })
+                let [below] = self.check_arguments(arguments, [INT], it)?;
+                self.emit_value(INT, |to| Instr::Random { to, below })
             }
             Std::RandomInt => {
                 let below = self.number(i64::MAX.into())?;
-                self.gives(INT, |to| Instr::Random { to, below })
+                self.emit_value(INT, |to| Instr::Random { to, below })
             }
             Std::RandomFloat => self.random_float(),
             Std::Seed => {
-                self.given(arguments, [INT64], it)?;
+                self.check_arguments(arguments, [INT64], it)?;
                 Ok(Value::nothing())
             }
             Std::AtomicAdd(of)
@@ -99,10 +98,10 @@ impl Compiler {
             | Std::AtomicSwap(of)
             | Std::AtomicCompareAndSwap(of) => {
                 let Some(((pointer, expr), rest)) = arguments.split_first() else {
-                    return wrong(it.at, format!("not enough arguments in call to {}", show(it)));
+                    return error(it.at, format!("not enough arguments in call to {}", show(it)));
                 };
                 let pointer_type = self.types.of(Form::Pointer(of));
-                let pointer = self.fit(pointer.clone(), pointer_type, expr, "argument")?;
+                let pointer = self.coerce(pointer.clone(), pointer_type, expr, "argument")?;
                 let at = self.reg(&pointer)?;
                 let op = match std {
                     Std::AtomicAdd(_) => Atomic::Add,
@@ -113,11 +112,16 @@ impl Compiler {
                 };
                 self.atomic(op, at, of, rest, it)
             }
-            _ => self.std_of_time(std, arguments, it),
+            _ => self.std_time_and_runtime(std, arguments, it),
         }
     }
 
-    fn printed(&mut self, std: Std, arguments: &[Argument], it: &Expr) -> Sense<Vec<crate::runtime::Piece>> {
+    fn printed(
+        &mut self,
+        std: Std,
+        arguments: &[Argument],
+        it: &Expr,
+    ) -> CompileResult<Vec<crate::runtime::Piece>> {
         match std {
             Std::Println | Std::Sprintln => self.spaced(arguments),
             Std::Print | Std::Sprint => self.unspaced(arguments),
@@ -125,22 +129,22 @@ impl Compiler {
         }
     }
 
-    /// One of 2^53 numbers from 0 on, below 1.
-    fn random_float(&mut self) -> Sense<Value> {
+    /// Compiles `rand.Float64`: one of 2^53 equally spaced numbers in `[0, 1)`.
+    fn random_float(&mut self) -> CompileResult<Value> {
         let below = self.number(1 << 53)?;
-        let drawn = self.gives(INT, |to| Instr::Random { to, below })?;
+        let drawn = self.emit_value(INT, |to| Instr::Random { to, below })?;
         let from = self.reg(&drawn)?;
-        let a = self.gives(FLOAT, |to| Instr::Unary { op: Unary::ToFloat, to, from })?;
+        let a = self.emit_value(FLOAT, |to| Instr::Unary { op: Unary::ToFloat, to, from })?;
         let (a, b) = (self.reg(&a)?, self.temporary(FLOAT)?);
         self.load_constant(b, &Constant::Float((1_u64 << 53) as f64))?;
-        self.gives(FLOAT, |to| Instr::Binary { op: Binary::FloatDivide, to, a, b })
+        self.emit_value(FLOAT, |to| Instr::Binary { op: Binary::FloatDivide, to, a, b })
     }
 
-    fn std_of_time(&mut self, std: Std, arguments: &[Argument], it: &Expr) -> Sense<Value> {
+    fn std_time_and_runtime(&mut self, std: Std, arguments: &[Argument], it: &Expr) -> CompileResult<Value> {
         match std {
             Std::Sleep | Std::Work | Std::Io | Std::Network => {
-                let [duration] = self.given(arguments, [DURATION], it)?;
-                self.does(match std {
+                let [duration] = self.check_arguments(arguments, [DURATION], it)?;
+                self.emit_void(match std {
                     Std::Sleep => Instr::Sleep { duration },
                     Std::Work => Instr::Work { duration },
                     Std::Io => Instr::Io { duration },
@@ -148,14 +152,14 @@ impl Compiler {
                 })
             }
             Std::After | Std::Tick => {
-                let [duration] = self.given(arguments, [DURATION], it)?;
+                let [duration] = self.check_arguments(arguments, [DURATION], it)?;
                 let timer = self.timer(if std == Std::Tick { TICKER } else { TIMER }, it.at)?;
                 self.emit(Instr::SetTimer { timer, duration, every: std == Std::Tick });
                 let of = self.types.of(Form::Channel(false, true, TIME));
-                self.gives(of, |to| Instr::Load { to, from: timer, place: 0 })
+                self.emit_value(of, |to| Instr::Load { to, from: timer, place: 0 })
             }
             Std::NewTimer | Std::NewTicker => {
-                let [duration] = self.given(arguments, [DURATION], it)?;
+                let [duration] = self.check_arguments(arguments, [DURATION], it)?;
                 let every = std == Std::NewTicker;
                 let base = if every { TICKER } else { TIMER };
                 let timer = self.timer(base, it.at)?;
@@ -164,39 +168,39 @@ impl Compiler {
             }
             Std::AfterFunc => {
                 let function = self.types.of(Form::Function(Signature::default()));
-                let [duration, function] = self.given(arguments, [DURATION, function], it)?;
+                let [duration, function] = self.check_arguments(arguments, [DURATION, function], it)?;
                 let timer = self.timer(TIMER, it.at)?;
                 self.emit(Instr::AfterCall { timer, duration, function });
                 Ok(Value::fresh(self.types.of(Form::Pointer(TIMER)), timer))
             }
-            Std::Now => self.gives(TIME, |to| Instr::Now { to }),
+            Std::Now => self.emit_value(TIME, |to| Instr::Now { to }),
             Std::Since => {
-                let [b] = self.given(arguments, [TIME], it)?;
-                let now = self.gives(TIME, |to| Instr::Now { to })?;
+                let [b] = self.check_arguments(arguments, [TIME], it)?;
+                let now = self.emit_value(TIME, |to| Instr::Now { to })?;
                 let a = self.reg(&now)?;
-                self.gives(DURATION, |to| Instr::Binary { op: Binary::Subtract, to, a, b })
+                self.emit_value(DURATION, |to| Instr::Binary { op: Binary::Subtract, to, a, b })
             }
-            Std::Gosched => self.does(Instr::Gosched),
+            Std::Gosched => self.emit_void(Instr::Gosched),
             Std::Gomaxprocs => {
-                let [count] = self.given(arguments, [INT], it)?;
-                self.gives(INT, |to| Instr::Processors { to, count })
+                let [count] = self.check_arguments(arguments, [INT], it)?;
+                self.emit_value(INT, |to| Instr::Processors { to, count })
             }
             Std::NumCpu => {
                 let count = self.number(0)?;
-                self.gives(INT, |to| Instr::Processors { to, count })
+                self.emit_value(INT, |to| Instr::Processors { to, count })
             }
-            Std::NumGoroutine => self.gives(INT, |to| Instr::Goroutines { to }),
-            Std::Goexit => self.does(Instr::Goexit),
+            Std::NumGoroutine => self.emit_value(INT, |to| Instr::Goroutines { to }),
+            Std::Goexit => self.emit_void(Instr::Goexit),
             Std::Exit => {
-                let [code] = self.given(arguments, [INT], it)?;
-                self.does(Instr::Exit { code })
+                let [code] = self.check_arguments(arguments, [INT], it)?;
+                self.emit_void(Instr::Exit { code })
             }
-            _ => unreachable!("the others are no functions of time"),
+            _ => unreachable!("`std` handles the other functions"),
         }
     }
 
-    /// A timer or a ticker with its channel.
-    fn timer(&mut self, of: Ty, at: u32) -> Sense<Reg> {
+    /// Allocates a timer or ticker struct and its channel.
+    fn timer(&mut self, of: Ty, at: u32) -> CompileResult<Reg> {
         let name = self.name_for(of);
         let (timer, channel) = (self.temporary_reference()?, self.temporary_reference()?);
         let (site, inner) = (self.site(&name, at, of)?, self.small_site(&format!("{name}.C"), at, TIME)?);
@@ -207,21 +211,21 @@ impl Compiler {
         Ok(timer)
     }
 
-    fn atomic(&mut self, op: Atomic, at: Reg, of: Ty, rest: &[Argument], it: &Expr) -> Sense<Value> {
+    fn atomic(&mut self, op: Atomic, at: Reg, of: Ty, rest: &[Argument], it: &Expr) -> CompileResult<Value> {
         let wanted = match op {
             Atomic::Load => 0,
             Atomic::CompareAndSwap => 2,
             _ => 1,
         };
         if rest.len() != wanted {
-            return wrong(it.at, format!("wrong number of arguments in call to {}", show(it)));
+            return error(it.at, format!("wrong number of arguments in call to {}", show(it)));
         }
-        // Both operands stand side by side.
+        // The instruction needs both operands in consecutive registers.
         let kind = self.types.kind(of);
         let first = self.builder.fresh(kind)?;
         let second = self.builder.fresh(kind)?;
         for ((value, expr), to) in rest.iter().zip([first, second]) {
-            let value = self.fit(value.clone(), of, expr, "argument")?;
+            let value = self.coerce(value.clone(), of, expr, "argument")?;
             let from = self.reg(&value)?;
             self.emit(Instr::Copy { to, from });
         }
@@ -229,7 +233,7 @@ impl Compiler {
             Atomic::CompareAndSwap => BOOL,
             _ => of,
         };
-        let value = self.gives(result, |to| Instr::Atomic { op, to, at, with: first })?;
+        let value = self.emit_value(result, |to| Instr::Atomic { op, to, at, with: first })?;
         Ok(if op == Atomic::Store { Value::nothing() } else { value })
     }
 
@@ -241,7 +245,7 @@ impl Compiler {
         name: &Name,
         arguments: &[Argument],
         it: &Expr,
-    ) -> Sense<Value> {
+    ) -> CompileResult<Value> {
         let base = if let Form::Pointer(to) = self.types.form(receiver.of) { *to } else { receiver.of };
         let on = self.reg(receiver)?;
         let form = self.types.form(base).clone();
@@ -251,13 +255,13 @@ impl Compiler {
             (_, Form::WaitGroup) => self.group_method(on, &name.text, arguments, it),
             (_, Form::Once) => {
                 let function = self.types.of(Form::Function(Signature::default()));
-                let [function] = self.given(arguments, [function], it)?;
+                let [function] = self.check_arguments(arguments, [function], it)?;
                 let first = self.temporary(BOOL)?;
                 self.emit(Instr::OnceBegin { to: first, once: on });
                 let jump = self.builder.jump(Instr::JumpUnless { is: first, to: 0 });
                 self.emit(Instr::CallValue { function });
                 self.emit(Instr::OnceEnd { once: on });
-                self.builder.land([jump]);
+                self.builder.patch_here([jump]);
                 Ok(Value::nothing())
             }
             (_, Form::Atomic(of)) => {
@@ -267,11 +271,11 @@ impl Compiler {
                     "Store" => Atomic::Store,
                     "Swap" => Atomic::Swap,
                     "CompareAndSwap" => Atomic::CompareAndSwap,
-                    _ => return wrong(name.at, format!("{}.{} undefined", self.types.name(base), name.text)),
+                    _ => return error(name.at, format!("{}.{} undefined", self.types.name(base), name.text)),
                 };
                 self.atomic(op, on, of, arguments, it)
             }
-            (_, Form::Error) => self.gives(TEXT, |to| Instr::ErrorText { to, from: on }),
+            (_, Form::Error) => self.emit_value(TEXT, |to| Instr::ErrorText { to, from: on }),
             (_, Form::Duration) => self.duration_method(on, &name.text),
             _ => self.time_method(on, &name.text, arguments, it),
         }
@@ -284,12 +288,12 @@ impl Compiler {
         name: &str,
         arguments: &[Argument],
         it: &Expr,
-    ) -> Sense<Value> {
+    ) -> CompileResult<Value> {
         let value = if name == "Stop" {
-            self.gives(BOOL, |to| Instr::StopTimer { to, timer })?
+            self.emit_value(BOOL, |to| Instr::StopTimer { to, timer })?
         } else {
-            let [duration] = self.given(arguments, [DURATION], it)?;
-            self.gives(BOOL, |to| Instr::ResetTimer { to, timer, duration })?
+            let [duration] = self.check_arguments(arguments, [DURATION], it)?;
+            self.emit_value(BOOL, |to| Instr::ResetTimer { to, timer, duration })?
         };
         Ok(if base == TICKER { Value::nothing() } else { value })
     }
@@ -301,52 +305,58 @@ impl Compiler {
         name: &str,
         arguments: &[Argument],
         call: &Expr,
-    ) -> Sense<Value> {
-        self.given(arguments, [], call)?;
+    ) -> CompileResult<Value> {
+        self.check_arguments(arguments, [], call)?;
         let plain = *self.types.form(base) == Form::Mutex;
         match (name, plain) {
-            ("Lock", true) => self.does(Instr::Lock { mutex: it }),
-            ("Unlock", true) => self.does(Instr::Unlock { mutex: it }),
-            ("TryLock", true) => self.gives(BOOL, |to| Instr::TryLock { to, mutex: it }),
-            ("Lock", false) => self.does(Instr::WriteLock { lock: it }),
-            ("Unlock", false) => self.does(Instr::WriteUnlock { lock: it }),
-            ("TryLock", false) => self.gives(BOOL, |to| Instr::TryWriteLock { to, lock: it }),
-            ("RLock", _) => self.does(Instr::ReadLock { lock: it }),
-            ("RUnlock", _) => self.does(Instr::ReadUnlock { lock: it }),
-            _ => self.gives(BOOL, |to| Instr::TryReadLock { to, lock: it }),
+            ("Lock", true) => self.emit_void(Instr::Lock { mutex: it }),
+            ("Unlock", true) => self.emit_void(Instr::Unlock { mutex: it }),
+            ("TryLock", true) => self.emit_value(BOOL, |to| Instr::TryLock { to, mutex: it }),
+            ("Lock", false) => self.emit_void(Instr::WriteLock { lock: it }),
+            ("Unlock", false) => self.emit_void(Instr::WriteUnlock { lock: it }),
+            ("TryLock", false) => self.emit_value(BOOL, |to| Instr::TryWriteLock { to, lock: it }),
+            ("RLock", _) => self.emit_void(Instr::ReadLock { lock: it }),
+            ("RUnlock", _) => self.emit_void(Instr::ReadUnlock { lock: it }),
+            _ => self.emit_value(BOOL, |to| Instr::TryReadLock { to, lock: it }),
         }
     }
 
-    fn group_method(&mut self, group: Reg, name: &str, arguments: &[Argument], it: &Expr) -> Sense<Value> {
+    fn group_method(
+        &mut self,
+        group: Reg,
+        name: &str,
+        arguments: &[Argument],
+        it: &Expr,
+    ) -> CompileResult<Value> {
         match name {
-            "Wait" => self.does(Instr::GroupWait { group }),
+            "Wait" => self.emit_void(Instr::GroupWait { group }),
             "Done" => {
                 let by = self.number(-1)?;
-                self.does(Instr::GroupAdd { group, by })
+                self.emit_void(Instr::GroupAdd { group, by })
             }
             "Add" => {
-                let [by] = self.given(arguments, [INT], it)?;
-                self.does(Instr::GroupAdd { group, by })
+                let [by] = self.check_arguments(arguments, [INT], it)?;
+                self.emit_void(Instr::GroupAdd { group, by })
             }
             _ => {
                 let function = self.types.of(Form::Function(Signature::default()));
-                let [function] = self.given(arguments, [function], it)?;
+                let [function] = self.check_arguments(arguments, [function], it)?;
                 self.group_go(group, function, it)?;
                 Ok(Value::nothing())
             }
         }
     }
 
-    fn duration_method(&mut self, from: Reg, name: &str) -> Sense<Value> {
-        let whole = match name {
+    fn duration_method(&mut self, from: Reg, name: &str) -> CompileResult<Value> {
+        let integer_unit = match name {
             "Nanoseconds" => Some(1),
             "Microseconds" => Some(1_000),
             "Milliseconds" => Some(1_000_000),
             _ => None,
         };
-        if let Some(unit) = whole {
+        if let Some(unit) = integer_unit {
             let b = self.number(unit)?;
-            return self.gives(INT64, |to| Instr::Binary { op: Binary::Divide, to, a: from, b });
+            return self.emit_value(INT64, |to| Instr::Binary { op: Binary::Divide, to, a: from, b });
         }
         if name == "String" {
             let verb = crate::runtime::Verb::PLAIN;
@@ -357,38 +367,44 @@ impl Compiler {
             "Minutes" => 6e10,
             _ => 1e9,
         };
-        let a = self.gives(FLOAT, |to| Instr::Unary { op: Unary::ToFloat, to, from })?;
+        let a = self.emit_value(FLOAT, |to| Instr::Unary { op: Unary::ToFloat, to, from })?;
         let (a, b) = (self.reg(&a)?, self.temporary(FLOAT)?);
         self.load_constant(b, &Constant::Float(unit))?;
-        self.gives(FLOAT, |to| Instr::Binary { op: Binary::FloatDivide, to, a, b })
+        self.emit_value(FLOAT, |to| Instr::Binary { op: Binary::FloatDivide, to, a, b })
     }
 
-    fn time_method(&mut self, on: Reg, name: &str, arguments: &[Argument], it: &Expr) -> Sense<Value> {
+    fn time_method(
+        &mut self,
+        on: Reg,
+        name: &str,
+        arguments: &[Argument],
+        it: &Expr,
+    ) -> CompileResult<Value> {
         let other = match name {
             "Add" => DURATION,
             "Unix" | "UnixNano" => {
-                // Programs begin on 10 November 2009.
+                // Programs start on 10 November 2009, as in the Go playground.
                 let b = self.number(1_257_894_000_000_000_000)?;
-                let sum = self.gives(INT64, |to| Instr::Add { to, a: on, b })?;
+                let sum = self.emit_value(INT64, |to| Instr::Add { to, a: on, b })?;
                 let a = self.reg(&sum)?;
                 let b = self.number(if name == "Unix" { 1_000_000_000 } else { 1 })?;
-                return self.gives(INT64, |to| Instr::Binary { op: Binary::Divide, to, a, b });
+                return self.emit_value(INT64, |to| Instr::Binary { op: Binary::Divide, to, a, b });
             }
             _ => TIME,
         };
-        let [b] = self.given(arguments, [other], it)?;
+        let [b] = self.check_arguments(arguments, [other], it)?;
         match name {
-            "Add" => self.gives(TIME, |to| Instr::Add { to, a: on, b }),
-            "Sub" => self.gives(DURATION, |to| Instr::Binary { op: Binary::Subtract, to, a: on, b }),
-            "Before" => self.gives(BOOL, |to| Instr::Binary { op: Binary::Less, to, a: on, b }),
-            "After" => self.gives(BOOL, |to| Instr::Binary { op: Binary::Less, to, a: b, b: on }),
-            _ => self.gives(BOOL, |to| Instr::Binary { op: Binary::Equal, to, a: on, b }),
+            "Add" => self.emit_value(TIME, |to| Instr::Add { to, a: on, b }),
+            "Sub" => self.emit_value(DURATION, |to| Instr::Binary { op: Binary::Subtract, to, a: on, b }),
+            "Before" => self.emit_value(BOOL, |to| Instr::Binary { op: Binary::Less, to, a: on, b }),
+            "After" => self.emit_value(BOOL, |to| Instr::Binary { op: Binary::Less, to, a: b, b: on }),
+            _ => self.emit_value(BOOL, |to| Instr::Binary { op: Binary::Equal, to, a: on, b }),
         }
     }
 
-    /// The value of a panic.
-    pub(crate) fn panic_with(&mut self, value: &Value, expr: &Expr) -> Sense {
-        let value = self.fit(value.clone(), ANY, expr, "argument")?;
+    /// Emits a panic with `value`.
+    pub(crate) fn panic_with(&mut self, value: &Value, expr: &Expr) -> CompileResult {
+        let value = self.coerce(value.clone(), ANY, expr, "argument")?;
         let value = self.reg(&value)?;
         self.emit(Instr::Panic { value });
         Ok(())

@@ -1,17 +1,17 @@
-//! Statements: declarations, assignments, what is called, and blocks.
+//! Code generation for blocks, declarations, assignments and other simple statements.
 use std::sync::Arc;
 
-use super::calls::When;
-use super::compile::{Compiler, Meaning};
+use super::calls::CallMode;
+use super::compile::{Compiler, Symbol};
+use super::diagnostic::{CompileResult, error};
 use super::places::Place;
-use super::problem::{Sense, wrong};
-use super::syntax::{Block, Declaration, Expr, Kind, Name, Statement, Variables, What};
+use super::syntax::{Block, Declaration, Expr, Kind, Name, Statement, StatementKind, Variables};
 use super::types::{Form, INT, Ty};
-use super::value::{Constant, Held, Value, show};
+use super::value::{Constant, Operand, Value, show};
 use crate::runtime::Instr;
 
 impl Compiler {
-    pub(crate) fn block(&mut self, it: &Block) -> Sense {
+    pub(crate) fn block(&mut self, it: &Block) -> CompileResult {
         let mark = self.builder.scoped.len();
         for statement in &it.statements {
             self.statement(statement)?;
@@ -20,41 +20,41 @@ impl Compiler {
         Ok(())
     }
 
-    pub(crate) fn statement(&mut self, it: &Statement) -> Sense {
-        self.place(it.at);
+    pub(crate) fn statement(&mut self, it: &Statement) -> CompileResult {
+        self.set_position(it.at);
         let mark = self.builder.temporary.len();
         self.labeled(it, None)?;
         self.builder.end_statement(mark);
         Ok(())
     }
 
-    fn labeled(&mut self, it: &Statement, label: Option<Arc<str>>) -> Sense {
-        match &it.what {
-            What::Nothing => Ok(()),
-            What::Declares(them) => them.iter().try_for_each(|it| self.declaration(it)),
-            What::Expression(of) => self.expression_statement(of),
-            What::Send(channel, value) => self.send(channel, value),
-            What::Step(target, by) => {
+    fn labeled(&mut self, it: &Statement, label: Option<Arc<str>>) -> CompileResult {
+        match &it.stmt {
+            StatementKind::Nothing => Ok(()),
+            StatementKind::Declares(items) => items.iter().try_for_each(|it| self.declaration(it)),
+            StatementKind::Expression(of) => self.expression_statement(of),
+            StatementKind::Send(channel, value) => self.send(channel, value),
+            StatementKind::Step(target, by) => {
                 let one = Expr::new(target.at, Kind::Int(1))?;
                 self.update(target, if *by > 0 { "+" } else { "-" }, &one, it.at)
             }
-            What::Update(target, sign, value) => self.update(target, sign, value, it.at),
-            What::Assign(targets, values) => self.assign_all(targets, values, it.at),
-            What::Define(names, values) => self.define(names, values, it.at),
-            What::Go(call) => self.call_elsewhere(When::InGoroutine, call),
-            What::Defer(call) => self.call_elsewhere(When::Deferred, call),
-            What::Return(values) => self.return_statement(it.at, values),
-            What::Leave(what, label) => self.leave(what, label.as_ref(), it.at),
-            What::Block(it) => self.block(it),
-            What::Labeled(label, it) => self.labeled(it, Some(Arc::clone(&label.text))),
-            What::If(it) => self.if_statement(it),
-            What::For(it) => self.for_statement(it, label),
-            What::Switch(of) => self.switch(of, label, it.at),
-            What::Select(cases) => self.select(cases, label, it.at),
+            StatementKind::Update(target, operator, value) => self.update(target, operator, value, it.at),
+            StatementKind::Assign(targets, values) => self.assign_all(targets, values, it.at),
+            StatementKind::Define(names, values) => self.define(names, values, it.at),
+            StatementKind::Go(call) => self.go_or_defer(CallMode::InGoroutine, call),
+            StatementKind::Defer(call) => self.go_or_defer(CallMode::Deferred, call),
+            StatementKind::Return(values) => self.return_statement(it.at, values),
+            StatementKind::Leave(keyword, label) => self.branch_statement(keyword, label.as_ref(), it.at),
+            StatementKind::Block(it) => self.block(it),
+            StatementKind::Labeled(label, it) => self.labeled(it, Some(Arc::clone(&label.text))),
+            StatementKind::If(it) => self.if_statement(it),
+            StatementKind::For(it) => self.for_statement(it, label),
+            StatementKind::Switch(of) => self.switch(of, label, it.at),
+            StatementKind::Select(cases) => self.select(cases, label, it.at),
         }
     }
 
-    fn expression_statement(&mut self, of: &Expr) -> Sense {
+    fn expression_statement(&mut self, of: &Expr) -> CompileResult {
         let value = self.expr(of, None)?;
         let inner = {
             let mut inner = of;
@@ -67,68 +67,70 @@ impl Compiler {
             Kind::Call(_) | Kind::Unary("<-", _) => {
                 let built_in = matches!(&inner.kind, Kind::Call(it) if matches!(&it.callee.kind,
                     Kind::Name(name) if ["append", "cap", "len", "make", "new"].contains(&&**name)));
-                if built_in && value.held != Held::Several(Vec::new()) {
-                    return wrong(
+                if built_in && value.operand != Operand::Results(Vec::new()) {
+                    return error(
                         of.at,
                         format!("{} (value of type {}) is not used", show(of), self.types.name(value.of)),
                     );
                 }
                 Ok(())
             }
-            _ => wrong(of.at, format!("{} is not used", show(of))),
+            _ => error(of.at, format!("{} is not used", show(of))),
         }
     }
 
-    fn send(&mut self, channel: &Expr, value: &Expr) -> Sense {
+    fn send(&mut self, channel: &Expr, value: &Expr) -> CompileResult {
         let to = self.expr(channel, None)?;
         let Form::Channel(sends, _, inner) = *self.types.form(to.of) else {
             let description = self.describe(&to, channel);
-            return wrong(channel.at, format!("invalid operation: cannot send to non-channel {description}"));
+            return error(channel.at, format!("invalid operation: cannot send to non-channel {description}"));
         };
         if !sends {
             let description = self.describe(&to, channel);
-            return wrong(
+            return error(
                 channel.at,
                 format!("invalid operation: cannot send to receive-only channel {description}"),
             );
         }
         let given = self.expr(value, Some(inner))?;
-        let given = self.fit(given, inner, value, "send")?;
-        let (channel, from) = (self.reg(&to)?, self.own(&given)?);
+        let given = self.coerce(given, inner, value, "send")?;
+        let (channel, from) = (self.reg(&to)?, self.owned_reg(&given)?);
         self.emit(Instr::Send { channel, from });
         Ok(())
     }
 
     // --- declarations ---------------------------------------------------------------------------------
 
-    fn declaration(&mut self, it: &Declaration) -> Sense {
+    fn declaration(&mut self, it: &Declaration) -> CompileResult {
         match it {
             Declaration::Variables(it) => self.variables(it),
             Declaration::Constants(it) => {
                 for (name, value) in self.constants(it)? {
-                    self.local_meanings.insert(name.at, Meaning::Constant(value));
+                    self.local_symbols.insert(name.at, Symbol::Constant(value));
                 }
                 Ok(())
             }
             Declaration::Type(name, of) => {
                 let number = self.types.declare(&name.text);
-                self.local_meanings.insert(name.at, Meaning::Type(number));
+                self.local_symbols.insert(name.at, Symbol::Type(number));
                 let of = self.type_of(of)?;
                 let form = self.types.form(of).clone();
                 self.types.define(number, form);
                 if !self.types.is_finite(number) {
-                    return wrong(name.at, format!("invalid recursive type {}", name.text));
+                    return error(name.at, format!("invalid recursive type {}", name.text));
                 }
                 Ok(())
             }
-            Declaration::Function(it) => wrong(it.name.at, "a function with a name within another one"),
+            Declaration::Function(it) => {
+                error(it.name.at, "a named function cannot be declared inside another function")
+            }
         }
     }
 
-    fn variables(&mut self, it: &Variables) -> Sense {
+    fn variables(&mut self, it: &Variables) -> CompileResult {
         let of = it.of.as_ref().map(|of| self.type_of(of)).transpose()?;
         if it.values.is_empty() {
-            let Some(of) = of else { return wrong(it.names[0].at, "a variable needs a type or a value") };
+            let Some(of) = of else { return error(it.names[0].at, "a variable needs a type or a value") };
             return it.names.iter().try_for_each(|name| self.declare(name, of, None));
         }
         self.name_values(&it.names);
@@ -136,7 +138,7 @@ impl Compiler {
         self.declare_all(&it.names, values, of, "variable declaration")
     }
 
-    /// A value that is made for a variable is called like it.
+    /// Names the next allocations after the variables that they initialize.
     pub(crate) fn name_values(&mut self, names: &[Name]) {
         self.names = names.iter().map(|it| Arc::clone(&it.text)).collect();
     }
@@ -147,15 +149,15 @@ impl Compiler {
         values: Vec<(Value, &Expr)>,
         of: Option<Ty>,
         context: &str,
-    ) -> Sense {
-        let mut fitted = Vec::new();
+    ) -> CompileResult {
+        let mut coerced = Vec::new();
         for (value, expr) in values {
             let of = of.unwrap_or_else(|| self.default_type(value.of));
             if of == super::types::NIL {
-                return wrong(expr.at, format!("use of untyped nil in {context}"));
+                return error(expr.at, format!("use of untyped nil in {context}"));
             }
-            let value = self.fit(value, of, expr, context)?;
-            if matches!(value.held, Held::Register(_, false)) && self.types.holds_lock(of) {
+            let value = self.coerce(value, of, expr, context)?;
+            if matches!(value.operand, Operand::Register(_, false)) && self.types.holds_lock(of) {
                 self.warn(
                     expr.at,
                     &format!(
@@ -164,33 +166,34 @@ impl Compiler {
                     ),
                 );
             }
-            fitted.push(value);
+            coerced.push(value);
         }
-        let fitted = self.steady(fitted)?;
-        names.iter().zip(&fitted).try_for_each(|(name, value)| self.declare(name, value.of, Some(value)))
+        let coerced = self.snapshot(coerced)?;
+        names.iter().zip(&coerced).try_for_each(|(name, value)| self.declare(name, value.of, Some(value)))
     }
 
-    /// `a, b := f()`: those that are there already get a new value.
-    fn define(&mut self, names: &[Name], exprs: &[Expr], at: u32) -> Sense {
+    /// Compiles a short variable declaration such as `a, b := f()`. Variables that already exist are
+    /// assigned.
+    fn define(&mut self, names: &[Name], exprs: &[Expr], at: u32) -> CompileResult {
         self.name_values(names);
         let values = self.values(exprs, names.len(), None, at, "assignment")?;
         let is_new = |compiler: &Self, name: &Name| {
             !compiler.resolved.uses.contains_key(&name.at) && &*name.text != "_"
         };
         if !names.iter().any(|it| is_new(self, it)) {
-            return wrong(at, "no new variables on left side of :=");
+            return error(at, "no new variables on left side of :=");
         }
         if names.iter().all(|it| is_new(self, it)) {
             return self.declare_all(names, values, None, "assignment");
         }
-        let mut steady = Vec::new();
+        let mut snapshot = Vec::new();
         for (name, (value, expr)) in names.iter().zip(values) {
             let known = self.resolved.uses.get(&name.at).and_then(|it| self.builder.locals.get(it)).copied();
             let of = known.map_or_else(|| self.default_type(value.of), |it| it.of);
-            steady.push((known, self.fit(value, of, expr, "assignment")?));
+            snapshot.push((known, self.coerce(value, of, expr, "assignment")?));
         }
-        let (known, values): (Vec<_>, Vec<_>) = steady.into_iter().unzip();
-        let values = self.steady(values)?;
+        let (known, values): (Vec<_>, Vec<_>) = snapshot.into_iter().unzip();
+        let values = self.snapshot(values)?;
         for ((name, known), value) in names.iter().zip(known).zip(&values) {
             match known {
                 Some(local) => self.store_local(local, value)?,
@@ -202,7 +205,8 @@ impl Compiler {
 
     // --- assignments ----------------------------------------------------------------------------------
 
-    /// As many values as are wanted: from as many expressions, from one call, or with whether there was one.
+    /// Compiles `count` values: from as many expressions, from one call with several results, or from a
+    /// comma-ok expression.
     pub(crate) fn values<'a>(
         &mut self,
         exprs: &'a [Expr],
@@ -210,20 +214,20 @@ impl Compiler {
         want: Option<Ty>,
         at: u32,
         context: &str,
-    ) -> Sense<Vec<(Value, &'a Expr)>> {
+    ) -> CompileResult<Vec<(Value, &'a Expr)>> {
         let names = std::mem::take(&mut self.names);
         if let ([one], true) = (exprs, count > 1) {
             if let (2, Some((value, ok))) = (count, self.with_ok(one)?) {
                 return Ok(vec![(value, one), (Value::fresh(super::types::BOOL, ok), one)]);
             }
             let value = self.expr(one, want)?;
-            if let Held::Several(them) = &value.held
-                && them.len() == count
+            if let Operand::Results(items) = &value.operand
+                && items.len() == count
             {
-                return Ok(them.iter().map(|(reg, of)| (Value::fresh(*of, *reg), one)).collect());
+                return Ok(items.iter().map(|(reg, of)| (Value::fresh(*of, *reg), one)).collect());
             }
-            let has = if let Held::Several(them) = &value.held { them.len() } else { 1 };
-            return wrong(
+            let has = if let Operand::Results(items) = &value.operand { items.len() } else { 1 };
+            return error(
                 at,
                 format!(
                     "assignment mismatch: {count} variables but {} returns {has} value{}",
@@ -233,7 +237,7 @@ impl Compiler {
             );
         }
         if exprs.len() != count {
-            let what = match context {
+            let message = match context {
                 "return statement" => format!(
                     "{} return values: have {}, want {count}",
                     if exprs.len() < count { "not enough" } else { "too many" },
@@ -246,28 +250,28 @@ impl Compiler {
                     if exprs.len() == 1 { "" } else { "s" }
                 ),
             };
-            return wrong(at, what);
+            return error(at, message);
         }
         let mut found = Vec::new();
         for (place, expr) in exprs.iter().enumerate() {
-            self.called = names.get(place).filter(|it| !it.is_empty()).cloned();
+            self.next_name = names.get(place).filter(|it| !it.is_empty()).cloned();
             let value = self.expr(expr, want)?;
-            self.called = None;
-            if let Held::Several(them) = &value.held {
-                let what = if them.is_empty() {
+            self.next_name = None;
+            if let Operand::Results(items) = &value.operand {
+                let message = if items.is_empty() {
                     "(no value)".to_owned()
                 } else {
-                    format!("({} values)", them.len())
+                    format!("({} values)", items.len())
                 };
-                return wrong(expr.at, format!("{} {what} used as value", show(expr)));
+                return error(expr.at, format!("{} {message} used as value", show(expr)));
             }
             found.push((value, expr));
         }
         Ok(found)
     }
 
-    /// `v, ok := <-c`, `m[k]`, `x.(T)`
-    fn with_ok(&mut self, it: &Expr) -> Sense<Option<(Value, crate::runtime::Reg)>> {
+    /// Compiles the comma-ok form of `<-c`, `m[k]` or `x.(T)`. Returns `None` for any other expression.
+    fn with_ok(&mut self, it: &Expr) -> CompileResult<Option<(Value, crate::runtime::Reg)>> {
         match &it.kind {
             Kind::Grouped(it) => self.with_ok(it),
             Kind::Unary("<-", of) => self.receive(of, true).map(Some),
@@ -280,15 +284,15 @@ impl Compiler {
                 if self.types.is_box(of) {
                     let jump = self.builder.jump(Instr::JumpIf { is: ok, to: 0 });
                     self.zero(to, of, "value", it.at)?;
-                    self.builder.land([jump]);
+                    self.builder.patch_here([jump]);
                 }
-                Ok(Some((Value::kept(of, to), ok)))
+                Ok(Some((Value::aliased(of, to), ok)))
             }
             _ => Ok(None),
         }
     }
 
-    fn assign_all(&mut self, targets: &[Expr], exprs: &[Expr], at: u32) -> Sense {
+    fn assign_all(&mut self, targets: &[Expr], exprs: &[Expr], at: u32) -> CompileResult {
         let mut places = Vec::new();
         for target in targets {
             places.push(self.target(target)?);
@@ -297,34 +301,34 @@ impl Compiler {
         self.names = targets.iter().map(name).collect();
         let want = if let [one] = &places[..] { one.of() } else { None };
         let values = self.values(exprs, targets.len(), want, at, "assignment")?;
-        let mut fitted = Vec::new();
+        let mut coerced = Vec::new();
         for ((value, expr), place) in values.into_iter().zip(&places) {
             let of = place.of().unwrap_or_else(|| self.default_type(value.of));
-            fitted.push(self.fit(value, of, expr, "assignment")?);
+            coerced.push(self.coerce(value, of, expr, "assignment")?);
         }
-        let fitted = self.steady(fitted)?;
-        places.iter().zip(&fitted).try_for_each(|(place, value)| self.write(place, value))
+        let coerced = self.snapshot(coerced)?;
+        places.iter().zip(&coerced).try_for_each(|(place, value)| self.write(place, value))
     }
 
-    /// `x += 1`: reads, and writes.
-    fn update(&mut self, target: &Expr, sign: &'static str, value: &Expr, at: u32) -> Sense {
+    /// Compiles an assignment operation such as `x += 1` as a read followed by a write.
+    fn update(&mut self, target: &Expr, operator: &'static str, value: &Expr, at: u32) -> CompileResult {
         let place = self.target(target)?;
-        let Some(of) = place.of() else { return wrong(at, "cannot use _ as value") };
+        let Some(of) = place.of() else { return error(at, "cannot use _ as value") };
         let old = self.read(&place)?;
-        // What is read is the left side of an operation, whose place stands already.
-        let new = self.operate(sign, old, of, value, target)?;
+        // The old value is the left operand. The target's location is evaluated only once.
+        let new = self.operate(operator, old, of, value, target)?;
         self.write(&place, &new)
     }
 
     fn operate(
         &mut self,
-        sign: &'static str,
+        operator: &'static str,
         old: Value,
         of: Ty,
         value: &Expr,
         target: &Expr,
-    ) -> Sense<Value> {
-        let shifts = matches!(sign, "<<" | ">>");
+    ) -> CompileResult<Value> {
+        let shifts = matches!(operator, "<<" | ">>");
         let given = self.expr(value, Some(of))?;
         let want = if !shifts {
             of
@@ -335,8 +339,8 @@ impl Compiler {
         };
         let description = self.types.name(given.of).to_owned();
         if !shifts && given.of != of && !description.starts_with("untyped") {
-            let text = format!("{} {sign}= {}", show(target), show(value));
-            return wrong(
+            let text = format!("{} {operator}= {}", show(target), show(value));
+            return error(
                 target.at,
                 format!(
                     "invalid operation: {text} (mismatched types {} and {description})",
@@ -344,40 +348,40 @@ impl Compiler {
                 ),
             );
         }
-        let given = self.fit(given, want, value, "assignment")?;
-        self.calculate(sign, old, &given, (target, target))
+        let given = self.coerce(given, want, value, "assignment")?;
+        self.calculate(operator, old, &given, (target, target))
     }
 
-    /// Leaves a loop, a switch or a select.
-    fn leave(&mut self, what: &str, label: Option<&Name>, at: u32) -> Sense {
-        if what == "fallthrough" {
-            return wrong(at, "fallthrough statement out of place");
+    /// Compiles `break` or `continue`.
+    fn branch_statement(&mut self, keyword: &str, label: Option<&Name>, at: u32) -> CompileResult {
+        if keyword == "fallthrough" {
+            return error(at, "fallthrough statement out of place");
         }
-        let breaks = what == "break";
+        let breaks = keyword == "break";
         let jump = self.builder.jump(Instr::Jump { to: 0 });
-        let fits = |it: &&mut super::builder::Left| match label {
+        let fits = |it: &&mut super::builder::BreakTarget| match label {
             Some(label) => it.label.as_ref() == Some(&label.text),
             None => breaks || it.is_loop,
         };
-        match self.builder.leaves.iter_mut().rev().find(fits) {
+        match self.builder.break_targets.iter_mut().rev().find(fits) {
             Some(it) if breaks => it.breaks.push(jump),
             Some(it) if it.is_loop => it.continues.push(jump),
             _ => {
-                let what = match label {
-                    Some(label) => format!("invalid {what} label {}", label.text),
+                let message = match label {
+                    Some(label) => format!("invalid {keyword} label {}", label.text),
                     None if breaks => "break is not in a loop, switch, or select".to_owned(),
                     None => "continue is not in a loop".to_owned(),
                 };
-                return wrong(at, what);
+                return error(at, message);
             }
         }
         Ok(())
     }
 
-    /// A constant true or false, if an expression is one.
-    pub(crate) fn known_truth(&self, value: &Value) -> Option<bool> {
-        match value.held {
-            Held::Constant(Constant::Bool(it)) => Some(it),
+    /// Returns the value of a boolean constant, or `None` for any other value.
+    pub(crate) fn constant_bool(&self, value: &Value) -> Option<bool> {
+        match value.operand {
+            Operand::Constant(Constant::Bool(it)) => Some(it),
             _ => None,
         }
     }

@@ -1,24 +1,25 @@
-//! Go text as a tree. Every node knows where it begins in the text, in bytes; a variable is known by where it is declared.
+//! The syntax tree. Each node stores its byte offset in the source (`at`), and a variable is identified by
+//! the offset of its declaration.
 use std::sync::Arc;
 
-use super::problem::{Sense, wrong};
+use super::diagnostic::{CompileResult, error};
 
-/// A name, where it stands.
+/// An identifier and its source offset.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Name {
     pub(crate) at: u32,
     pub(crate) text: Arc<str>,
 }
 
-/// A whole text.
+/// A source file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct File {
-    /// Whether it says to which package it belongs.
+    /// Whether it has a package clause.
     pub(crate) package: bool,
-    /// Where each import stands, what it is called here, and its path.
+    /// The source offset, optional local name and path of each import.
     pub(crate) imports: Vec<(u32, Option<Name>, Arc<str>)>,
     pub(crate) declarations: Vec<Declaration>,
-    /// Whether it was only a piece of a function.
+    /// Whether the source was a list of bare statements, which became the body of `main`.
     pub(crate) snippet: bool,
 }
 
@@ -38,7 +39,7 @@ pub(crate) struct Variables {
     pub(crate) values: Vec<Expr>,
 }
 
-/// `const a, b = 1, 2`, and how many stood before it in its group.
+/// `const a, b = 1, 2`. `iota` is the index of this declaration in its group.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Constants {
     pub(crate) names: Vec<Name>,
@@ -59,7 +60,7 @@ pub(crate) struct Function {
 pub(crate) struct Signature {
     pub(crate) parameters: Vec<Parameter>,
     pub(crate) results: Vec<Parameter>,
-    /// Whether the last parameter takes all arguments that are left.
+    /// Whether the last parameter is variadic (`...T`).
     pub(crate) variadic: bool,
 }
 
@@ -72,23 +73,23 @@ pub(crate) struct Parameter {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Block {
     pub(crate) statements: Vec<Statement>,
-    /// Where it ends.
+    /// The source offset of the end of the block.
     pub(crate) end: u32,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Statement {
     pub(crate) at: u32,
-    pub(crate) what: What,
+    pub(crate) stmt: StatementKind,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum What {
+pub(crate) enum StatementKind {
     Nothing,
     Declares(Vec<Declaration>),
     Expression(Expr),
     Send(Expr, Expr),
-    /// `x++`, with 1 or -1.
+    /// `x++` (1) or `x--` (-1).
     Step(Expr, i128),
     /// `a, b = 1, 2`
     Assign(Vec<Expr>, Vec<Expr>),
@@ -148,7 +149,7 @@ pub(crate) enum Subject {
     Type(Option<Name>, Expr),
 }
 
-/// A case of a switch; without values, the default.
+/// A case of a `switch`. The default case has no values.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Case {
     pub(crate) at: u32,
@@ -156,28 +157,28 @@ pub(crate) struct Case {
     pub(crate) body: Block,
 }
 
-/// A case of a select; without a statement, the default.
+/// A case of a `select`. The default case has no statement.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Communication {
     pub(crate) at: u32,
-    pub(crate) what: Option<Statement>,
+    pub(crate) stmt: Option<Statement>,
     pub(crate) body: Block,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Expr {
     pub(crate) at: u32,
-    /// How many levels of expressions it has.
+    /// The height of the expression's tree.
     pub(crate) height: u16,
     pub(crate) kind: Kind,
 }
 
-/// How many levels an expression may have.
-const HIGHEST: u16 = 400;
+/// Maximum height of an expression's tree.
+const MAX_EXPR_HEIGHT: u16 = 400;
 
 impl Expr {
-    pub(crate) fn new(at: u32, kind: Kind) -> Sense<Self> {
-        let all = |them: &[Expr]| them.iter().map(|it| it.height).max().unwrap_or(0);
+    pub(crate) fn new(at: u32, kind: Kind) -> CompileResult<Self> {
+        let all = |items: &[Expr]| items.iter().map(|it| it.height).max().unwrap_or(0);
         let below = match &kind {
             Kind::Select(it, _)
             | Kind::Star(it)
@@ -196,8 +197,8 @@ impl Expr {
                 .unwrap_or(0),
             _ => 0,
         };
-        if below >= HIGHEST {
-            return wrong(at, format!("an expression of more than {HIGHEST} levels"));
+        if below >= MAX_EXPR_HEIGHT {
+            return error(at, format!("the expression is nested more than {MAX_EXPR_HEIGHT} levels deep"));
         }
         Ok(Self { at, height: below + 1, kind })
     }
@@ -210,15 +211,15 @@ pub(crate) enum Kind {
     Float(f64),
     Rune(char),
     Text(Arc<str>),
-    /// `T{key: value}`; without a type within another one.
+    /// A composite literal, `T{key: value}`. The type may be omitted inside another composite literal.
     Composite(Option<Box<Expr>>, Vec<(Option<Expr>, Expr)>),
-    /// A function without a name.
+    /// A function literal.
     Function(Box<(Signature, Block)>),
     Select(Box<Expr>, Name),
     Index(Box<Expr>, Box<Expr>),
     Slice(Box<Expr>, Box<[Option<Expr>; 3]>),
     Call(Box<Call>),
-    /// `*x`: what a pointer points at, or a type of pointers.
+    /// `*x`: a pointer indirection or a pointer type.
     Star(Box<Expr>),
     Unary(&'static str, Box<Expr>),
     Binary(&'static str, Box<Expr>, Box<Expr>),
@@ -227,15 +228,15 @@ pub(crate) enum Kind {
     Grouped(Box<Expr>),
 
     // --- types ---------------------------------------------------------------------------------------
-    /// With a length; without one it is as long as its values say.
+    /// An array type with its length, which is `None` for `[...]T`.
     ArrayType(Option<Box<Expr>>, Box<Expr>),
     SliceType(Box<Expr>),
     MapType(Box<Expr>, Box<Expr>),
-    /// Whether it may be sent to, and received from.
+    /// A channel type: whether it can send, whether it can receive, and the element type.
     ChannelType(bool, bool, Box<Expr>),
     FunctionType(Box<Signature>),
     StructType(Vec<Parameter>),
-    /// Of any type.
+    /// The empty interface, `interface{}`.
     AnyType,
 }
 

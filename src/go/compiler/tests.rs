@@ -1,20 +1,20 @@
-//! What programs print, and what is said of texts that are none.
+//! Tests of the output of compiled programs, and of the diagnostics for invalid source.
 use std::sync::Arc;
 
 use serde_json::Value;
 
 use super::{Options, compile};
-use crate::runtime::{Nobody, Run, Settings};
+use crate::runtime::{NoHost, Run, Settings};
 
 mod fuzz;
 mod random;
-mod slow;
+mod reference;
 
-/// A run of a text to its end.
+/// Compiles `text` and runs it to its end.
 fn run_with(text: &str, settings: Settings, options: &Options) -> Run {
     let program = compile(text, options).unwrap_or_else(|it| panic!("{it}\n{text}")).program;
     let mut run = Run::new(Arc::new(program), settings).unwrap();
-    run.go_on(&mut Nobody, Some(100_000_000_000), None, &mut || true)
+    run.run(&mut NoHost, Some(100_000_000_000), None, &mut || true)
         .unwrap_or_else(|it| panic!("{it}\n{text}"));
     run
 }
@@ -34,20 +34,20 @@ fn text<'a>(case: &'a Value, name: &str) -> &'a str {
 
 #[test]
 fn one_processor_prints_what_go_prints() {
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for case in cases()["runs"].as_array().unwrap() {
         let phase = case["phase"].as_u64().unwrap_or(1) as u32;
         let found =
             run_with(text(case, "go"), Settings { phase, ..Settings::default() }, &Options::default());
         if found.output().text != text(case, "prints") {
-            wrong.push(format!("{}: {:?}", text(case, "name"), found.output().text));
+            mismatches.push(format!("{}: {:?}", text(case, "name"), found.output().text));
         }
         if let Some(old) = case["prints_before_go_1_22"].as_str() {
             let found = run_with(text(case, "go"), Settings::default(), &Options { shared_loops: true });
             assert_eq!(found.output().text, old);
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 #[test]
@@ -64,12 +64,12 @@ fn programs_end_as_go_ends_them() {
 }
 
 #[test]
-fn lines_come_when_they_should() {
+fn lines_are_printed_at_the_expected_times() {
     for case in cases()["times"].as_array().unwrap() {
         let program = compile(text(case, "go"), &Options::default()).unwrap().program;
         let mut run = Run::new(Arc::new(program), Settings::default()).unwrap();
         let until = case["until"].as_f64().map(|it| (it * 1e9) as u64);
-        run.go_on(&mut Nobody, until, None, &mut || true).unwrap();
+        run.run(&mut NoHost, until, None, &mut || true).unwrap();
         let mut found: Vec<(f64, Vec<&str>)> = Vec::new();
         let (output, mut begin) = (run.output(), 0);
         for part in &output.parts {
@@ -90,14 +90,14 @@ fn lines_come_when_they_should() {
     }
 }
 
-/// What a piece of `main` prints.
+/// Returns the output and the exit message of a `main` function with this body.
 fn prints(body: &str) -> String {
     let found = run(&format!("package main\nfunc main() {{\n{body}\n}}\n"));
     format!("{}{}", found.output().text, found.end().unwrap().message())
 }
 
 #[test]
-fn the_upper_half_of_unsigned_numbers_is_not_negative() {
+fn large_unsigned_integers_are_not_negative() {
     for (body, printed) in [
         (
             "fmt.Print(x, any(x), []uint64{x})",
@@ -119,7 +119,7 @@ fn the_upper_half_of_unsigned_numbers_is_not_negative() {
 }
 
 #[test]
-fn arithmetic_is_that_of_go() {
+fn arithmetic_matches_go() {
     assert_eq!(
         prints("a, b := -7, 2; fmt.Println(a/b, a%b, a>>1, a*b, a&b, a|3, 7&^2, 1<<10)"),
         "-3 -1 -4 -14 0 -5 5 1024\n"
@@ -145,7 +145,7 @@ fn arithmetic_is_that_of_go() {
 }
 
 #[test]
-fn formats_are_those_of_go() {
+fn formatting_matches_go() {
     assert_eq!(
         prints(
             r#"fmt.Printf("%5d|%-5d|%05d|%x|%c|%q|%v|%+d|%t|%%|%s\n", 42, 42, 42, 255, 'A', "hi", 1.5, 7, true, "x")"#
@@ -192,7 +192,7 @@ fn structs_and_arrays_are_copied_by_value_and_pointers_are_not() {
 }
 
 #[test]
-fn what_is_deferred_runs_last_first_and_may_recover() {
+fn deferred_calls_run_in_reverse_order_and_can_recover() {
     let text = "package main
 func div(a, b int) (result int, err error) {
 	defer func() {
@@ -217,7 +217,7 @@ func main() {
 }
 
 #[test]
-fn loops_and_switches_go_where_they_should() {
+fn labeled_loops_and_switches_branch_correctly() {
     let text = "outer:
 	for i := 0; i < 5; i++ {
 		for j := 0; ; j++ {
@@ -237,7 +237,7 @@ fn loops_and_switches_go_where_they_should() {
 }
 
 #[test]
-fn methods_and_closures_find_what_they_belong_to() {
+fn methods_and_closures_bind_their_receivers_and_variables() {
     let text = "package main
 type Counter struct { sync.Mutex; n int }
 func (c *Counter) Inc() int { c.Lock(); defer c.Unlock(); c.n++; return c.n }
@@ -259,17 +259,18 @@ func main() {
 }
 
 #[test]
-fn pieces_as_books_print_them_run_with_warnings() {
-    let made = compile(
+fn textbook_fragments_run_with_warnings() {
+    let compiled = compile(
         "arr := [5]int{1, 2, 3, 4, 5}\nslice := arr[1:3]\nslice[0] = 99 // Modifies\nfmt.Println(arr)\n",
         &Options::default(),
     )
     .unwrap();
-    let warnings: Vec<&str> = made.warnings.iter().map(|it| &*it.message).collect();
+    let warnings: Vec<&str> = compiled.warnings.iter().map(|it| &*it.message).collect();
     assert!(warnings.iter().any(|it| it.contains("outside function body")), "{warnings:?}");
     assert_eq!(run("func main() { fmt.Println(1) }").output().text, "1\n");
-    let made = compile("package main\nimport \"time\"\nfunc main() { x := 1 }", &Options::default()).unwrap();
-    let warnings: Vec<String> = made.warnings.iter().map(ToString::to_string).collect();
+    let compiled =
+        compile("package main\nimport \"time\"\nfunc main() { x := 1 }", &Options::default()).unwrap();
+    let warnings: Vec<String> = compiled.warnings.iter().map(ToString::to_string).collect();
     assert_eq!(
         warnings,
         ["line 2, column 8: \"time\" imported and not used", "line 3, column 15: declared and not used: x"]
@@ -277,30 +278,34 @@ fn pieces_as_books_print_them_run_with_warnings() {
 }
 
 #[test]
-fn what_makes_no_sense_is_said_where_it_stands() {
-    let said = |text: &str| compile(text, &Options::default()).unwrap_err().to_string();
-    let main = |body: &str| said(&format!("package main\nfunc main() {{\n{body}\n}}"));
+fn invalid_source_is_reported_with_its_position() {
+    let diagnostic = |text: &str| compile(text, &Options::default()).unwrap_err().to_string();
+    let main = |body: &str| diagnostic(&format!("package main\nfunc main() {{\n{body}\n}}"));
     assert!(main("x := 5\ncopy([]int{1}, [2]int{})").contains("copy expects slice arguments"));
     assert!(main("a := [2]int{}; copy(make([]int, 2), a)").ends_with("write a[:]"));
     assert!(main("n := 2; time.Sleep(n * time.Second)").contains("mismatched types int and time.Duration"));
     assert!(main("var x int = \"a\"").contains("cannot use \"a\" (untyped string constant) as int value"));
     assert!(
         main("fmt.Scan()")
-            .starts_with("line 3, column 5: fmt.Scan is not known here; known of fmt are Errorf, ")
+            .starts_with("line 3, column 5: fmt.Scan is not supported; supported members of fmt: Errorf, ")
     );
     assert!(main("undefined()").ends_with("undefined: undefined"));
-    assert!(main("println(1)").contains("println is not known here; known are append, "));
-    assert!(main("x := strconv.Itoa(5)").contains("package strconv is not known here; known are fmt, "));
-    assert!(main("var b strings.Builder").contains("package strings is not known here; known are fmt, "));
+    assert!(main("println(1)").contains("println is not supported; supported built-in functions: append, "));
+    assert!(
+        main("x := strconv.Itoa(5)").contains("package strconv is not supported; supported packages: fmt, ")
+    );
+    assert!(
+        main("var b strings.Builder").contains("package strings is not supported; supported packages: fmt, ")
+    );
     assert!(main("x := 1 / 0").contains("division by zero"));
     assert!(
-        said("package main\nimport \"net/rpc\"\nfunc main() {}")
-            .contains("package net/rpc is not known here")
+        diagnostic("package main\nimport \"net/rpc\"\nfunc main() {}")
+            .contains("package net/rpc is not supported")
     );
     assert!(
-        said("task1() {\n lockA.lock() ... lockB.lock()\n}")
+        diagnostic("task1() {\n lockA.lock() ... lockB.lock()\n}")
             .contains("non-declaration statement outside function body")
     );
-    assert!(said("func f() int { for { break } }\nfunc main() {}").contains("missing return"));
-    assert!(said("func f() {}").contains("function main is undeclared"));
+    assert!(diagnostic("func f() int { for { break } }\nfunc main() {}").contains("missing return"));
+    assert!(diagnostic("func f() {}").contains("function main is undeclared"));
 }

@@ -1,28 +1,28 @@
-//! Words, numbers, texts and signs, and the semicolons that nobody writes.
+//! The lexer, including Go's automatic semicolon insertion.
 use std::sync::Arc;
 
-use super::problem::{Sense, wrong};
+use super::diagnostic::{CompileResult, error};
 
-/// A piece of the text.
+/// A lexical token.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Token {
     Name(Arc<str>),
     /// One of [`KEYWORDS`].
     Keyword(&'static str),
-    /// One of [`SIGNS`].
-    Sign(&'static str),
+    /// One of [`OPERATORS`].
+    Operator(&'static str),
     Int(i128),
     Float(f64),
     Rune(char),
     Text(Arc<str>),
-    /// A semicolon, and whether it stands there: else a line ends.
+    /// A semicolon: `true` if it is in the source, `false` if it was inserted at the end of a line.
     Semicolon(bool),
     End,
 }
 
-/// A token, and where it begins.
+/// A token and its byte offset in the source.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Placed {
+pub(crate) struct Spanned {
     pub(crate) token: Token,
     pub(crate) at: u32,
 }
@@ -55,8 +55,8 @@ const KEYWORDS: [&str; 25] = [
     "var",
 ];
 
-/// Longer ones first, so that the first that fits is right.
-const SIGNS: [&str; 47] = [
+/// Operators and punctuation. Longer ones come first, so that the first match is the longest.
+const OPERATORS: [&str; 47] = [
     "<<=", ">>=", "&^=", "...", "&&", "||", "<-", "++", "--", "==", "!=", "<=", ">=", ":=", "+=", "-=", "*=",
     "/=", "%=", "&=", "|=", "^=", "<<", ">>", "&^", "+", "-", "*", "/", "%", "&", "|", "^", "<", ">", "=",
     "!", "(", ")", "[", "]", "{", "}", ",", ".", ":", "~",
@@ -67,8 +67,8 @@ impl std::fmt::Display for Token {
         match self {
             Self::Name(name) => write!(f, "name {name}"),
             Self::Keyword(it) => write!(f, "keyword {it}"),
-            Self::Sign(",") => write!(f, "comma"),
-            Self::Sign(it) => write!(f, "{it}"),
+            Self::Operator(",") => write!(f, "comma"),
+            Self::Operator(it) => write!(f, "{it}"),
             Self::Int(it) => write!(f, "literal {it}"),
             Self::Float(it) => write!(f, "literal {it}"),
             Self::Rune(it) => write!(f, "literal {it:?}"),
@@ -81,40 +81,41 @@ impl std::fmt::Display for Token {
 }
 
 impl Token {
-    /// Whether a line that ends behind it ends a statement.
+    /// Returns `true` if a semicolon is inserted when a line ends after this token.
     fn ends_statement(&self) -> bool {
         match self {
             Self::Name(_) | Self::Int(_) | Self::Float(_) | Self::Rune(_) | Self::Text(_) => true,
             Self::Keyword(it) => ["break", "continue", "fallthrough", "return"].contains(it),
-            Self::Sign(it) => ["++", "--", ")", "]", "}"].contains(it),
+            Self::Operator(it) => ["++", "--", ")", "]", "}"].contains(it),
             Self::Semicolon(_) | Self::End => false,
         }
     }
 }
 
-/// The text in pieces.
-pub(crate) fn tokens(text: &str) -> Sense<Vec<Placed>> {
-    let mut found: Vec<Placed> = Vec::new();
+/// Splits the source into tokens.
+pub(crate) fn tokens(text: &str) -> CompileResult<Vec<Spanned>> {
+    let mut found: Vec<Spanned> = Vec::new();
     let mut at = usize::from(text.starts_with('\u{feff}')) * 3;
     loop {
         let (next, newline) = skip(text, at)?;
         let ends = found.last().is_some_and(|it| it.token.ends_statement());
         let rest = &text[next..];
         if ends && (newline.is_some() || rest.is_empty()) {
-            found.push(Placed { token: Token::Semicolon(false), at: newline.unwrap_or(next) as u32 });
+            found.push(Spanned { token: Token::Semicolon(false), at: newline.unwrap_or(next) as u32 });
         }
         if rest.is_empty() {
-            found.push(Placed { token: Token::End, at: next as u32 });
+            found.push(Spanned { token: Token::End, at: next as u32 });
             return Ok(found);
         }
         let (token, length) = token(rest, next as u32)?;
-        found.push(Placed { token, at: next as u32 });
+        found.push(Spanned { token, at: next as u32 });
         at = next + length;
     }
 }
 
-/// Behind blanks and comments; and where the first line ended on the way.
-fn skip(text: &str, mut at: usize) -> Sense<(usize, Option<usize>)> {
+/// Skips whitespace and comments. Returns the offset after them, and the offset of the first newline among
+/// them.
+fn skip(text: &str, mut at: usize) -> CompileResult<(usize, Option<usize>)> {
     let mut newline = None;
     loop {
         let rest = &text[at..];
@@ -128,7 +129,7 @@ fn skip(text: &str, mut at: usize) -> Sense<(usize, Option<usize>)> {
             at += rest.find('\n').unwrap_or(rest.len());
         } else if rest.starts_with("/*") {
             let Some(length) = rest.find("*/") else {
-                return wrong(at as u32, "syntax error: comment not terminated");
+                return error(at as u32, "syntax error: comment not terminated");
             };
             if rest[..length].contains('\n') {
                 newline.get_or_insert(at);
@@ -140,8 +141,8 @@ fn skip(text: &str, mut at: usize) -> Sense<(usize, Option<usize>)> {
     }
 }
 
-/// The token that `rest` begins with, and its length.
-fn token(rest: &str, at: u32) -> Sense<(Token, usize)> {
+/// Returns the token at the start of `rest`, and its length in bytes.
+fn token(rest: &str, at: u32) -> CompileResult<(Token, usize)> {
     let first = rest.chars().next().unwrap_or_default();
     if first.is_alphabetic() || first == '_' {
         let end = rest.find(|it: char| !it.is_alphanumeric() && it != '_').unwrap_or(rest.len());
@@ -157,7 +158,7 @@ fn token(rest: &str, at: u32) -> Sense<(Token, usize)> {
         '"' | '\u{201c}' => quoted(rest, at),
         '`' => {
             let Some(length) = rest[1..].find('`') else {
-                return wrong(at, "syntax error: string not terminated");
+                return error(at, "syntax error: string not terminated");
             };
             Ok((Token::Text(rest[1..=length].replace('\r', "").into()), length + 2))
         }
@@ -167,19 +168,19 @@ fn token(rest: &str, at: u32) -> Sense<(Token, usize)> {
             let (rune, used) =
                 if inside == '\\' { escape(&rest[1..], at)? } else { (inside, inside.len_utf8()) };
             if inside == '\n' || !rest[1 + used..].starts_with('\'') {
-                return wrong(at, "syntax error: more than one character in rune literal");
+                return error(at, "syntax error: more than one character in rune literal");
             }
             Ok((Token::Rune(rune), used + 2))
         }
         ';' => Ok((Token::Semicolon(true), 1)),
-        _ => match SIGNS.iter().find(|it| rest.starts_with(**it)) {
-            Some(sign) => Ok((Token::Sign(sign), sign.len())),
-            None => wrong(at, format!("invalid character U+{:04X} {first:?}", u32::from(first))),
+        _ => match OPERATORS.iter().find(|it| rest.starts_with(**it)) {
+            Some(operator) => Ok((Token::Operator(operator), operator.len())),
+            None => error(at, format!("invalid character U+{:04X} {first:?}", u32::from(first))),
         },
     }
 }
 
-fn number(rest: &str, at: u32) -> Sense<(Token, usize)> {
+fn number(rest: &str, at: u32) -> CompileResult<(Token, usize)> {
     let radix = match rest.get(..2).map(str::to_ascii_lowercase).as_deref() {
         Some("0x") => 16,
         Some("0b") => 2,
@@ -191,17 +192,17 @@ fn number(rest: &str, at: u32) -> Sense<(Token, usize)> {
         let digits = rest[2..end].replace('_', "");
         return match i128::from_str_radix(&digits, radix) {
             Ok(it) => Ok((Token::Int(it), end)),
-            Err(_) => wrong(at, format!("invalid number {}", &rest[..end])),
+            Err(_) => error(at, format!("invalid number {}", &rest[..end])),
         };
     }
     let mut end = 0;
     let mut last = ' ';
-    for (place, it) in rest.char_indices() {
-        let sign = (it == '+' || it == '-') && (last == 'e' || last == 'E');
-        if !(it.is_ascii_digit() || it == '.' || it == '_' || it == 'e' || it == 'E' || sign) {
+    for (offset, it) in rest.char_indices() {
+        let operator = (it == '+' || it == '-') && (last == 'e' || last == 'E');
+        if !(it.is_ascii_digit() || it == '.' || it == '_' || it == 'e' || it == 'E' || operator) {
             break;
         }
-        (end, last) = (place + 1, it);
+        (end, last) = (offset + 1, it);
     }
     let digits = rest[..end].replace('_', "");
     if let Ok(it) = digits.parse::<i128>() {
@@ -209,38 +210,38 @@ fn number(rest: &str, at: u32) -> Sense<(Token, usize)> {
         let octal = digits.len() > 1 && digits.starts_with('0');
         let it = if octal { i128::from_str_radix(&digits, 8).ok() } else { Some(it) };
         return it
-            .map_or_else(|| wrong(at, format!("invalid number {digits}")), |it| Ok((Token::Int(it), end)));
+            .map_or_else(|| error(at, format!("invalid number {digits}")), |it| Ok((Token::Int(it), end)));
     }
     match digits.parse::<f64>() {
         Ok(it) if it.is_finite() => Ok((Token::Float(it), end)),
-        _ => wrong(at, format!("invalid number {digits}")),
+        _ => error(at, format!("invalid number {digits}")),
     }
 }
 
-/// A text in quotes; typographic ones, as books print them, are taken for what they mean.
-fn quoted(rest: &str, at: u32) -> Sense<(Token, usize)> {
+/// Reads an interpreted string literal. Typographic quotes, as printed in books, are accepted too.
+fn quoted(rest: &str, at: u32) -> CompileResult<(Token, usize)> {
     let mut text = String::new();
-    let mut place = rest.chars().next().map_or(1, char::len_utf8);
-    while let Some(it) = rest[place..].chars().next() {
+    let mut offset = rest.chars().next().map_or(1, char::len_utf8);
+    while let Some(it) = rest[offset..].chars().next() {
         match it {
-            '"' | '\u{201d}' => return Ok((Token::Text(text.into()), place + it.len_utf8())),
+            '"' | '\u{201d}' => return Ok((Token::Text(text.into()), offset + it.len_utf8())),
             '\n' => break,
             '\\' => {
-                let (escaped, used) = escape(&rest[place..], at + place as u32)?;
+                let (escaped, used) = escape(&rest[offset..], at + offset as u32)?;
                 text.push(escaped);
-                place += used;
+                offset += used;
             }
             _ => {
                 text.push(it);
-                place += it.len_utf8();
+                offset += it.len_utf8();
             }
         }
     }
-    wrong(at, "syntax error: newline in string")
+    error(at, "syntax error: newline in string")
 }
 
-/// What a backslash and what follows it stand for, and how long that is.
-fn escape(rest: &str, at: u32) -> Sense<(char, usize)> {
+/// Returns the character of the escape sequence at the start of `rest`, and the sequence's length.
+fn escape(rest: &str, at: u32) -> CompileResult<(char, usize)> {
     let letter = rest[1..].chars().next().unwrap_or(' ');
     let simple = [
         ('n', '\n'),
@@ -259,31 +260,31 @@ fn escape(rest: &str, at: u32) -> Sense<(char, usize)> {
         'x' => 2,
         'u' => 4,
         'U' => 8,
-        _ => return wrong(at, "unknown escape"),
+        _ => return error(at, "unknown escape"),
     };
     let code =
         rest.get(2..2 + digits).and_then(|it| u32::from_str_radix(it, 16).ok()).and_then(char::from_u32);
-    code.map_or_else(|| wrong(at, "escape is invalid Unicode code point"), |it| Ok((it, 2 + digits)))
+    code.map_or_else(|| error(at, "escape is invalid Unicode code point"), |it| Ok((it, 2 + digits)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn signs(text: &str) -> String {
+    fn token_list(text: &str) -> String {
         tokens(text).unwrap().iter().map(|it| it.token.to_string()).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
-    fn lines_end_statements_where_they_can() {
-        assert_eq!(signs("x := 1\ny"), "name x := literal 1 newline name y newline EOF");
-        assert_eq!(signs("f(1,\n2)"), "name f ( literal 1 comma literal 2 ) newline EOF");
-        assert_eq!(signs("a +\nb // c\n"), "name a + name b newline EOF");
-        assert_eq!(signs("a /* x\n */ b"), "name a newline name b newline EOF");
+    fn semicolons_are_inserted_at_line_ends() {
+        assert_eq!(token_list("x := 1\ny"), "name x := literal 1 newline name y newline EOF");
+        assert_eq!(token_list("f(1,\n2)"), "name f ( literal 1 comma literal 2 ) newline EOF");
+        assert_eq!(token_list("a +\nb // c\n"), "name a + name b newline EOF");
+        assert_eq!(token_list("a /* x\n */ b"), "name a newline name b newline EOF");
     }
 
     #[test]
-    fn numbers_and_texts_mean_what_they_do_in_go() {
+    fn literals_have_their_go_values() {
         let first = |text: &str| tokens(text).unwrap()[0].token.clone();
         assert_eq!(first("0x1F"), Token::Int(31));
         assert_eq!(first("010"), Token::Int(8));
@@ -295,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_finished_is_refused_where_it_begins() {
+    fn unterminated_tokens_are_reported_at_their_start() {
         for text in ["\"abc", "x /* y", "'ab'", "`a", "0x", "#", "\"\\q\""] {
             assert!(tokens(text).is_err(), "{text}");
         }

@@ -1,25 +1,25 @@
-//! Go's types. A type is a number; types without a name that are written alike have the same one.
+//! The type table. A type is an index into it, and identical unnamed types share one index.
 use std::sync::Arc;
 
 use distlab_sim::SortedMap;
 
 use crate::runtime::{self, Kind, Shape};
 
-/// The number of a type; programs use the same ones.
+/// An index into the type table. The compiled program uses the same indices.
 pub(crate) type Ty = u32;
 
-/// What is known of a type.
+/// An entry of the type table.
 #[derive(Clone, Debug)]
-struct Known {
-    /// As it is written in the program, and as `%T` writes it.
+struct TypeInfo {
+    /// The name as written in the source. `full` is the qualified name that `%T` prints.
     name: String,
     full: String,
     form: Form,
-    /// Whether it was declared: then no other type is the same.
+    /// Whether this is a named type, which differs from every other type.
     named: bool,
 }
 
-/// What a type consists of.
+/// The underlying type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Form {
     Int {
@@ -37,19 +37,19 @@ pub(crate) enum Form {
     RwMutex,
     WaitGroup,
     Once,
-    /// A number that is only accessed indivisibly.
+    /// A type of `sync/atomic`, with the type of its value.
     Atomic(Ty),
     Struct(Vec<Field>),
     Array(u32, Ty),
     Slice(Ty),
     Pointer(Ty),
-    /// Whether it may be sent to, and received from.
+    /// A channel: whether it can send, whether it can receive, and the element type.
     Channel(bool, bool, Ty),
     Map(Ty, Ty),
     Function(Signature),
-    /// A constant without a type of its own, or nil.
+    /// The type of an untyped constant or of nil.
     Untyped,
-    /// It is still being declared.
+    /// A named type that is declared but not yet defined.
     Unknown,
 }
 
@@ -57,7 +57,7 @@ pub(crate) enum Form {
 pub(crate) struct Field {
     pub(crate) name: Arc<str>,
     pub(crate) of: Ty,
-    /// Whether its fields and methods can be used as if they were the struct's own.
+    /// Whether this is an embedded field, whose fields and methods are promoted to the struct.
     pub(crate) embedded: bool,
 }
 
@@ -68,14 +68,14 @@ pub(crate) struct Signature {
     pub(crate) variadic: bool,
 }
 
-/// Declares the types that are always there, with a name for each number.
+/// Declares the built-in types, with a constant for the index of each.
 macro_rules! built_in {
     ($($constant:ident $name:literal $form:expr;)*) => {
         #[allow(non_camel_case_types, clippy::upper_case_acronyms)]
         enum Number { $($constant),* }
         $(pub(crate) const $constant: Ty = Number::$constant as Ty;)*
-        fn built_in() -> Vec<Known> {
-            vec![$(Known { name: $name.to_owned(), full: $name.to_owned(), form: $form, named: true }),*]
+        fn built_in() -> Vec<TypeInfo> {
+            vec![$(TypeInfo { name: $name.to_owned(), full: $name.to_owned(), form: $form, named: true }),*]
         }
     };
 }
@@ -119,7 +119,7 @@ built_in! {
     NIL "untyped nil" Form::Untyped;
 }
 
-/// The names of those that need no package.
+/// The predeclared type names.
 pub(crate) const NAMES: [(&str, Ty); 18] = [
     ("int", INT),
     ("bool", BOOL),
@@ -141,69 +141,69 @@ pub(crate) const NAMES: [(&str, Ty); 18] = [
     ("uintptr", UINT64),
 ];
 
-/// The most words that a value may take.
-const LARGEST: u64 = 1 << 22;
+/// Maximum size of a value, in words.
+const MAX_VALUE_WORDS: u64 = 1 << 22;
 
-/// All types that were met.
+/// All types of a program.
 #[derive(Clone, Debug)]
 pub(crate) struct Types {
-    known: Vec<Known>,
-    written: SortedMap<Form, Ty>,
+    entries: Vec<TypeInfo>,
+    unnamed: SortedMap<Form, Ty>,
 }
 
 impl Types {
     pub(crate) fn new() -> Self {
-        let mut types = Self { known: built_in(), written: SortedMap::new() };
+        let mut types = Self { entries: built_in(), unnamed: SortedMap::new() };
         let times = types.of(Form::Channel(false, true, TIME));
         let field = |name: &str, of| Field { name: name.into(), of, embedded: false };
         for it in [TIMER, TICKER] {
-            types.known[it as usize].form = Form::Struct(vec![field("C", times), field(" number", INT)]);
+            types.entries[it as usize].form = Form::Struct(vec![field("C", times), field(" number", INT)]);
         }
         types
     }
 
     pub(crate) fn form(&self, of: Ty) -> &Form {
-        &self.known[of as usize].form
+        &self.entries[of as usize].form
     }
 
-    /// As it is written in the program.
+    /// Returns the type's name as written in the source.
     pub(crate) fn name(&self, of: Ty) -> &str {
-        &self.known[of as usize].name
+        &self.entries[of as usize].name
     }
 
     pub(crate) fn is_named(&self, of: Ty) -> bool {
-        self.known[of as usize].named
+        self.entries[of as usize].named
     }
 
-    /// The type without a name that is written like this.
+    /// Returns the unnamed type with this structure, adding it to the table if it is new.
     pub(crate) fn of(&mut self, form: Form) -> Ty {
-        if let Some(known) = self.written.get(&form) {
-            return *known;
+        if let Some(existing) = self.unnamed.get(&form) {
+            return *existing;
         }
         let (name, full) = (self.write(&form, false), self.write(&form, true));
-        self.known.push(Known { name, full, form: form.clone(), named: false });
-        let number = self.known.len() as Ty - 1;
-        self.written.insert(form, number);
+        self.entries.push(TypeInfo { name, full, form: form.clone(), named: false });
+        let number = self.entries.len() as Ty - 1;
+        self.unnamed.insert(form, number);
         number
     }
 
-    /// A new type with a name; what it is, is told by [`Self::define`].
+    /// Declares a named type. [`Self::define`] sets its underlying type later.
     pub(crate) fn declare(&mut self, name: &str) -> Ty {
         let full = format!("main.{name}");
-        self.known.push(Known { name: name.to_owned(), full, form: Form::Unknown, named: true });
-        self.known.len() as Ty - 1
+        self.entries.push(TypeInfo { name: name.to_owned(), full, form: Form::Unknown, named: true });
+        self.entries.len() as Ty - 1
     }
 
     pub(crate) fn define(&mut self, it: Ty, form: Form) {
-        self.known[it as usize].form = form;
+        self.entries[it as usize].form = form;
     }
 
     fn write(&self, form: &Form, full: bool) -> String {
         let name = |it: &Ty| {
-            let known = &self.known[*it as usize];
-            if full { known.full.as_str() } else { known.name.as_str() }
+            let info = &self.entries[*it as usize];
+            if full { info.full.as_str() } else { info.name.as_str() }
         };
-        let list = |them: &[Ty]| them.iter().map(name).collect::<Vec<_>>().join(", ");
+        let list = |items: &[Ty]| items.iter().map(name).collect::<Vec<_>>().join(", ");
         match form {
             Form::Array(length, of) => format!("[{length}]{}", name(of)),
             Form::Slice(of) => format!("[]{}", name(of)),
@@ -233,9 +233,10 @@ impl Types {
         }
     }
 
-    // --- questions ------------------------------------------------------------------------------------
+    // --- predicates -----------------------------------------------------------------------------------
 
-    /// Whether its variables are boxes that stay where they are and are copied by what they hold.
+    /// Returns `true` for boxed types. A variable of such a type is a heap object with a fixed address, and
+    /// assignment copies its contents.
     pub(crate) fn is_box(&self, of: Ty) -> bool {
         use Form::{Array, Atomic, Mutex, Once, RwMutex, Struct, WaitGroup};
         matches!(self.form(of), Struct(_) | Array(..) | Mutex | RwMutex | WaitGroup | Once | Atomic(_))
@@ -259,13 +260,14 @@ impl Types {
         matches!(self.form(of), Form::Int { signed: false, .. })
     }
 
-    /// Whether nil is one of its values.
+    /// Returns `true` if nil is a value of the type.
     pub(crate) fn has_nil(&self, of: Ty) -> bool {
         use Form::{Any, Channel, Error, Function, Map, Pointer, Slice};
         matches!(self.form(of), Any | Channel(..) | Error | Function(_) | Map(..) | Pointer(_) | Slice(_))
     }
 
-    /// Whether a copy of it is a mistake: it holds a lock.
+    /// Returns `true` if the type contains a lock or another synchronization primitive, and so must not be
+    /// copied.
     pub(crate) fn holds_lock(&self, of: Ty) -> bool {
         match self.form(of) {
             Form::Mutex | Form::RwMutex | Form::WaitGroup | Form::Once | Form::Atomic(_) => true,
@@ -275,9 +277,9 @@ impl Types {
         }
     }
 
-    /// Whether it can be made: it does not contain itself, and is not too large.
+    /// Returns `true` if the type can be allocated: it does not contain itself and is not too large.
     pub(crate) fn is_finite(&self, of: Ty) -> bool {
-        self.words(of, 0).is_some_and(|it| it <= LARGEST)
+        self.words(of, 0).is_some_and(|it| it <= MAX_VALUE_WORDS)
     }
 
     fn words(&self, of: Ty, depth: u32) -> Option<u64> {
@@ -292,9 +294,9 @@ impl Types {
         }
     }
 
-    /// The types as a program has them.
+    /// Converts the table to the runtime's representation.
     pub(crate) fn for_program(&self) -> Vec<runtime::Type> {
-        let shape = |known: &Known| match &known.form {
+        let shape = |info: &TypeInfo| match &info.form {
             Form::Int { bytes, signed } => Shape::Int { bytes: *bytes, unsigned: !signed },
             Form::Bool => Shape::Bool,
             Form::Float => Shape::Float,
@@ -319,7 +321,7 @@ impl Types {
             Form::Map(key, value) => Shape::Map { key: *key, value: *value },
             Form::Function(_) | Form::Untyped | Form::Unknown => Shape::Function,
         };
-        let of = |known: &Known| runtime::Type { name: known.full.as_str().into(), shape: shape(known) };
-        self.known.iter().map(of).collect()
+        let of = |info: &TypeInfo| runtime::Type { name: info.full.as_str().into(), shape: shape(info) };
+        self.entries.iter().map(of).collect()
     }
 }

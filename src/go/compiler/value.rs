@@ -1,8 +1,8 @@
-//! Values while a program is made: constants, and what is in a register.
+//! Compile-time descriptions of values (constants and registers), and the rules for assignability.
 use std::sync::Arc;
 
 use super::compile::Compiler;
-use super::problem::{Sense, wrong};
+use super::diagnostic::{CompileResult, error};
 use super::syntax::{Expr, Kind};
 use super::types::{
     ANY, BOOL, FLOAT, Form, INT, INT32, NIL, TEXT, Ty, UNTYPED_BOOL, UNTYPED_FLOAT, UNTYPED_INT,
@@ -24,49 +24,51 @@ pub(crate) enum Constant {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Value {
     pub(crate) of: Ty,
-    pub(crate) held: Held,
+    pub(crate) operand: Operand,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Held {
+pub(crate) enum Operand {
     Constant(Constant),
-    /// In a register that is not to be changed. Of a struct or an array: whether it was just made, so that nobody else
-    /// has it.
+    /// A value in a register that must not be overwritten. For a boxed value, the flag tells whether it is
+    /// freshly created and therefore not aliased.
     Register(Reg, bool),
-    /// The results of a call.
-    Several(Vec<(Reg, Ty)>),
+    /// The results of a call that returns no value or several.
+    Results(Vec<(Reg, Ty)>),
 }
 
 impl Value {
     pub(crate) const fn constant(of: Ty, it: Constant) -> Self {
-        Self { of, held: Held::Constant(it) }
+        Self { of, operand: Operand::Constant(it) }
     }
 
-    /// What is in a register, and may be somewhere else, too.
-    pub(crate) const fn kept(of: Ty, reg: Reg) -> Self {
-        Self { of, held: Held::Register(reg, false) }
+    /// Returns a value in a register that may be aliased by a variable.
+    pub(crate) const fn aliased(of: Ty, reg: Reg) -> Self {
+        Self { of, operand: Operand::Register(reg, false) }
     }
 
-    /// What was just made.
+    /// Returns a freshly created value in a register.
     pub(crate) const fn fresh(of: Ty, reg: Reg) -> Self {
-        Self { of, held: Held::Register(reg, true) }
+        Self { of, operand: Operand::Register(reg, true) }
     }
 
     pub(crate) fn nothing() -> Self {
-        Self { of: NIL, held: Held::Several(Vec::new()) }
+        Self { of: NIL, operand: Operand::Results(Vec::new()) }
     }
 
     pub(crate) fn as_int(&self) -> Option<i128> {
-        match &self.held {
-            Held::Constant(Constant::Int(it)) => Some(*it),
-            Held::Constant(Constant::Float(it)) if it.fract() == 0.0 && it.abs() < 1e18 => Some(*it as i128),
+        match &self.operand {
+            Operand::Constant(Constant::Int(it)) => Some(*it),
+            Operand::Constant(Constant::Float(it)) if it.fract() == 0.0 && it.abs() < 1e18 => {
+                Some(*it as i128)
+            }
             _ => None,
         }
     }
 }
 
 impl Compiler {
-    /// The type that a value gets where nothing else is said.
+    /// Returns the default type of an untyped constant, and any other type unchanged.
     pub(crate) fn default_type(&self, of: Ty) -> Ty {
         match of {
             UNTYPED_INT => INT,
@@ -78,44 +80,51 @@ impl Compiler {
         }
     }
 
-    /// The value as one of another type, if it may be used there without a conversion.
-    pub(crate) fn fit(&mut self, value: Value, want: Ty, of: &Expr, context: &str) -> Sense<Value> {
+    /// Converts `value` implicitly to the type `want`, or fails if it is not assignable. `context` names the
+    /// construct in the error message.
+    pub(crate) fn coerce(
+        &mut self,
+        value: Value,
+        want: Ty,
+        of: &Expr,
+        context: &str,
+    ) -> CompileResult<Value> {
         if value.of == want {
             return Ok(value);
         }
-        if let Held::Several(them) = &value.held {
-            let count = if them.is_empty() {
+        if let Operand::Results(items) = &value.operand {
+            let count = if items.is_empty() {
                 "(no value) used as value"
             } else {
                 "(more than one value) used as value"
             };
-            return wrong(of.at, format!("{} {count}", show(of)));
+            return error(of.at, format!("{} {count}", show(of)));
         }
-        if let Held::Constant(constant) = &value.held
+        if let Operand::Constant(constant) = &value.operand
             && self.types.name(value.of).starts_with("untyped")
             && want != ANY
         {
-            return self.fit_constant(constant.clone(), want, of, context);
+            return self.coerce_constant(constant.clone(), want, of, context);
         }
         if want == ANY {
             return self.boxed_any(value, of);
         }
-        if self.is_alike(value.of, want) {
+        if self.is_assignable(value.of, want) {
             return Ok(Value { of: want, ..value });
         }
         let description = self.describe(&value, of);
         let hint = match (self.types.form(value.of), self.types.form(want)) {
-            (Form::Array(..), Form::Slice(_)) => format!("; a slice of it is {}[:]", show(of)),
+            (Form::Array(..), Form::Slice(_)) => format!("; to slice it, write {}[:]", show(of)),
             _ => String::new(),
         };
-        wrong(
+        error(
             of.at,
             format!("cannot use {description} as {} value in {context}{hint}", self.types.name(want)),
         )
     }
 
-    /// Whether values of one type may be assigned to variables of another one.
-    fn is_alike(&self, from: Ty, to: Ty) -> bool {
+    /// Returns `true` if values of type `from` are assignable to the different type `to`.
+    fn is_assignable(&self, from: Ty, to: Ty) -> bool {
         let (a, b) = (self.types.form(from), self.types.form(to));
         let one_has_no_name = !self.types.is_named(from) || !self.types.is_named(to);
         match (a, b) {
@@ -124,16 +133,16 @@ impl Compiler {
         }
     }
 
-    fn fit_constant(&mut self, it: Constant, want: Ty, of: &Expr, context: &str) -> Sense<Value> {
+    fn coerce_constant(&mut self, it: Constant, want: Ty, of: &Expr, context: &str) -> CompileResult<Value> {
         let form = self.types.form(want).clone();
-        let fitted = match (&it, &form) {
+        let coerced = match (&it, &form) {
             (Constant::Int(number), Form::Int { bytes, signed }) => {
                 let bits = u32::from(*bytes) * 8;
-                let (least, most) =
+                let (min, max) =
                     if *signed { (-(1 << (bits - 1)), (1 << (bits - 1)) - 1) } else { (0, (1 << bits) - 1) };
-                if !(least..=most).contains(number) {
+                if !(min..=max).contains(number) {
                     let name = self.types.name(want);
-                    return wrong(
+                    return error(
                         of.at,
                         format!(
                             "cannot use {} (untyped int constant {number}) as {name} value in {context} (overflows)",
@@ -148,11 +157,11 @@ impl Compiler {
             (Constant::Float(number), Form::Int { .. } | Form::Duration)
                 if number.fract() == 0.0 && number.abs() < 9e18 =>
             {
-                return self.fit_constant(Constant::Int(*number as i128), want, of, context);
+                return self.coerce_constant(Constant::Int(*number as i128), want, of, context);
             }
             (Constant::Float(number), Form::Int { .. } | Form::Duration) => {
                 let name = self.types.name(want);
-                return wrong(
+                return error(
                     of.at,
                     format!(
                         "cannot use {} (untyped float constant {number}) as {name} value in {context} (truncated)",
@@ -166,8 +175,8 @@ impl Compiler {
             (Constant::Nil, _) if self.types.has_nil(want) => Some(it.clone()),
             _ => None,
         };
-        if let Some(fitted) = fitted {
-            return Ok(Value::constant(want, fitted));
+        if let Some(coerced) = coerced {
+            return Ok(Value::constant(want, coerced));
         }
         let what = match it {
             Constant::Nil => "nil".to_owned(),
@@ -176,42 +185,44 @@ impl Compiler {
             Constant::Text(_) => format!("{} (untyped string constant)", show(of)),
             Constant::Bool(_) => format!("{} (untyped bool constant)", show(of)),
         };
-        wrong(of.at, format!("cannot use {what} as {} value in {context}", self.types.name(want)))
+        error(of.at, format!("cannot use {what} as {} value in {context}", self.types.name(want)))
     }
 
-    /// A value as an `any`, which knows its type.
-    fn boxed_any(&mut self, value: Value, of: &Expr) -> Sense<Value> {
-        if value.held == Held::Constant(Constant::Nil) {
+    /// Converts a value to `any`, which stores its dynamic type.
+    fn boxed_any(&mut self, value: Value, of: &Expr) -> CompileResult<Value> {
+        if value.operand == Operand::Constant(Constant::Nil) {
             return Ok(Value::constant(ANY, Constant::Nil));
         }
         let default = self.default_type(value.of);
-        let value = self.fit(value, default, of, "assignment")?;
-        let from = self.own(&value)?;
+        let value = self.coerce(value, default, of, "assignment")?;
+        let from = self.owned_reg(&value)?;
         let to = self.temporary(ANY)?;
-        let Ok(of) = u16::try_from(default) else { return wrong(of.at, "too many types") };
+        let Ok(of) = u16::try_from(default) else { return error(of.at, "too many types") };
         self.emit(Instr::Any { to, from, of });
         Ok(Value::fresh(ANY, to))
     }
 
     // --- registers ------------------------------------------------------------------------------------
 
-    /// The register that a value is in.
-    pub(crate) fn reg(&mut self, value: &Value) -> Sense<Reg> {
-        match &value.held {
-            Held::Register(reg, _) => Ok(*reg),
-            Held::Constant(it) => {
+    /// Returns the register that holds a value, loading a constant into a temporary first.
+    pub(crate) fn reg(&mut self, value: &Value) -> CompileResult<Reg> {
+        match &value.operand {
+            Operand::Register(reg, _) => Ok(*reg),
+            Operand::Constant(it) => {
                 let to = self.temporary(value.of)?;
                 self.load_constant(to, it)?;
                 Ok(to)
             }
-            Held::Several(_) => wrong(self.builder.at, "a call without one value used as value"),
+            Operand::Results(_) => {
+                error(self.builder.at, "a call that does not return exactly one value is used as a value")
+            }
         }
     }
 
-    /// The register of a value that nobody else can change: a struct or an array is copied if somebody could.
-    pub(crate) fn own(&mut self, value: &Value) -> Sense<Reg> {
+    /// Like `reg`, but copies a boxed value that may be aliased.
+    pub(crate) fn owned_reg(&mut self, value: &Value) -> CompileResult<Reg> {
         let reg = self.reg(value)?;
-        if matches!(value.held, Held::Register(_, false)) && self.types.is_box(value.of) {
+        if matches!(value.operand, Operand::Register(_, false)) && self.types.is_box(value.of) {
             let to = self.temporary(value.of)?;
             self.emit(Instr::Clone { to, from: reg });
             return Ok(to);
@@ -219,7 +230,7 @@ impl Compiler {
         Ok(reg)
     }
 
-    pub(crate) fn load_constant(&mut self, to: Reg, it: &Constant) -> Sense {
+    pub(crate) fn load_constant(&mut self, to: Reg, it: &Constant) -> CompileResult {
         let word = match it {
             Constant::Int(it) => i64::try_from(*it).unwrap_or(*it as u64 as i64),
             Constant::Bool(it) => (*it).into(),
@@ -241,12 +252,12 @@ impl Compiler {
         Ok(())
     }
 
-    // --- words for people -----------------------------------------------------------------------------
+    // --- descriptions for error messages --------------------------------------------------------------
 
     pub(crate) fn describe(&self, value: &Value, of: &Expr) -> String {
         let name = self.types.name(value.of);
-        let what = match (&value.held, &of.kind) {
-            (Held::Constant(_), _) => "constant",
+        let what = match (&value.operand, &of.kind) {
+            (Operand::Constant(_), _) => "constant",
             (_, Kind::Name(_) | Kind::Select(..) | Kind::Index(..)) => "variable",
             _ => "value",
         };
@@ -254,9 +265,9 @@ impl Compiler {
     }
 }
 
-/// An expression in a few words, as Go names it in what it says.
+/// Returns a short form of an expression for error messages, in the style of Go's compiler.
 pub(crate) fn show(it: &Expr) -> String {
-    let list = |them: &[Expr]| them.iter().map(show).collect::<Vec<_>>().join(", ");
+    let list = |items: &[Expr]| items.iter().map(show).collect::<Vec<_>>().join(", ");
     match &it.kind {
         Kind::Name(text) => text.to_string(),
         Kind::Int(it) => it.to_string(),
@@ -267,8 +278,8 @@ pub(crate) fn show(it: &Expr) -> String {
         Kind::Index(of, index) => format!("{}[{}]", show(of), show(index)),
         Kind::Call(it) => format!("{}({})", show(&it.callee), list(&it.arguments)),
         Kind::Star(it) => format!("*{}", show(it)),
-        Kind::Unary(sign, it) => format!("{sign}{}", show(it)),
-        Kind::Binary(sign, a, b) => format!("{} {sign} {}", show(a), show(b)),
+        Kind::Unary(operator, it) => format!("{operator}{}", show(it)),
+        Kind::Binary(operator, a, b) => format!("{} {operator} {}", show(a), show(b)),
         Kind::Grouped(it) => format!("({})", show(it)),
         Kind::Slice(of, _) => format!("{}[…]", show(of)),
         Kind::Composite(Some(of), _) => format!("{}{{…}}", show(of)),

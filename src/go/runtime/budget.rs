@@ -5,20 +5,20 @@
 //! caller of a run is polled for cancellation at the same moment, so a loop of expensive instructions can be stopped.
 use super::goroutine::{Deferred, Frame, Goroutine};
 use super::heap::{Key, Object};
-use super::machine::{Birth, Done, Machine, Trouble};
+use super::machine::{Birth, ExecResult, Failure, Machine};
 use super::output::Printed;
 use super::program::{Program, Shape, TypeId};
 use super::races::{Clock, Shadow};
 use super::timer::Timer;
 use super::word::Word;
 
-/// The most words (8 bytes each) that a program may use: 512 MiB.
-pub(super) const MOST_WORDS: u64 = 1 << 26;
+/// Maximum memory of a program, in words of 8 bytes: 512 MiB.
+pub(super) const MAX_WORDS: u64 = 1 << 26;
 
-/// The name of that limit in errors.
+/// The name of the memory limit in error messages.
 pub(super) const MEMORY: &str = "words of memory";
 
-/// Returns the words that `count` values of type `T` occupy.
+/// Returns the number of words that `count` values of type `T` occupy.
 pub(super) const fn words_of<T>(count: usize) -> usize {
     count * size_of::<T>() / size_of::<Word>()
 }
@@ -38,22 +38,27 @@ pub(super) fn boxed_words(program: &Program, of: TypeId) -> u64 {
 /// Returns `true` if all global variables together, and every other variable by itself, are within the limit.
 pub(super) fn variables_fit(program: &Program) -> bool {
     let globals = program.globals.iter().map(|site| boxed_words(program, program.sites[*site as usize].of));
-    globals.fold(0, u64::saturating_add) <= MOST_WORDS
-        && program.sites.iter().all(|site| boxed_words(program, site.of) <= MOST_WORDS)
+    globals.fold(0, u64::saturating_add) <= MAX_WORDS
+        && program.sites.iter().all(|site| boxed_words(program, site.of) <= MAX_WORDS)
 }
 
 impl Machine {
     /// Fails if an allocation of `words` would exceed the limit.
-    pub(super) fn has_room(&mut self, words: u64) -> Done {
-        if words.saturating_add(self.heap.words() as u64) > MOST_WORDS {
-            return Err(self.fail(Trouble::Limit(MEMORY, MOST_WORDS)));
+    pub(super) fn check_allocation(&mut self, words: u64) -> ExecResult {
+        if words.saturating_add(self.heap.words() as u64) > MAX_WORDS {
+            return Err(self.fail(Failure::Limit(MEMORY, MAX_WORDS)));
         }
         Ok(())
     }
 
     /// Fails if an array of `length` zero values would exceed the limit.
-    pub(super) fn has_room_for_array(&mut self, program: &Program, of: TypeId, length: u64) -> Done {
-        self.has_room(length.saturating_mul(boxed_words(program, of).saturating_add(1)))
+    pub(super) fn check_array_allocation(
+        &mut self,
+        program: &Program,
+        of: TypeId,
+        length: u64,
+    ) -> ExecResult {
+        self.check_allocation(length.saturating_mul(boxed_words(program, of).saturating_add(1)))
     }
 
     /// Returns the words in use, approximately. Takes time in proportion to the number of objects and goroutines.

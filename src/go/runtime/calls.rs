@@ -1,96 +1,103 @@
-//! Functions as values, what is deferred, panics that are recovered from, and goroutines that start.
+//! Function values, `go` statements, deferred calls, `recover` and printing.
 use std::sync::Arc;
 
 use smallvec::SmallVec;
 
 use super::budget::words_of;
-use super::foreign::OUTSIDE;
+use super::foreign::FOREIGN;
 use super::goroutine::Deferred;
 use super::heap::{Closure, Object};
 use super::interpret::{Flow, Stop};
-use super::machine::{Chance, Done, Here, Machine, Mode, Registers, Trouble};
+use super::machine::{ChoiceSource, Context, ExecResult, Failure, Machine, Mode, Registers};
 use super::output::Printed;
 use super::program::{Program, Shape, Verb};
 use super::word::{NIL, Word};
 
-/// The words that a function begins with: arguments, then captured variables.
+/// The initial register contents of a call: arguments, then captured variables.
 type Words = SmallVec<[Word; 4]>;
 
-/// The most bytes that a program may print, and the most that one call may format.
-pub(super) const MOST_BYTES: usize = 1 << 26;
+/// Maximum number of bytes that a program may print in total, or format in one call.
+pub(super) const MAX_OUTPUT_BYTES: usize = 1 << 26;
 
 impl Machine {
-    fn closure(&mut self, word: Word) -> Done<Closure> {
+    fn closure(&mut self, word: Word) -> ExecResult<Closure> {
         match self.heap.get(word) {
             Object::Closure(it) => Ok(it.clone()),
             _ => Err(self.nil_pointer()),
         }
     }
 
-    /// A function value about to be called: its number, and from which register on its captured variables go.
-    pub(super) fn hand_over(&mut self, program: &Program, word: Word) -> Done<(u32, u16)> {
+    /// Prepares a call of the function value `word` by staging its captured variables in `self.handed`.
+    /// Returns the function's index and the first register that receives a captured variable.
+    pub(super) fn prepare_closure_call(&mut self, program: &Program, word: Word) -> ExecResult<(u32, u16)> {
         let Object::Closure(it) = self.heap.get(word) else { return Err(self.nil_pointer()) };
         let found = (it.function, program.functions[it.function as usize].parameters);
         self.handed = it.captured.as_slice().into();
         Ok(found)
     }
 
-    /// A function value with its arguments.
-    pub(super) fn bound(&mut self, program: &Program, word: Word, arguments: &[Word]) -> Done<(u32, Words)> {
+    /// Returns the function index of the closure `word`, and `arguments` followed by its captured variables.
+    pub(super) fn bind_arguments(
+        &mut self,
+        program: &Program,
+        word: Word,
+        arguments: &[Word],
+    ) -> ExecResult<(u32, Words)> {
         let closure = self.closure(word)?;
         let parameters = usize::from(program.functions[closure.function as usize].parameters);
         Ok((closure.function, arguments[..parameters].iter().chain(&closure.captured).copied().collect()))
     }
 
-    pub(super) fn go(&mut self, here: Here, function: u32, words: &[Word]) -> Done<Flow> {
-        let registers = &here.program.functions[function as usize].registers;
+    pub(super) fn go(&mut self, cx: Context, function: u32, words: &[Word]) -> ExecResult<Flow> {
+        let registers = &cx.program.functions[function as usize].registers;
         for (_, word) in registers.iter().zip(words).filter(|(kind, _)| **kind != super::program::Kind::Plain)
         {
-            self.share(here.program, *word);
+            self.share(cx.program, *word);
         }
-        self.start(here.program, Some(here), function, words)?;
+        self.start(cx.program, Some(cx), function, words)?;
         Ok(self.after_go())
     }
 
-    /// Where several processors make steps, one may take the new goroutine before this one goes on.
+    /// Ends the step after a `go` statement if there are several processors, because another processor may
+    /// start the new goroutine before its parent continues.
     fn after_go(&self) -> Flow {
         let several = self.mode == Mode::Runs && self.processors > 1;
         if several { Flow::Stop(Stop::Stepped) } else { Flow::Next }
     }
 
-    pub(super) fn go_outside(&mut self, here: Here) -> Done<Flow> {
+    pub(super) fn go_foreign(&mut self, cx: Context) -> ExecResult<Flow> {
         let foreign =
-            self.goroutines[here.me as usize].foreign.as_mut().expect("who starts it is outside, too");
+            self.goroutines[cx.me as usize].foreign.as_mut().expect("the parent is a foreign goroutine");
         let (key, name) = (foreign.starts, foreign.text.take().unwrap_or_default());
-        debug_assert_ne!(here.program.functions.len(), OUTSIDE as usize);
-        let me = self.start(here.program, Some(here), 0, &[])?;
+        debug_assert_ne!(cx.program.functions.len(), FOREIGN as usize);
+        let me = self.start(cx.program, Some(cx), 0, &[])?;
         let named = self.names.iter().position(|it| *it == name).unwrap_or_else(|| {
             self.names.push(Arc::clone(&name));
             self.names.len() - 1
         });
-        self.births.last_mut().expect("it has just started").function =
-            (here.program.functions.len() + named) as u32;
-        self.hand_out(me, key);
+        self.births.last_mut().expect("the goroutine has just been started").function =
+            (cx.program.functions.len() + named) as u32;
+        self.make_foreign(me, key);
         Ok(self.after_go())
     }
 
-    /// Starts a goroutine of nobody's, which calls a function value.
-    pub(super) fn start_closure(&mut self, program: &Program, word: Word) -> Done<u32> {
-        let (function, words) = self.bound(program, word, &[])?;
+    /// Starts a goroutine without a parent that calls the function value `word`. Returns its index.
+    pub(super) fn start_closure(&mut self, program: &Program, word: Word) -> ExecResult<u32> {
+        let (function, words) = self.bind_arguments(program, word, &[])?;
         self.start(program, None, function, &words)
     }
 
-    // --- what is deferred -----------------------------------------------------------------------------
+    // --- defer and recover ----------------------------------------------------------------------------
 
-    pub(super) fn defer(&mut self, here: Here, function: u32, arguments: Words) {
+    pub(super) fn defer(&mut self, cx: Context, function: u32, arguments: Words) {
         self.heap.spend(words_of::<Deferred>(1) + arguments.len());
-        let deferred = Deferred { depth: here.depth, function, arguments };
-        self.goroutines[here.me as usize].deferred.push(deferred);
+        let deferred = Deferred { depth: cx.depth, function, arguments };
+        self.goroutines[cx.me as usize].deferred.push(deferred);
     }
 
-    /// The last call that this function deferred, to be made now.
-    pub(super) fn next_deferred(&mut self, here: Here) -> Flow {
-        match self.goroutines[here.me as usize].deferred.pop_if(|it| it.depth == here.depth) {
+    /// Calls the most recently deferred function of the current frame, if any is left.
+    pub(super) fn next_deferred(&mut self, cx: Context) -> Flow {
+        match self.goroutines[cx.me as usize].deferred.pop_if(|it| it.depth == cx.depth) {
             Some(deferred) => {
                 self.handed = deferred.arguments;
                 Flow::EnterAgain(deferred.function, 0)
@@ -99,10 +106,11 @@ impl Machine {
         }
     }
 
-    /// Ends the panic because of which this function runs, and gives its value.
-    pub(super) fn recover(&mut self, here: Here) -> Word {
-        match &mut self.goroutines[here.me as usize].panic {
-            Some(panic) if here.unwinds && !panic.recovered => {
+    /// Implements `recover()`: stops the panic that is running this deferred function and returns its value.
+    /// Returns nil if there is no such panic.
+    pub(super) fn recover(&mut self, cx: Context) -> Word {
+        match &mut self.goroutines[cx.me as usize].panic {
+            Some(panic) if cx.unwinds && !panic.recovered => {
                 panic.recovered = true;
                 panic.value
             }
@@ -110,7 +118,7 @@ impl Machine {
         }
     }
 
-    /// What is printed behind `panic: `.
+    /// Returns the text that Go prints after `panic: `.
     pub(super) fn panic_text(&self, program: &Program, value: Word) -> String {
         let mut text = String::new();
         match self.heap.get(value) {
@@ -120,7 +128,7 @@ impl Machine {
         text
     }
 
-    /// A runtime error as a value: an `any` with an error in it.
+    /// Returns a runtime error as a Go value: an `any` that holds an `error`.
     pub(super) fn error_value(&mut self, program: &Program, text: &Arc<str>) -> Word {
         let of = program.types.iter().position(|it| it.shape == Shape::Error).unwrap_or(0) as u32;
         let text = self.new_text(Arc::clone(text));
@@ -128,30 +136,30 @@ impl Machine {
         self.heap.add(Object::Any(of, error))
     }
 
-    // --- printing and chance --------------------------------------------------------------------------
+    // --- printing and queries -------------------------------------------------------------------------
 
-    pub(super) fn print(&mut self, here: Here, regs: &Registers, index: u32) -> Done {
-        let text = if index == OUTSIDE {
-            let foreign = self.goroutines[here.me as usize].foreign.as_mut();
+    pub(super) fn print(&mut self, cx: Context, regs: &Registers, index: u32) -> ExecResult {
+        let text = if index == FOREIGN {
+            let foreign = self.goroutines[cx.me as usize].foreign.as_mut();
             foreign.and_then(|it| it.text.take()).map_or_else(String::new, |it| it.to_string())
         } else {
-            self.format(here, regs, &here.program.prints[index as usize])?
+            self.format(cx, regs, &cx.program.prints[index as usize])?
         };
-        if self.output.text.len() + text.len() > MOST_BYTES {
-            return Err(self.fail(Trouble::Limit("bytes of output", MOST_BYTES as u64)));
+        if self.output.text.len() + text.len() > MAX_OUTPUT_BYTES {
+            return Err(self.fail(Failure::Limit("bytes of output", MAX_OUTPUT_BYTES as u64)));
         }
-        let goroutine = self.goroutines[here.me as usize].number;
+        let goroutine = self.goroutines[cx.me as usize].number;
         self.heap.spend(words_of::<Printed>(1));
         self.output.print(self.now, goroutine, &text);
         Ok(())
     }
 
-    /// Whether what is left open is decided by lot.
-    pub(super) fn draws(&self) -> bool {
-        matches!(self.chance, Chance::Drawn(_))
+    /// Returns `true` if nondeterministic choices are made at random, and not by the model checker.
+    pub(super) fn is_random(&self) -> bool {
+        matches!(self.chance, ChoiceSource::Drawn(_))
     }
 
-    /// How many values there are in a channel, and how many may be. A timer's channel says that it has none.
+    /// Returns `len` and `cap` of a channel. Both are 0 for a timer's channel, as in Go.
     pub(super) fn channel_sizes(&self, word: Word) -> (Word, Word) {
         match self.heap.get(word) {
             Object::Channel(it) if !it.timer => (it.buffer.len() as Word, it.capacity.into()),

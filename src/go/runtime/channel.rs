@@ -1,7 +1,8 @@
-//! Channels: a buffer, and two lines of goroutines of which one is always empty.
+//! Channel state: a buffer, and wait queues of blocked senders and receivers.
 //!
-//! A send to somebody who waits hands over the value and goes on; so does a receive from somebody who waits. What both
-//! knew goes with it: the k-th receive comes before the (k + capacity)-th send is done, as Go's memory model has it.
+//! A send to a blocked receiver hands the value over directly and does not block; so does a receive from a
+//! blocked sender. Vector clocks travel with the values. As in Go's memory model, the k-th receive happens
+//! before the (k + capacity)-th send completes.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -10,44 +11,46 @@ use super::program::Kind;
 use super::races::{Clock, Shadow};
 use super::word::Word;
 
-/// In place of a register's place on the stack: nobody wants it.
-pub(super) const UNWANTED: u32 = u32::MAX;
+/// Stands for a stack index when the result is discarded.
+pub(super) const DISCARDED: u32 = u32::MAX;
 
 /// A channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Channel {
     pub(super) site: u32,
-    /// What its values are as words.
+    /// How the elements are represented as words.
     pub(super) kind: Kind,
     pub(super) capacity: u32,
     pub(super) buffer: VecDeque<Word>,
     pub(super) closed: bool,
-    /// Whether a timer sends into it; then it holds one value, though Go says it holds none.
+    /// Whether this is a timer's channel. Such a channel buffers one value, although `len` and `cap` report
+    /// 0.
     pub(super) timer: bool,
     pub(super) receivers: VecDeque<Waiter>,
     pub(super) senders: VecDeque<Waiter>,
-    /// Sending reads it and closing writes it, so that a race of the two is seen.
+    /// Race detector state. A send counts as a read and a close as a write, so a race between the two is
+    /// detected.
     pub(super) shadow: Shadow,
-    /// Of each value in the buffer, what its sender knew.
+    /// The sender's vector clock for each buffered value.
     pub(super) sent: VecDeque<Clock>,
-    /// How many places in the buffer were never used.
+    /// Number of buffer slots that have never been used.
     pub(super) unused: u32,
-    /// Of each other free place, what knew who took its value.
+    /// For each other free slot, the vector clock of the receiver that emptied it.
     pub(super) taken: VecDeque<Clock>,
-    /// What knew who closed it.
+    /// The vector clock of the goroutine that closed the channel.
     pub(super) closing: Clock,
 }
 
-/// A goroutine in line.
+/// A goroutine in a channel's wait queue (`sudog` in Go's runtime).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Waiter {
     pub(super) goroutine: u32,
-    /// What it sends.
+    /// The value to send; nil for a receiver.
     pub(super) value: Word,
-    /// Where on its stack goes what it receives, and whether it did.
+    /// Stack index for the received value. `ok` is the stack index for the comma-ok result.
     pub(super) to: u32,
     pub(super) ok: u32,
-    /// If it waits for several: where goes which one it was, and the number of this one.
+    /// In a `select`, the stack index that receives `case`, the number of this waiter's case.
     pub(super) chosen: u32,
     pub(super) case: u32,
 }
@@ -71,25 +74,26 @@ impl Channel {
         }
     }
 
-    /// Whether a send would not wait; into a closed one it fails at once.
+    /// Returns `true` if a send would not block. A send on a closed channel panics at once.
     pub(super) fn can_send(&self) -> bool {
         self.closed || !self.receivers.is_empty() || self.buffer.len() < self.capacity as usize
     }
 
-    /// Whether a receive would not wait.
+    /// Returns `true` if a receive would not block.
     pub(super) fn can_receive(&self) -> bool {
         self.closed || !self.senders.is_empty() || !self.buffer.is_empty()
     }
 
-    /// Takes a goroutine out of both lines.
-    pub(super) fn forget(&mut self, goroutine: u32) {
-        for line in [&mut self.receivers, &mut self.senders] {
-            line.retain(|it| it.goroutine != goroutine);
+    /// Removes a goroutine from both wait queues.
+    pub(super) fn dequeue(&mut self, goroutine: u32) {
+        for queue in [&mut self.receivers, &mut self.senders] {
+            queue.retain(|it| it.goroutine != goroutine);
         }
     }
 
-    /// The clock of `mine`, who puts a value into the buffer, meets that of who emptied the place.
-    pub(super) fn note_sent(&mut self, mine: &mut Clock) {
+    /// Records a send into the buffer, and joins the sender's clock `mine` with the clock of the receiver
+    /// that freed the slot.
+    pub(super) fn sync_send(&mut self, mine: &mut Clock) {
         if self.unused > 0 {
             self.unused -= 1;
         } else if let Some(taken) = self.taken.pop_front() {
@@ -98,8 +102,8 @@ impl Channel {
         self.sent.push_back(mine.clone());
     }
 
-    /// The clock of `mine`, who takes a value from the buffer, meets that of its sender.
-    pub(super) fn note_taken(&mut self, mine: &mut Clock) {
+    /// Records a receive from the buffer, and joins the receiver's clock `mine` with the sender's.
+    pub(super) fn sync_receive(&mut self, mine: &mut Clock) {
         if let Some(sent) = self.sent.pop_front() {
             mine.join(&sent);
         }

@@ -1,12 +1,13 @@
-//! What states have in common that differ only in names: the numbers of goroutines and of what they made, places in
-//! clocks, and what nobody needs any more.
+//! Canonical hashing of states for model checking. The hash ignores the numbering of goroutines, objects and
+//! vector clock slots, as well as dead registers and garbage.
 //!
-//! A state is told as a text from which it could be made again, but for names, and the text is hashed: goroutines in the
-//! order of what they are doing, then what they refer to, each thing numbered when it is first met. So equal hashes mean
-//! states with the same future.
+//! The state is hashed in a canonical order, in enough detail to rebuild it up to renaming: first the
+//! goroutines, sorted by their control state, then the objects that they reach, numbered in the order of
+//! their first visit. Equal hashes therefore mean states with the same future.
 //!
-//! If races are looked for, states also differ if one of them may still show a race and the other not. What counts of all
-//! clocks is who knows of which access, and only of accesses that not every goroutine knows of.
+//! With race detection on, two states also differ if a race is still possible in only one of them. Vector
+//! clocks enter the hash only through which accesses they cover, and only for accesses that some goroutine
+//! has not yet synchronized with.
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 
@@ -21,51 +22,54 @@ use super::program::{Kind, Program};
 use super::races::{Access, Clock, Shadow};
 use super::state::State;
 use super::timer::Timer;
-use super::word::{NIL, Word, literal_index, object, place, refers};
+use super::word::{NIL, Word, is_reference, literal_index, object, place};
 
 impl State {
-    /// A hash that states have in common which differ only in names; another `lane` gives one that is independent.
+    /// Returns a hash that is equal for states that differ only in numbering. Each `lane` gives an
+    /// independent hash.
     pub fn fingerprint(&self, program: &Program, lane: u64) -> u64 {
-        let mut telling = Telling::new(program, &self.machine, lane);
-        telling.hash.write_u8(u8::from(self.end.is_some()));
-        self.machine.output.text.hash(&mut telling.hash);
-        telling.goroutines();
-        telling.rest();
-        telling.who_knows();
-        telling.hash.finish()
+        let mut hasher = StateHasher::new(program, &self.machine, lane);
+        hasher.hash.write_u8(u8::from(self.end.is_some()));
+        self.machine.output.text.hash(&mut hasher.hash);
+        hasher.goroutines();
+        hasher.reachable();
+        hasher.happens_before();
+        hasher.hash.finish()
     }
 }
 
-/// A state that is being told.
-struct Telling<'a> {
+/// Hashes one state in canonical order.
+struct StateHasher<'a> {
     program: &'a Program,
     machine: &'a Machine,
     hash: Fingerprint,
-    /// The goroutines in the order in which they are told, and of each its place there.
+    /// The goroutines' indices in canonical order. `ranks` is the inverse mapping, starting at 1.
     order: Vec<u32>,
     ranks: Vec<u32>,
-    /// Of each object its number, from 1 on; 0: it has not been met.
+    /// The canonical number of each object, starting at 1; 0 if the object has not been visited.
     numbers: Vec<u32>,
-    met: u32,
+    visited: u32,
     waiting: VecDeque<Word>,
-    /// What every goroutine knows.
-    knowing: Vec<&'a Clock>,
-    /// All clocks that were met, and all accesses that somebody may still race with.
+    /// The vector clocks of all live goroutines.
+    live_clocks: Vec<&'a Clock>,
+    /// All vector clocks visited so far. `open` holds the accesses that a future access may still race with.
     clocks: Vec<&'a Clock>,
     open: Vec<Access>,
 }
 
-impl<'a> Telling<'a> {
+impl<'a> StateHasher<'a> {
     fn new(program: &'a Program, machine: &'a Machine, lane: u64) -> Self {
-        let mut order: Vec<(u64, u32)> =
-            machine.living().map(|(index, it)| (doing(program, it, lane), index)).collect();
+        let mut order: Vec<(u64, u32)> = machine
+            .live_goroutines()
+            .map(|(index, it)| (control_state_hash(program, it, lane), index))
+            .collect();
         order.sort_unstable();
         let order: Vec<u32> = order.into_iter().map(|it| it.1).collect();
         let mut ranks = vec![0; machine.goroutines.len()];
         for (rank, index) in order.iter().enumerate() {
             ranks[*index as usize] = rank as u32 + 1;
         }
-        let knowing: Vec<&Clock> = machine.living().map(|(_, it)| &it.clock).collect();
+        let live_clocks: Vec<&Clock> = machine.live_goroutines().map(|(_, it)| &it.clock).collect();
         Self {
             program,
             machine,
@@ -73,10 +77,10 @@ impl<'a> Telling<'a> {
             order,
             ranks,
             numbers: vec![0; machine.heap.len()],
-            met: 0,
+            visited: 0,
             waiting: VecDeque::new(),
             clocks: Vec::new(),
-            knowing,
+            live_clocks,
             open: Vec::new(),
         }
     }
@@ -86,7 +90,7 @@ impl<'a> Telling<'a> {
     fn word(&mut self, kind: Kind, word: Word) {
         match kind {
             Kind::Reference => self.reference(word),
-            Kind::Tagged if refers(word) => self.reference(word),
+            Kind::Tagged if is_reference(word) => self.reference(word),
             _ => self.hash.write_i64(word),
         }
     }
@@ -96,26 +100,26 @@ impl<'a> Telling<'a> {
             return self.program.texts[literal_index(word)].hash(&mut self.hash);
         }
         if let Object::Text(text) = self.machine.heap.get(word) {
-            return text.hash(&mut self.hash); // the same text may be there twice
+            return text.hash(&mut self.hash); // equal strings may be separate objects
         }
         let id = object(word);
         if word != NIL && self.numbers[id] == 0 {
-            self.met += 1;
-            self.numbers[id] = self.met;
+            self.visited += 1;
+            self.numbers[id] = self.visited;
             self.waiting.push_back(word);
         }
         let number = if word == NIL { 0 } else { self.numbers[id] };
         self.hash.write_u64(u64::from(number) << 32 | place(word) as u64);
     }
 
-    fn who(&mut self, index: u32) {
+    fn goroutine_rank(&mut self, index: u32) {
         let rank = self.ranks.get(index as usize).copied().unwrap_or(0);
         self.hash.write_u32(rank);
     }
 
-    /// An owner is the index of a goroutine, from 1 on.
+    /// Hashes a lock's owner, which is a goroutine index plus 1, or 0 for none.
     fn owner(&mut self, owner: u32) {
-        if owner == 0 { self.hash.write_u32(0) } else { self.who(owner - 1) }
+        if owner == 0 { self.hash.write_u32(0) } else { self.goroutine_rank(owner - 1) }
     }
 
     // --- goroutines -----------------------------------------------------------------------------------
@@ -123,11 +127,11 @@ impl<'a> Telling<'a> {
     fn goroutines(&mut self) {
         for index in std::mem::take(&mut self.order) {
             let goroutine = &self.machine.goroutines[index as usize];
-            self.hash.write_u64(doing(self.program, goroutine, 0));
+            self.hash.write_u64(control_state_hash(self.program, goroutine, 0));
             for frame in &goroutine.frames {
                 let function = &self.program.functions[frame.function as usize];
                 for (register, kind) in function.registers.iter().enumerate() {
-                    if *kind != Kind::Plain && function.needs(frame.pc, register) {
+                    if *kind != Kind::Plain && function.is_live(frame.pc, register) {
                         self.word(*kind, goroutine.stack[frame.base as usize + register]);
                     }
                 }
@@ -159,15 +163,15 @@ impl<'a> Telling<'a> {
         }
     }
 
-    /// Timers, global variables, and all that can be reached.
-    fn rest(&mut self) {
+    /// Hashes the timers, the global variables and all reachable objects.
+    fn reachable(&mut self) {
         for ((due, _), timer) in &self.machine.timers.set {
-            // If sleeps may be as short as they like, nobody cares how long this one is.
+            // In the asynchronous model a timer may fire at any time, so its deadline is irrelevant.
             if self.machine.mode == (Mode::Explores { synchronous: true }) {
                 self.hash.write_u64(due.saturating_sub(self.machine.now));
             }
             match timer {
-                Timer::Wake(goroutine) => self.who(*goroutine),
+                Timer::Wake(goroutine) => self.goroutine_rank(*goroutine),
                 Timer::Send { channel, every, clock } => {
                     self.hash.write_u64(every.unwrap_or(0));
                     self.reference(*channel);
@@ -200,7 +204,7 @@ impl<'a> Telling<'a> {
         }
     }
 
-    // --- what they refer to ---------------------------------------------------------------------------
+    // --- heap objects ---------------------------------------------------------------------------------
 
     fn object(&mut self, it: &'a Object) {
         std::mem::discriminant(it).hash(&mut self.hash);
@@ -240,7 +244,7 @@ impl<'a> Telling<'a> {
             }
             Object::WaitGroup(it) => {
                 self.hash.write_i32(it.1.count);
-                self.line(&it.1.line);
+                self.semaphore(&it.1.line);
                 self.shadow(&it.1.shadow);
                 self.clocks.push(&it.1.clock);
             }
@@ -268,10 +272,10 @@ impl<'a> Telling<'a> {
         self.hash.write_u64(u64::from(it.capacity) << 1 | u64::from(it.closed));
         self.hash.write_usize(it.buffer.len());
         it.buffer.iter().for_each(|word| self.word(it.kind, *word));
-        for line in [&it.senders, &it.receivers] {
-            self.hash.write_usize(line.len());
-            for Waiter { goroutine, value, case, .. } in line {
-                self.who(*goroutine);
+        for queue in [&it.senders, &it.receivers] {
+            self.hash.write_usize(queue.len());
+            for Waiter { goroutine, value, case, .. } in queue {
+                self.goroutine_rank(*goroutine);
                 self.hash.write_u32(*case);
                 self.word(it.kind, *value);
             }
@@ -288,23 +292,23 @@ impl<'a> Telling<'a> {
         self.clocks.push(&it.clock);
     }
 
-    fn line(&mut self, it: &Semaphore) {
+    fn semaphore(&mut self, it: &Semaphore) {
         self.hash.write_u32(it.permits);
-        it.waiting.iter().for_each(|it| self.who(*it));
+        it.waiting.iter().for_each(|it| self.goroutine_rank(*it));
     }
 
     // --- races ----------------------------------------------------------------------------------------
 
     fn shadow(&mut self, it: &Shadow) {
-        for (access, wrote) in it.open(&self.knowing) {
+        for (access, wrote) in it.open(&self.live_clocks) {
             self.hash.write_u8(1 + u8::from(wrote));
             self.open.push(access);
         }
         self.hash.write_u8(0);
     }
 
-    /// Of each clock, of which open accesses it knows.
-    fn who_knows(&mut self) {
+    /// Hashes which of the open accesses each vector clock covers.
+    fn happens_before(&mut self) {
         if self.open.is_empty() {
             return;
         }
@@ -317,14 +321,14 @@ impl<'a> Telling<'a> {
     }
 }
 
-/// What a goroutine is doing, without what it refers to.
-fn doing(program: &Program, it: &Goroutine, lane: u64) -> u64 {
+/// Returns a hash of a goroutine's control state and non-reference registers.
+fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -> u64 {
     let mut hash = Fingerprint::new(lane);
     for frame in &it.frames {
         hash.write_u64(u64::from(frame.function) << 32 | u64::from(frame.pc));
         let function = &program.functions[frame.function as usize];
         for (register, kind) in function.registers.iter().enumerate() {
-            if *kind == Kind::Plain && function.needs(frame.pc, register) {
+            if *kind == Kind::Plain && function.is_live(frame.pc, register) {
                 hash.write_i64(it.stack[frame.base as usize + register]);
             }
         }
@@ -338,7 +342,7 @@ fn doing(program: &Program, it: &Goroutine, lane: u64) -> u64 {
     }
     match it.status {
         Status::Ready => hash.write_u8(0),
-        Status::Waits(what) => what.words().hash(&mut hash),
+        Status::Waits(what) => what.description().hash(&mut hash),
     }
     it.attempt.hash(&mut hash);
     hash.write_u8(u8::from(it.doomed) | u8::from(it.leaves) << 1 | u8::from(it.number == 1) << 2);

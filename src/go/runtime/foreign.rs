@@ -1,7 +1,9 @@
-//! Goroutines that are not made of instructions: functions of somebody outside, who asks for one operation after another.
+//! Foreign goroutines: functions that a [`Host`] such as Python executes, and that request one operation at a
+//! time.
 //!
-//! What such a goroutine is doing cannot be copied or compared. What it was told can: from the same answers it must come
-//! to the same place, so its state is the hash of all its answers, and a copy of it is made by telling them again.
+//! The internal state of such a goroutine cannot be copied or compared, but the responses that it has
+//! received can. The function must be deterministic, so its state is identified by the hash of all its
+//! responses, and a copy is made by replaying them.
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -9,60 +11,62 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Fingerprint, Time};
 use smallvec::smallvec;
 
-use super::budget::{MEMORY, MOST_WORDS};
+use super::budget::{MAX_WORDS, MEMORY};
 use super::channel::Channel;
 use super::heap::{Cells, Form, Name, Object};
 use super::instr::{Atomic, Instr, Reg};
-use super::interpret::{Death, Flow, Reach, Stop};
+use super::interpret::{Abort, Flow, Fuel, Stop};
 use super::lock::{Mutex, RwMutex, WaitGroup};
-use super::machine::{Failed, Here, Machine, Registers, Trouble};
+use super::machine::{Context, Failed, Failure, Machine, Registers};
 use super::program::{Case, Function, Kind, Program, Select, Shape, Type};
-use super::word::{NIL, Word, refers, small};
+use super::word::{NIL, Word, is_reference, small};
 
-/// A value from outside.
+/// A value of the host language.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Given {
-    /// None.
+#[serde(rename = "Given")]
+pub enum HostValue {
+    /// Python's `None`.
     #[default]
     Nothing,
-    /// A whole number of at most 63 bits.
+    /// An integer of at most 63 bits.
     Int(i64),
-    /// Anything else, encoded.
+    /// Any other value, serialized by the host.
     Data(Arc<[u8]>),
 }
 
-/// The name of something that was made outside: a hash of who made it and how much he had made before.
+/// Identifies an object that a foreign goroutine created: a hash of the creator and of the number of objects
+/// that it had created before.
 pub type Handle = u64;
 
-/// Something new.
+/// A shared object that a foreign goroutine has created.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Made {
-    /// Its handle.
+pub struct NewObject {
+    /// The handle by which requests refer to the object.
     pub handle: Handle,
-    /// What it is called.
+    /// The name of the object in reports.
     pub name: Arc<str>,
-    /// What it is.
-    pub what: New,
+    /// The kind of the object.
+    pub what: ObjectKind,
 }
 
-/// What can be made outside.
+/// The kinds of shared objects that a foreign goroutine can create.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs)]
-pub enum New {
-    Variable(Given),
+pub enum ObjectKind {
+    Variable(HostValue),
     Mutex,
     RwMutex,
     WaitGroup,
     Channel(u32),
 }
 
-/// What a goroutine asks for.
+/// An operation that a foreign goroutine requests.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[allow(missing_docs)] // by the names of the instructions
+#[allow(missing_docs)] // the variants are named like the instructions
 pub enum Request {
     Get(Handle),
-    Set(Handle, Given),
-    /// Adds indivisibly, and gives the new value.
+    Set(Handle, HostValue),
+    /// Adds atomically, and returns the new value.
     Add(Handle, i64),
     Lock(Handle),
     Unlock(Handle),
@@ -73,14 +77,14 @@ pub enum Request {
     WriteUnlock(Handle),
     GroupAdd(Handle, i64),
     GroupWait(Handle),
-    Send(Handle, Given),
+    Send(Handle, HostValue),
     Receive(Handle),
     Close(Handle),
     Select {
-        cases: Vec<(Handle, Option<Given>)>,
+        cases: Vec<(Handle, Option<HostValue>)>,
         default: bool,
     },
-    /// Starts a goroutine, of which the host knows what it does by this key; its name is for people.
+    /// Starts a goroutine. The host finds its function by `key`; `name` is used in reports.
     Go {
         key: u64,
         name: Arc<str>,
@@ -92,91 +96,93 @@ pub enum Request {
     Network(Time),
     Gosched,
     Random(u32),
-    /// It has ended.
+    /// The goroutine has returned.
     End,
-    /// It has failed, and the program with it.
+    /// The goroutine has panicked, which ends the program.
     Panic(Arc<str>),
 }
 
-/// What a goroutine asks for, what it has made since it last did, and where it is.
+/// A request of a foreign goroutine, with its source line and the objects created since the previous request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Asked {
-    /// What is new.
-    pub made: Vec<Made>,
-    /// What it asks for.
+pub struct HostRequest {
+    /// The objects created since the previous request.
+    pub made: Vec<NewObject>,
+    /// The requested operation.
     pub request: Request,
-    /// In which line.
+    /// The source line of the request.
     pub line: u32,
 }
 
-/// What came of the last request.
+/// The response to a foreign goroutine's previous request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Answer {
-    /// A value.
-    pub value: Given,
-    /// A number: whether there was a value, which of several it was.
+pub struct Response {
+    /// The value that was read or received.
+    pub value: HostValue,
+    /// The numeric result: a success flag, the index of the chosen `select` case, or a random number.
     pub number: i64,
 }
 
-/// Where a goroutine is that is written outside.
+/// The state of a foreign goroutine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Foreign {
-    /// What it does: the key from the request that started it.
+    /// Identifies its function: the key of the request that started it.
     pub key: u64,
-    /// A hash of all its answers.
+    /// A hash of all responses that it has received.
     pub history: u64,
-    /// The same before the last one.
+    /// The value of `history` before the latest response.
     pub before: u64,
-    /// How many answers it got.
+    /// Number of responses that it has received.
     pub answers: u64,
-    /// In which line it is.
+    /// Its current source line.
     pub line: u32,
-    /// What it is about to do.
+    /// The instruction for its pending request.
     asked: Option<Instr>,
     pub(super) select: Option<Arc<Select>>,
-    /// What it prints, or the name of the goroutine that it starts.
+    /// The text to print, the panic message, or the name of the goroutine to start.
     pub(super) text: Option<Arc<str>>,
     pub(super) starts: u64,
 }
 
-/// In place of a number of a table of the program: it is with the goroutine.
-pub(super) const OUTSIDE: u32 = u32::MAX;
+/// Stands for an index into a table of the program when the entry is stored in the goroutine's [`Foreign`]
+/// state.
+pub(super) const FOREIGN: u32 = u32::MAX;
 
-/// The host has failed, and knows why.
+/// The host has failed. The host itself keeps the details of the error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Gone;
+pub struct HostError;
 
-/// Whoever knows what goroutines do that are written outside.
+/// Executes the code of foreign goroutines.
 pub trait Host {
-    /// What the goroutine with this number asks for next, now that it is given the answer to what it asked for last.
+    /// Resumes the goroutine with this number with the response to its previous request, and returns its next
+    /// request.
     ///
     /// # Errors
-    /// If it cannot be told: code of the user's has failed.
-    fn ask(&mut self, number: u32, goroutine: &Foreign, answer: Answer) -> Result<Asked, Gone>;
+    /// If the user's code has failed.
+    fn ask(&mut self, number: u32, goroutine: &Foreign, answer: Response) -> Result<HostRequest, HostError>;
 }
 
-/// Nobody: all goroutines are made of instructions.
-pub struct Nobody;
+/// The host for programs without foreign goroutines. Every request to it fails.
+pub struct NoHost;
 
-impl Host for Nobody {
-    fn ask(&mut self, _: u32, _: &Foreign, _: Answer) -> Result<Asked, Gone> {
-        Err(Gone)
+impl Host for NoHost {
+    fn ask(&mut self, _: u32, _: &Foreign, _: Response) -> Result<HostRequest, HostError> {
+        Err(HostError)
     }
 }
 
-/// The registers of a goroutine from outside: numbers, then values.
+/// Register layout of a foreign goroutine: plain integers first, then tagged values.
 const NUMBER: Reg = 0;
 const SIZE: Reg = 1;
 const VALUE: Reg = 4;
 const OBJECT: Reg = 5;
 const OPERAND: Reg = 6;
-/// The most channels that it may wait for at once.
-pub const MOST_CASES: usize = 24;
+/// Maximum number of cases in a foreign goroutine's `select`.
+pub const MAX_SELECT_CASES: usize = 24;
 
-/// The program of which all goroutines are written outside.
-pub fn outside(name: &str) -> Program {
+/// Returns a program in which all goroutines are foreign. `name` is the name of its main function.
+pub fn foreign_program(name: &str) -> Program {
     let mut registers = vec![Kind::Plain; usize::from(VALUE)];
-    registers.resize(usize::from(OBJECT) + 2 * MOST_CASES, Kind::Tagged);
+    registers.resize(usize::from(OBJECT) + 2 * MAX_SELECT_CASES, Kind::Tagged);
     let mut function = Function::new(name, 1);
     (function.registers, function.code) = (registers, vec![Instr::Return]);
     let of = |name: &str, shape| Type { name: name.into(), shape };
@@ -185,8 +191,8 @@ pub fn outside(name: &str) -> Program {
 }
 
 impl Machine {
-    /// Makes the main goroutine one of somebody outside.
-    pub(super) fn hand_out(&mut self, me: u32, key: u64) {
+    /// Turns goroutine `me` into a foreign goroutine whose function the host finds by `key`.
+    pub(super) fn make_foreign(&mut self, me: u32, key: u64) {
         let foreign = Foreign {
             key,
             history: key,
@@ -201,32 +207,32 @@ impl Machine {
         self.goroutines[me as usize].foreign = Some(Box::new(foreign));
     }
 
-    /// As `go_on`, for a goroutine from outside.
-    pub(super) fn go_on_outside<const STEPWISE: bool>(
+    /// Runs a foreign goroutine until it stops; the counterpart of `resume`.
+    pub(super) fn resume_foreign<const STEPWISE: bool>(
         &mut self,
         program: &Program,
         host: &mut dyn Host,
         me: u32,
-        reach: &mut Reach,
+        fuel: &mut Fuel,
     ) -> Stop {
         loop {
             let goroutine = &mut self.goroutines[me as usize];
-            let foreign = goroutine.foreign.as_mut().expect("it is from outside");
+            let foreign = goroutine.foreign.as_mut().expect("the goroutine is foreign");
             let instr = match foreign.asked {
                 Some(instr) => instr,
-                None => match self.ask(host, me) {
+                None => match self.next_request(host, me) {
                     Some(instr) => instr,
-                    None => return Stop::Outside,
+                    None => return Stop::HostFailed,
                 },
             };
-            if reach.is_out() {
-                return Stop::Tired;
+            if fuel.runs_out() {
+                return Stop::OutOfFuel;
             }
             let goroutine = &mut self.goroutines[me as usize];
             let location = goroutine.foreign.as_ref().map_or(0, |it| it.line);
             let mut stack = std::mem::take(&mut goroutine.stack);
             let mut regs = Registers(&mut stack);
-            let here = Here {
+            let cx = Context {
                 program,
                 me,
                 base: 0,
@@ -237,8 +243,8 @@ impl Machine {
             };
             let ends =
                 matches!(instr, Instr::Panic { .. }) || instr == Instr::Return && self.ends_program(me);
-            let noticed = STEPWISE && (ends || self.is_noticed(&regs, instr));
-            if noticed && reach.steps == 0 {
+            let visible = STEPWISE && (ends || self.is_visible(&regs, instr));
+            if visible && fuel.steps == 0 {
                 self.goroutines[me as usize].stack = stack;
                 return Stop::Stepped;
             }
@@ -246,17 +252,17 @@ impl Machine {
                 Instr::Return => {
                     Ok(Flow::Stop(if self.ends_program(me) { Stop::Exits(0) } else { Stop::Ends }))
                 }
-                Instr::Panic { .. } => Ok(Flow::Stop(self.fails(me))),
-                _ => match self.simple(here, &mut regs, instr) {
+                Instr::Panic { .. } => Ok(Flow::Stop(self.foreign_panic(me))),
+                _ => match self.execute_simple(cx, &mut regs, instr) {
                     Ok(true) => Ok(Flow::Next),
-                    Ok(false) => self.operate(here, &mut regs, instr),
+                    Ok(false) => self.execute(cx, &mut regs, instr),
                     Err(Failed) => Err(Failed),
                 },
             };
-            reach.steps = reach.steps.saturating_sub(u32::from(noticed));
+            fuel.steps = fuel.steps.saturating_sub(u32::from(visible));
             self.goroutines[me as usize].stack = stack;
             match flow {
-                Ok(Flow::Again) => return Stop::Waits,
+                Ok(Flow::Again) => return Stop::Blocked,
                 Ok(flow) => {
                     if let Some(foreign) = &mut self.goroutines[me as usize].foreign {
                         foreign.asked = None;
@@ -265,41 +271,42 @@ impl Machine {
                         return stop;
                     }
                 }
-                Err(Failed) => return self.dies(),
+                Err(Failed) => return self.abort_foreign(),
             }
-            if self.heap.is_due() && !self.collect(program) {
-                return Stop::Dies(Death::Limit(MEMORY, MOST_WORDS).into());
+            if self.heap.needs_collection() && !self.collect(program) {
+                return Stop::Aborts(Abort::Limit(MEMORY, MAX_WORDS).into());
             }
         }
     }
 
-    fn fails(&mut self, me: u32) -> Stop {
+    fn foreign_panic(&mut self, me: u32) -> Stop {
         let text = self.goroutines[me as usize].foreign.as_ref().and_then(|it| it.text.clone());
-        Stop::Dies(Death::Panic(text.unwrap_or_default()).into())
+        Stop::Aborts(Abort::Panic(text.unwrap_or_default()).into())
     }
 
-    /// Nobody recovers from a panic outside.
-    fn dies(&mut self) -> Stop {
-        Stop::Dies(Box::new(match self.trouble.take().expect("whoever fails says why") {
-            Trouble::Panic(text, _) => Death::Panic(text),
-            Trouble::Fatal(text) => Death::Fatal(text),
-            Trouble::Limit(what, most) => Death::Limit(what, most),
-            Trouble::Leaves => unreachable!("nobody outside asks for that"),
+    /// Ends the program with the recorded failure. Foreign goroutines cannot recover from a panic.
+    fn abort_foreign(&mut self) -> Stop {
+        Stop::Aborts(Box::new(match self.trouble.take().expect("a failed instruction records its reason") {
+            Failure::Panic(text, _) => Abort::Panic(text),
+            Failure::Fatal(text) => Abort::Fatal(text),
+            Failure::Limit(what, most) => Abort::Limit(what, most),
+            Failure::Goexit => unreachable!("foreign goroutines cannot call Goexit"),
         }))
     }
 
-    /// Gives the answer to the last request, and makes an instruction of the next one. None: the host has failed.
-    fn ask(&mut self, host: &mut dyn Host, me: u32) -> Option<Instr> {
+    /// Passes the response to the host, and translates the next request into an instruction. Returns `None`
+    /// if the host has failed.
+    fn next_request(&mut self, host: &mut dyn Host, me: u32) -> Option<Instr> {
         let stack = &mut self.goroutines[me as usize].stack;
         let (value, number) = (stack[usize::from(VALUE)], stack[usize::from(NUMBER)]);
         stack.fill(NIL);
-        let answer = Answer { value: self.given(value), number };
-        let mut foreign = self.goroutines[me as usize].foreign.take().expect("it is from outside");
-        foreign.told(&answer);
+        let answer = Response { value: self.to_host_value(value), number };
+        let mut foreign = self.goroutines[me as usize].foreign.take().expect("the goroutine is foreign");
+        foreign.record_response(&answer);
         let asked = host.ask(self.goroutines[me as usize].number, &foreign, answer);
         if let Ok(asked) = asked {
             foreign.line = asked.line;
-            asked.made.into_iter().for_each(|it| self.make_outside(it));
+            asked.made.into_iter().for_each(|it| self.create_foreign_object(it));
             foreign.asked = Some(self.prepare(me, &mut foreign, asked.request));
         }
         let instr = foreign.asked;
@@ -307,11 +314,11 @@ impl Machine {
         instr
     }
 
-    fn make_outside(&mut self, made: Made) {
+    fn create_foreign_object(&mut self, made: NewObject) {
         let name = Name { site: self.names.len() as u32, within: NIL };
         self.names.push(made.name);
         let object = match made.what {
-            New::Variable(value) => {
+            ObjectKind::Variable(value) => {
                 let words = smallvec![self.word_of(value)];
                 Object::Cells(Cells {
                     words,
@@ -322,10 +329,10 @@ impl Machine {
                     shared: true,
                 })
             }
-            New::Mutex => Object::Mutex(Box::new((name, Mutex::default()))),
-            New::RwMutex => Object::RwMutex(Box::new((name, RwMutex::default()))),
-            New::WaitGroup => Object::WaitGroup(Box::new((name, WaitGroup::default()))),
-            New::Channel(capacity) => {
+            ObjectKind::Mutex => Object::Mutex(Box::new((name, Mutex::default()))),
+            ObjectKind::RwMutex => Object::RwMutex(Box::new((name, RwMutex::default()))),
+            ObjectKind::WaitGroup => Object::WaitGroup(Box::new((name, WaitGroup::default()))),
+            ObjectKind::Channel(capacity) => {
                 Object::Channel(Box::new(Channel::new(name.site, Kind::Tagged, capacity)))
             }
         };
@@ -333,25 +340,26 @@ impl Machine {
         self.handles.insert(made.handle, reference);
     }
 
-    fn given(&self, word: Word) -> Given {
+    fn to_host_value(&self, word: Word) -> HostValue {
         match self.heap.get(word) {
-            Object::Data(data) if refers(word) => Given::Data(Arc::clone(data)),
-            _ if refers(word) || word == NIL => Given::Nothing,
-            _ => Given::Int(word >> 1),
+            Object::Data(data) if is_reference(word) => HostValue::Data(Arc::clone(data)),
+            _ if is_reference(word) || word == NIL => HostValue::Nothing,
+            _ => HostValue::Int(word >> 1),
         }
     }
 
-    fn word_of(&mut self, value: Given) -> Word {
+    fn word_of(&mut self, value: HostValue) -> Word {
         match value {
-            Given::Nothing => NIL,
-            Given::Int(number) => small(number),
-            Given::Data(data) => self.heap.add(Object::Data(data)),
+            HostValue::Nothing => NIL,
+            HostValue::Int(number) => small(number),
+            HostValue::Data(data) => self.heap.add(Object::Data(data)),
         }
     }
 
-    /// An instruction that does what is asked for, with its operands in the goroutine's registers.
+    /// Returns the instruction that executes `request`, and loads its operands into the goroutine's
+    /// registers.
     fn prepare(&mut self, me: u32, foreign: &mut Foreign, request: Request) -> Instr {
-        let (mut object, mut operand, mut size) = (0, Given::Nothing, 0);
+        let (mut object, mut operand, mut size) = (0, HostValue::Nothing, 0);
         let mut with = |handle, value, number| (object, operand, size) = (handle, value, number);
         let instr = match request {
             Request::Get(it)
@@ -372,7 +380,7 @@ impl Machine {
                     Request::GroupAdd(_, by) => by,
                     _ => 0,
                 };
-                with(it, Given::Nothing, number);
+                with(it, HostValue::Nothing, number);
                 on_object(&request)
             }
             Request::Set(it, value) => {
@@ -386,19 +394,19 @@ impl Machine {
             Request::Select { cases, default } => self.prepare_select(me, foreign, cases, default),
             Request::Go { key, name } => {
                 (foreign.starts, foreign.text) = (key, Some(name));
-                Instr::Go { function: OUTSIDE }
+                Instr::Go { function: FOREIGN }
             }
             Request::Print(text) => {
                 foreign.text = Some(text);
-                Instr::Print { index: OUTSIDE }
+                Instr::Print { index: FOREIGN }
             }
             Request::Sleep(it) | Request::Work(it) | Request::Io(it) | Request::Network(it) => {
-                with(0, Given::Nothing, it as Word);
+                with(0, HostValue::Nothing, it as Word);
                 on_time(&request)
             }
             Request::Gosched => Instr::Gosched,
             Request::Random(below) => {
-                with(0, Given::Nothing, below.into());
+                with(0, HostValue::Nothing, below.into());
                 Instr::Random { to: NUMBER, below: SIZE }
             }
             Request::End => Instr::Return,
@@ -424,11 +432,11 @@ impl Machine {
         &mut self,
         me: u32,
         foreign: &mut Foreign,
-        given: Vec<(Handle, Option<Given>)>,
+        given: Vec<(Handle, Option<HostValue>)>,
         default: bool,
     ) -> Instr {
         let mut cases = Vec::new();
-        for (channel, value) in given.into_iter().take(MOST_CASES) {
+        for (channel, value) in given.into_iter().take(MAX_SELECT_CASES) {
             let register = OBJECT + 2 * cases.len() as Reg;
             let sends = value.is_some();
             let words = [self.handle(channel), self.word_of(value.unwrap_or_default())];
@@ -437,11 +445,11 @@ impl Machine {
             cases.push(Case { sends, channel: register, value, ok: SIZE });
         }
         foreign.select = Some(Arc::new(Select { cases, default }));
-        Instr::Select { to: NUMBER, index: OUTSIDE }
+        Instr::Select { to: NUMBER, index: FOREIGN }
     }
 }
 
-/// What is done to one thing.
+/// Returns the instruction for a request that operates on a single object.
 fn on_object(request: &Request) -> Instr {
     match request {
         Request::Get(_) => Instr::Load { to: VALUE, from: OBJECT, place: 0 },
@@ -460,7 +468,7 @@ fn on_object(request: &Request) -> Instr {
     }
 }
 
-/// What takes time.
+/// Returns the instruction for a request that takes simulated time.
 fn on_time(request: &Request) -> Instr {
     match request {
         Request::Sleep(_) => Instr::Sleep { duration: SIZE },
@@ -471,21 +479,21 @@ fn on_time(request: &Request) -> Instr {
 }
 
 impl Foreign {
-    /// What it is about to do.
-    pub(super) fn asked(&self) -> Option<Instr> {
+    /// Returns the instruction for the pending request.
+    pub(super) fn pending_instr(&self) -> Option<Instr> {
         self.asked
     }
 
-    /// One answer more.
-    fn told(&mut self, answer: &Answer) {
+    /// Adds a response to the history.
+    fn record_response(&mut self, answer: &Response) {
         self.before = self.history;
-        self.history = told(self.history, answer);
+        self.history = extend_history(self.history, answer);
         self.answers += 1;
     }
 }
 
-/// What becomes of a history by an answer.
-pub fn told(history: u64, answer: &Answer) -> u64 {
+/// Returns the history hash that results from appending a response to `history`.
+pub fn extend_history(history: u64, answer: &Response) -> u64 {
     let mut hash = Fingerprint::new(history);
     answer.hash(&mut hash);
     hash.finish()

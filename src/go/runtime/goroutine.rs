@@ -1,4 +1,4 @@
-//! Goroutines: their stacks, what they deferred, and what they wait for.
+//! The state of a goroutine: its stack, deferred calls and wait reason.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -10,86 +10,88 @@ use super::lock::Attempt;
 use super::races::Clock;
 use super::word::Word;
 
-/// A goroutine. When it has ended, the next one that starts takes over its place in memory.
+/// A goroutine. After it has ended, its slot is reused by the next goroutine that starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Goroutine {
-    /// Its number, from 1 on in order of their starts; 0: there is none here.
+    /// The goroutine's number, counted from 1 in order of creation; 0 if the slot is vacant.
     pub(super) number: u32,
     pub(super) stack: Vec<Word>,
     pub(super) frames: Vec<Frame>,
     pub(super) deferred: Vec<Deferred>,
     pub(super) status: Status,
-    /// How far it is in getting a lock.
+    /// Progress of the lock operation that it is executing.
     pub(super) attempt: Attempt,
-    /// The panic that it is in.
+    /// The panic that is unwinding its stack, if any.
     pub(super) panic: Option<Box<Panic>>,
-    /// Whether it runs what it deferred because it called `Goexit`.
+    /// Meant to mark a goroutine that called `Goexit`. It is never set, and stays for the save format.
     pub(super) leaves: bool,
-    /// What it knows of the others, and its place there; none: nobody looks at it.
+    /// Its vector clock. `place` is its slot in all vector clocks, or `None` if the race detector does not
+    /// track it.
     pub(super) clock: Clock,
     pub(super) place: Option<u32>,
-    /// The locks that it holds, in the order in which it got them.
+    /// The locks that it holds, in order of acquisition.
     pub(super) holds: SmallVec<[Word; 2]>,
-    /// The channels in whose lines it stands.
+    /// The channels in whose wait queues it is blocked by a `select`.
     pub(super) lines: SmallVec<[Word; 2]>,
-    /// Whether the channel into which it sends was closed meanwhile.
+    /// Whether a channel was closed while this goroutine was blocked sending on it.
     pub(super) doomed: bool,
-    /// How long it still computes, if it was interrupted.
+    /// Remaining computation time after a preemption, in nanoseconds.
     pub(super) work: Time,
-    /// Since when it waits.
+    /// The time at which it last blocked or was preempted.
     pub(super) since: Time,
-    /// Of one that is written in Python: where it is.
+    /// The state of a foreign goroutine, such as one written in Python.
     pub(super) foreign: Option<Box<Foreign>>,
 }
 
-/// A function that was called and has not returned.
+/// A stack frame.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Frame {
     pub(super) function: u32,
-    /// The instruction that comes next.
+    /// Index of the next instruction.
     pub(super) pc: u32,
-    /// Where its registers begin on the stack.
+    /// Stack index of the frame's first register.
     pub(super) base: u32,
-    /// Whether it was deferred and runs because of a panic.
+    /// Whether this is a deferred call that runs because the stack is being unwound.
     pub(super) unwinds: bool,
 }
 
-/// A call that was deferred.
+/// A deferred call.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Deferred {
-    /// How many functions had been called, the one that deferred it included.
+    /// Call depth of the function that deferred it; 1 for the outermost frame.
     pub(super) depth: u32,
     pub(super) function: u32,
     pub(super) arguments: SmallVec<[Word; 4]>,
 }
 
-/// A panic on its way up.
+/// A panic that is unwinding the stack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Panic {
-    /// What Go prints behind `panic: `.
+    /// The text that Go prints after `panic: `.
     pub(super) text: Arc<str>,
-    /// The value, an `any`.
+    /// The panic value, of type `any`.
     pub(super) value: Word,
     pub(super) recovered: bool,
 }
 
-/// What a goroutine does.
+/// The scheduling status of a goroutine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Status {
-    /// It runs, or could.
+    /// Running or runnable.
     #[default]
     Ready,
-    /// It waits.
+    /// Blocked.
     Waits(Waits),
 }
 
-/// What a goroutine waits for. The word is what it waits at.
+/// The reason why a goroutine is blocked (`waitReason` in Go's runtime). The word refers to the object that
+/// it blocks on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[allow(missing_docs)] // by what is written in `words`
+#[allow(missing_docs)] // `description` gives Go's name for each variant
 pub enum Waits {
     Send(Word),
     Receive(Word),
-    /// For one of several, which the goroutine has a list of.
+    /// A `select`. The goroutine's `lines` lists the channels.
     Select,
     SelectNothing,
     SendToNil,
@@ -105,8 +107,8 @@ pub enum Waits {
 }
 
 impl Waits {
-    /// As Go says it behind the number of a goroutine.
-    pub const fn words(self) -> &'static str {
+    /// Returns the wait reason as Go prints it in a stack trace, after the goroutine's number.
+    pub const fn description(self) -> &'static str {
         match self {
             Self::Send(_) => "chan send",
             Self::Receive(_) => "chan receive",
@@ -124,24 +126,24 @@ impl Waits {
         }
     }
 
-    /// Whether it is for a lock.
+    /// Returns `true` if the goroutine waits for a lock.
     pub const fn is_for_lock(self) -> bool {
         matches!(self, Self::Mutex(_) | Self::Reader(_) | Self::Writer(_) | Self::Once(_))
     }
 
-    /// Whether only another goroutine can end it.
+    /// Returns `true` if only another goroutine can end the wait.
     pub const fn needs_others(self) -> bool {
         !matches!(self, Self::Sleep | Self::Network | Self::SystemCall)
     }
 }
 
 impl Goroutine {
-    /// Whether there is one.
-    pub(super) fn lives(&self) -> bool {
+    /// Returns `true` if this slot holds a goroutine that has not ended.
+    pub(super) fn is_alive(&self) -> bool {
         self.number != 0
     }
 
     pub(super) fn is_ready(&self) -> bool {
-        self.lives() && self.status == Status::Ready
+        self.is_alive() && self.status == Status::Ready
     }
 }

@@ -1,6 +1,7 @@
-//! What programs make: variables, texts, slices, channels, locks. References are numbers, so that all of it is data.
+//! The heap: variables, strings, slices, maps, channels and locks. References are indices, so the heap is
+//! plain data.
 //!
-//! What nobody refers to any more is collected now and then, and its number used again.
+//! A mark-and-sweep garbage collector frees unreachable objects, and their indices are reused.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -11,20 +12,21 @@ use super::channel::Channel;
 use super::lock::{Mutex, Once, RwMutex, WaitGroup};
 use super::program::{Kind, Program, Shape, TypeId};
 use super::races::Shadow;
-use super::word::{NIL, Word, object, reference, refers};
+use super::word::{NIL, Word, is_reference, object, reference};
 
-/// How many words may be made before anybody looks what is still needed.
-const FIRST_LOOK: usize = 1 << 16;
+/// The smallest heap size, in words, that triggers a garbage collection.
+const MIN_GC_THRESHOLD: usize = 1 << 16;
 
 /// The words that may be allocated or copied between two measurements of all memory.
 const AUDIT_INTERVAL: usize = 1 << 23;
 
-/// Everything that was made.
+/// All objects that the program has allocated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Heap {
     objects: Vec<Object>,
     free: Vec<u32>,
-    /// How many words there are, about, and at how many to look again.
+    /// Approximate size of the heap in words. `look_at` is the size that triggers the next garbage
+    /// collection.
     words: usize,
     look_at: usize,
     /// Words allocated or copied, on the heap or elsewhere, since all memory was last measured.
@@ -32,18 +34,18 @@ pub(super) struct Heap {
     spent: usize,
 }
 
-/// Something that was made.
+/// A heap object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Object {
-    /// Nothing any more.
+    /// An unused slot.
     Free,
     Cells(Cells),
     Text(Arc<str>),
     Slice(Slice),
     Closure(Closure),
-    /// A value with its type.
+    /// An interface value: the dynamic type and the value.
     Any(TypeId, Word),
-    /// The text of an error, and the error that it wraps.
+    /// An `error`: its message, and the error that it wraps.
     Error(Word, Word),
     Map(Box<Map>),
     Channel(Box<Channel>),
@@ -51,15 +53,15 @@ pub(super) enum Object {
     RwMutex(Box<(Name, RwMutex)>),
     WaitGroup(Box<(Name, WaitGroup)>),
     Once(Box<(Name, Once)>),
-    /// A value of Python's, encoded.
+    /// A serialized Python value.
     Data(Arc<[u8]>),
 }
 
-/// What something is called: by where it was made, or by what it is a part of.
+/// Identifies an object in reports, by its allocation site or by the struct or array that contains it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Name {
     pub(super) site: u32,
-    /// The place in a struct or array where it lies for good.
+    /// Reference to the field or element that permanently holds the object; nil if there is none.
     pub(super) within: Word,
 }
 
@@ -67,17 +69,17 @@ pub(super) struct Name {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Cells {
     pub(super) words: SmallVec<[Word; 2]>,
-    /// Who accessed each, if anybody looks.
+    /// The race detector's state for each word; empty until the first tracked access.
     pub(super) shadows: Vec<Shadow>,
     pub(super) name: Name,
     pub(super) form: Form,
-    /// Of a struct its own type, otherwise that of every word.
+    /// The struct's type for a struct; otherwise the type of each word.
     pub(super) of: TypeId,
-    /// Whether more than one goroutine may refer to it.
+    /// Whether the object may be reachable from more than one goroutine.
     pub(super) shared: bool,
 }
 
-/// What cells are.
+/// Distinguishes the three uses of [`Cells`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Form {
     Variable,
@@ -85,10 +87,10 @@ pub(super) enum Form {
     Array,
 }
 
-/// A part of an array.
+/// A slice header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Slice {
-    /// Its first element.
+    /// Reference to the slice's first element in the underlying array.
     pub(super) array: Word,
     pub(super) length: u32,
     pub(super) capacity: u32,
@@ -101,7 +103,7 @@ pub(super) struct Closure {
     pub(super) captured: SmallVec<[Word; 3]>,
 }
 
-/// A map, in order of its keys.
+/// A map, sorted by key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Map {
     pub(super) entries: SortedMap<Key, Word>,
@@ -120,7 +122,7 @@ pub(super) enum Key {
 }
 
 impl Key {
-    /// Returns the words of the key's own copy of its text.
+    /// Returns the size in words of the key's own copy of its string.
     pub(super) fn text_words(&self) -> usize {
         match self {
             Self::Word(_) => 0,
@@ -131,13 +133,13 @@ impl Key {
 
 impl Default for Heap {
     fn default() -> Self {
-        // Number 0 is nil.
-        Self { objects: vec![Object::Free], free: Vec::new(), words: 0, look_at: FIRST_LOOK, spent: 0 }
+        // Index 0 stands for nil.
+        Self { objects: vec![Object::Free], free: Vec::new(), words: 0, look_at: MIN_GC_THRESHOLD, spent: 0 }
     }
 }
 
 impl Heap {
-    /// Keeps something, and gives a reference to it.
+    /// Stores an object and returns a reference to it.
     pub(super) fn add(&mut self, it: Object) -> Word {
         let size = it.size();
         self.words += size;
@@ -157,13 +159,13 @@ impl Heap {
 
     #[inline]
     pub(super) fn get_mut(&mut self, word: Word) -> &mut Object {
-        // Who asks for nil or a text of the program gets number 0, which is nothing and stays so.
+        // Nil and string literals map to slot 0, which is always free.
         let id = object(word);
         let id = if id < self.objects.len() { id } else { 0 };
         &mut self.objects[id]
     }
 
-    /// How many numbers there are.
+    /// Returns the number of slots, including free ones.
     pub(super) fn len(&self) -> usize {
         self.objects.len()
     }
@@ -193,34 +195,35 @@ impl Heap {
         self.words
     }
 
-    /// Whether it is time to collect.
+    /// Returns `true` if a garbage collection is due.
     #[inline]
-    pub(super) fn is_due(&self) -> bool {
+    pub(super) fn needs_collection(&self) -> bool {
         self.words >= self.look_at || self.needs_audit()
     }
 
-    /// Nobody stands in the line of a lock any more: whoever did is about to lock it.
-    pub(super) fn without_lines(&mut self) {
+    /// Empties the wait queues of all locks. The goroutines that were queued will retry their lock
+    /// operations.
+    pub(super) fn clear_wait_queues(&mut self) {
         for object in &mut self.objects {
             match object {
-                Object::Mutex(it) => it.1.without_line(),
-                Object::RwMutex(it) => it.1.without_line(),
-                Object::Once(it) => it.1.mutex.without_line(),
+                Object::Mutex(it) => it.1.clear_wait_queue(),
+                Object::RwMutex(it) => it.1.clear_wait_queue(),
+                Object::Once(it) => it.1.mutex.clear_wait_queue(),
                 _ => {}
             }
         }
     }
 
-    /// Forgets what cannot be reached from `roots`.
+    /// Frees all objects that are unreachable from `roots`.
     pub(super) fn collect(&mut self, program: &Program, roots: Vec<Word>) {
         let mut reached = vec![false; self.objects.len()];
         reached[0] = true;
-        let mut waiting = roots;
-        while let Some(word) = waiting.pop() {
+        let mut worklist = roots;
+        while let Some(word) = worklist.pop() {
             let id = object(word);
             if word > NIL && !std::mem::replace(&mut reached[id], true) {
-                self.objects[id].references(program, &mut |it| waiting.push(it));
-                waiting.extend(self.objects[id].name().map(|it| it.within));
+                self.objects[id].references(program, &mut |it| worklist.push(it));
+                worklist.extend(self.objects[id].name().map(|it| it.within));
             }
         }
         self.words = 0;
@@ -234,12 +237,12 @@ impl Heap {
             }
         }
         self.free.retain(|it| *it != 0);
-        self.look_at = FIRST_LOOK.max(2 * self.words);
+        self.look_at = MIN_GC_THRESHOLD.max(2 * self.words);
     }
 }
 
 impl Object {
-    /// How many words it takes, about.
+    /// Returns the approximate size of the object in words.
     fn size(&self) -> usize {
         match self {
             Self::Free => 0,
@@ -252,7 +255,7 @@ impl Object {
         }
     }
 
-    /// What it is called, if anything.
+    /// Returns the object's name, if objects of its kind have one.
     pub(super) fn name(&self) -> Option<Name> {
         match self {
             Self::Cells(it) => Some(it.name),
@@ -266,23 +269,23 @@ impl Object {
         }
     }
 
-    /// Tells every reference in it.
-    pub(super) fn references(&self, program: &Program, tell: &mut dyn FnMut(Word)) {
+    /// Calls `visit` for every reference in the object.
+    pub(super) fn references(&self, program: &Program, visit: &mut dyn FnMut(Word)) {
         let mut value = |kind: Kind, word: Word| match kind {
-            Kind::Reference => tell(word),
-            Kind::Tagged if refers(word) => tell(word),
+            Kind::Reference => visit(word),
+            Kind::Tagged if is_reference(word) => visit(word),
             _ => {}
         };
         match self {
-            Self::Cells(it) => it.each(program, &mut value),
-            Self::Slice(it) => tell(it.array),
+            Self::Cells(it) => it.for_each_word(program, &mut value),
+            Self::Slice(it) => visit(it.array),
             Self::Closure(it) => {
                 let function = &program.functions[it.function as usize];
                 let kinds = &function.registers[usize::from(function.parameters)..];
                 kinds.iter().zip(&it.captured).for_each(|(kind, word)| value(*kind, *word));
             }
             Self::Any(of, word) => value(program.kind(*of), *word),
-            Self::Error(text, wraps) => [*text, *wraps].map(tell).into_iter().collect(),
+            Self::Error(text, wraps) => [*text, *wraps].map(visit).into_iter().collect(),
             Self::Map(it) => it.entries.values().for_each(|word| value(program.kind(it.value), *word)),
             Self::Channel(it) => {
                 it.buffer.iter().for_each(|word| value(it.kind, *word));
@@ -294,16 +297,16 @@ impl Object {
 }
 
 impl Cells {
-    /// Every word with what it is.
-    pub(super) fn each(&self, program: &Program, tell: &mut dyn FnMut(Kind, Word)) {
+    /// Calls `visit` with each word and its kind. Skips variables and arrays that cannot hold references.
+    pub(super) fn for_each_word(&self, program: &Program, visit: &mut dyn FnMut(Kind, Word)) {
         match program.shape(self.of) {
             Shape::Struct(fields) if self.form == Form::Struct => {
-                fields.iter().zip(&self.words).for_each(|(field, word)| tell(program.kind(field.of), *word));
+                fields.iter().zip(&self.words).for_each(|(field, word)| visit(program.kind(field.of), *word));
             }
             shape => {
                 let kind = shape.kind();
                 if kind != Kind::Plain {
-                    self.words.iter().for_each(|word| tell(kind, *word));
+                    self.words.iter().for_each(|word| visit(kind, *word));
                 }
             }
         }

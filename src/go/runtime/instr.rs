@@ -1,32 +1,34 @@
-//! The instructions that programs consist of, 8 bytes each.
+//! The bytecode: register-based instructions of 8 bytes each.
 //!
-//! Operands are registers of the running function, by number. What does not fit into an instruction lies behind them,
-//! like the arguments of a call. Whatever another goroutine could notice is an instruction of its own and has all its
-//! operands in registers, so that nothing happens between two steps, and nothing is under way when one ends.
+//! Operands are register numbers of the current function. Operands that do not fit into an instruction, such
+//! as the arguments of a call, are passed in the argument area: the stack words that follow the function's
+//! registers. Every operation that another goroutine could observe is a separate instruction with all its
+//! operands in registers. So no shared state changes between two steps, and no operation is half done when a
+//! step ends.
 use distlab_data::{Deserialize, Serialize};
 
 /// The number of a register.
 pub type Reg = u16;
 
-/// In place of a register: nobody wants it.
-pub const NOWHERE: Reg = Reg::MAX;
+/// Stands for a register when a result is discarded or an operand is absent.
+pub const NO_REG: Reg = Reg::MAX;
 
 /// One instruction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[allow(missing_docs)] // operands are called alike: `to` gets what is made of `from`, or of `a` and `b`
+#[allow(missing_docs)] // operands are named uniformly: `to` receives the result computed from `from`, or from `a` and `b`
 pub enum Instr {
-    // --- what a goroutine does for itself ------------------------------------------------------------
-    /// A small number.
+    // --- local operations ----------------------------------------------------------------------------
+    /// Loads a 32-bit integer.
     Int {
         to: Reg,
         value: i32,
     },
-    /// One of the program's constants.
+    /// Loads an entry of the program's constant table.
     Constant {
         to: Reg,
         index: u32,
     },
-    /// One of the program's texts.
+    /// Loads a string literal.
     Text {
         to: Reg,
         index: u32,
@@ -56,11 +58,11 @@ pub enum Instr {
         to: Reg,
         from: Reg,
     },
-    /// What else the instruction before found out: whether there was anything, or how far it got.
+    /// Loads the second result of the previous instruction: a comma-ok flag, or the offset of the next rune.
     Also {
         to: Reg,
     },
-    /// Two texts become one.
+    /// Concatenates two strings.
     Join {
         to: Reg,
         a: Reg,
@@ -76,18 +78,18 @@ pub enum Instr {
         to: Reg,
         from: Reg,
     },
-    /// A byte of a text.
+    /// Loads one byte of a string.
     ByteAt {
         to: Reg,
         text: Reg,
         index: Reg,
     },
-    /// A part of a text; behind the registers lie where it begins and ends, -1 for not told.
+    /// Slices a string. The argument area holds the low and high bounds; -1 means omitted.
     TextPart {
         to: Reg,
         text: Reg,
     },
-    /// The character that begins at `at`, and where the next one does.
+    /// Decodes the rune at byte offset `at`. The second result is the offset of the next rune.
     Character {
         to: Reg,
         text: Reg,
@@ -116,7 +118,8 @@ pub enum Instr {
     },
 
     // --- functions -----------------------------------------------------------------------------------
-    /// Arguments and results lie behind the caller's registers; of a function without a name also what it captures.
+    /// Calls a function. The argument area holds the arguments and captured variables, and receives the
+    /// results.
     Call {
         function: u32,
     },
@@ -124,12 +127,12 @@ pub enum Instr {
         function: Reg,
     },
     Return,
-    /// A function, and behind the registers the variables that it captures.
+    /// Creates a closure. The argument area holds the captured variables.
     Closure {
         to: Reg,
         function: u32,
     },
-    /// Starts a goroutine; arguments as for a call.
+    /// Starts a goroutine. Arguments are passed as for `Call`.
     Go {
         function: u32,
     },
@@ -142,7 +145,7 @@ pub enum Instr {
     DeferValue {
         function: Reg,
     },
-    /// Runs what was deferred, last first.
+    /// Runs the function's deferred calls in reverse order.
     RunDeferred,
     Panic {
         value: Reg,
@@ -150,11 +153,11 @@ pub enum Instr {
     Recover {
         to: Reg,
     },
-    /// Ends the goroutine, after what it deferred.
+    /// Runs the goroutine's deferred calls, and ends it.
     Goexit,
 
     // --- memory --------------------------------------------------------------------------------------
-    /// A new variable, struct or array.
+    /// Allocates a zeroed variable, struct or array.
     New {
         to: Reg,
         site: u32,
@@ -173,19 +176,21 @@ pub enum Instr {
         place: u16,
         from: Reg,
     },
-    /// What lies in a struct for good: the box of a struct, an array or a lock within it.
+    /// Loads the reference to a boxed field: a struct, array or lock nested in a struct. This is not a memory
+    /// access.
     Inner {
         to: Reg,
         from: Reg,
         place: u16,
     },
-    /// A pointer to a field.
+    /// Takes the address of a field.
     Point {
         to: Reg,
         from: Reg,
         place: u16,
     },
-    /// The same four for elements of an array.
+    /// Like `Load`, for an array element. The next three variants likewise correspond to `Store`, `Inner` and
+    /// `Point`.
     LoadAt {
         to: Reg,
         from: Reg,
@@ -206,7 +211,8 @@ pub enum Instr {
         from: Reg,
         index: Reg,
     },
-    /// And of a slice.
+    /// Like `Load`, for a slice element. The next three variants likewise correspond to `Store`, `Inner` and
+    /// `Point`.
     LoadItem {
         to: Reg,
         from: Reg,
@@ -227,33 +233,33 @@ pub enum Instr {
         from: Reg,
         index: Reg,
     },
-    /// A copy of a struct or an array.
+    /// Copies a struct or an array into a new allocation.
     Clone {
         to: Reg,
         from: Reg,
     },
-    /// Makes a struct or an array what another one is.
+    /// Copies the contents of one struct or array into another.
     Assign {
         into: Reg,
         from: Reg,
     },
-    /// Whether two structs or arrays are equal.
+    /// Compares two structs or arrays for equality.
     Same {
         to: Reg,
         a: Reg,
         b: Reg,
     },
-    /// Length and capacity lie behind the registers.
+    /// Implements `make` for a slice. The argument area holds the length and the capacity.
     MakeSlice {
         to: Reg,
         site: u32,
     },
-    /// A slice of an array; behind the registers lie its bounds, -1 for not told.
+    /// Slices an array. The argument area holds the three bounds; -1 means omitted.
     SliceOf {
         to: Reg,
         from: Reg,
     },
-    /// The same for a part of a slice.
+    /// Like `SliceOf`, for slicing a slice.
     Reslice {
         to: Reg,
         from: Reg,
@@ -266,19 +272,19 @@ pub enum Instr {
         to: Reg,
         of: Reg,
     },
-    /// A slice with room for more elements, as one of the program's growths says.
+    /// Extends a slice for `append`. `growth` is an index into the program's `growths`.
     Grow {
         to: Reg,
         slice: Reg,
         growth: u16,
     },
-    /// Stores an element, counted from the end.
+    /// Stores the element at index `len - back`.
     StoreLast {
         slice: Reg,
         back: u16,
         from: Reg,
     },
-    /// The same for one that lies in a box.
+    /// Like `StoreLast`, for a boxed element type such as a struct.
     AssignLast {
         slice: Reg,
         back: u16,
@@ -289,25 +295,26 @@ pub enum Instr {
         slice: Reg,
         other: Reg,
     },
-    /// Copies elements, and tells how many.
+    /// Implements `copy`: copies elements and returns their number.
     CopyItems {
         to: Reg,
         into: Reg,
         from: Reg,
     },
-    /// A value of any type, with its type.
+    /// Converts a value of type `of` to `any`.
     Any {
         to: Reg,
         from: Reg,
         of: u16,
     },
-    /// The value of an `any` that has this type, and whether it has.
+    /// Type assertion: extracts the value of an `any` whose dynamic type is `of`. The second result tells
+    /// whether it matched.
     Is {
         to: Reg,
         from: Reg,
         of: u16,
     },
-    /// An error with this text, which wraps another one, or nobody.
+    /// Creates an error with the message `text`. It wraps the error in `wraps`, unless that is [`NO_REG`].
     Error {
         to: Reg,
         text: Reg,
@@ -317,7 +324,7 @@ pub enum Instr {
         to: Reg,
         from: Reg,
     },
-    /// Whether an error is another one, or wraps it.
+    /// Implements `errors.Is(a, b)`.
     ErrorIs {
         to: Reg,
         a: Reg,
@@ -329,7 +336,7 @@ pub enum Instr {
         to: Reg,
         site: u32,
     },
-    /// The value of a key, and whether there is one.
+    /// Looks up a key. The second result tells whether it is present.
     MapGet {
         to: Reg,
         map: Reg,
@@ -344,7 +351,7 @@ pub enum Instr {
         map: Reg,
         key: Reg,
     },
-    /// A slice of the keys, in the order in which a loop goes through them.
+    /// Returns a slice of the map's keys in iteration order.
     MapKeys {
         to: Reg,
         map: Reg,
@@ -380,7 +387,7 @@ pub enum Instr {
         to: Reg,
         channel: Reg,
     },
-    /// Waits for one of several; `to` gets its number.
+    /// Executes a `select` statement. `to` receives the index of the chosen case.
     Select {
         to: Reg,
         index: u32,
@@ -424,7 +431,8 @@ pub enum Instr {
     GroupWait {
         group: Reg,
     },
-    /// Whether this goroutine is the one that does it; who comes meanwhile waits.
+    /// Begins `Once.Do`: `to` tells whether this goroutine must call the function. Later callers block until
+    /// `OnceEnd`.
     OnceBegin {
         to: Reg,
         once: Reg,
@@ -432,7 +440,8 @@ pub enum Instr {
     OnceEnd {
         once: Reg,
     },
-    /// An indivisible access; `with` is what it needs, and the register behind it if it needs more.
+    /// An atomic operation on the address `at`. The operand is in `with`, and a second operand in the next
+    /// register.
     Atomic {
         op: Atomic,
         to: Reg,
@@ -444,24 +453,25 @@ pub enum Instr {
     Sleep {
         duration: Reg,
     },
-    /// Sets a timer or a ticker: a struct with a channel and a number.
+    /// Starts a timer, or a ticker if `every` is set. `timer` refers to a struct with a channel and a timer
+    /// number.
     SetTimer {
         timer: Reg,
         duration: Reg,
         every: bool,
     },
-    /// Calls a function in a goroutine of its own, after a duration.
+    /// Implements `time.AfterFunc`: calls a function in a new goroutine after a duration.
     AfterCall {
         timer: Reg,
         duration: Reg,
         function: Reg,
     },
-    /// Whether the timer was still to come.
+    /// Stops a timer, and returns whether it was still pending.
     StopTimer {
         to: Reg,
         timer: Reg,
     },
-    /// Sets the timer anew, and tells whether it was still to come.
+    /// Restarts a timer, and returns whether it was still pending.
     ResetTimer {
         to: Reg,
         timer: Reg,
@@ -470,29 +480,30 @@ pub enum Instr {
     Now {
         to: Reg,
     },
-    /// Computes for a while.
+    /// Occupies the processor with computation for a duration.
     Work {
         duration: Reg,
     },
-    /// A system call that takes a while.
+    /// Makes a blocking system call that lasts for a duration.
     Io {
         duration: Reg,
     },
-    /// Waits for the network for a while, without a thread.
+    /// Waits for network I/O for a duration, without blocking a thread.
     Network {
         duration: Reg,
     },
     Gosched,
-    /// How many processors there are, before a number above 0 changes that.
+    /// Implements `runtime.GOMAXPROCS`: returns the current value, and sets it to `count` if that is
+    /// positive.
     Processors {
         to: Reg,
         count: Reg,
     },
-    /// How many goroutines there are.
+    /// Implements `runtime.NumGoroutine`.
     Goroutines {
         to: Reg,
     },
-    /// One of the whole numbers below another.
+    /// Returns a random integer in `0..below`.
     Random {
         to: Reg,
         below: Reg,
@@ -500,7 +511,7 @@ pub enum Instr {
     Print {
         index: u32,
     },
-    /// As `Print`, into a text.
+    /// Like `Print`, but returns the output as a string.
     Format {
         to: Reg,
         index: u32,
@@ -510,7 +521,7 @@ pub enum Instr {
     },
 }
 
-/// What becomes of two words.
+/// A binary operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Binary {
@@ -543,7 +554,7 @@ pub enum Binary {
     FloatLessOrEqual,
 }
 
-/// What becomes of one word.
+/// A unary operator or numeric conversion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Unary {
@@ -553,19 +564,20 @@ pub enum Unary {
     FloatNegate,
     ToFloat,
     ToInt,
-    /// These six keep the lowest bits, as a number with a sign or without.
+    /// This and the next five variants truncate to the given width, and sign-extend or zero-extend the
+    /// result.
     Int8,
     Int16,
     Int32,
     Uint8,
     Uint16,
     Uint32,
-    /// As `ToFloat` and `ToInt`, of numbers without a sign.
+    /// Like `ToFloat`, for an unsigned integer. `ToUnsigned` is the unsigned counterpart of `ToInt`.
     UnsignedToFloat,
     ToUnsigned,
 }
 
-/// How texts are compared.
+/// A comparison of strings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Texts {
@@ -575,17 +587,17 @@ pub enum Texts {
     LessOrEqual,
 }
 
-/// Indivisible accesses.
+/// An operation of `sync/atomic`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Atomic {
     Load,
     Store,
-    /// Adds, and gives the new value.
+    /// Adds, and returns the new value.
     Add,
-    /// Stores, and gives the old value.
+    /// Stores, and returns the old value.
     Swap,
-    /// Stores the second operand if the value is the first, and tells whether it was.
+    /// Stores the second operand if the value equals the first, and returns whether it did.
     CompareAndSwap,
 }
 

@@ -1,155 +1,161 @@
-//! How a goroutine goes on: the loop over its instructions, and what happens when one fails.
+//! The interpreter loop, function calls and stack unwinding.
 //!
-//! `own` and `with_memory` are always inlined into the loop over instructions. Otherwise `dl.Goroutines` executes 8 % more
-//! instructions for channel operations, and 50 % more for arithmetic.
+//! `execute_local` and `execute_fallible` are always inlined into the loop over instructions. Otherwise
+//! `dl.Goroutines` executes 8 % more machine instructions for channel operations, and 50 % more for
+//! arithmetic.
 use std::sync::Arc;
 
 use distlab_sim::Time;
 
-use super::budget::{MEMORY, MOST_WORDS};
+use super::budget::{MAX_WORDS, MEMORY};
 use super::foreign::Host;
 use super::goroutine::{Frame, Goroutine, Panic};
 use super::instr::{Binary, Instr, Unary};
-use super::machine::{Done, Failed, Here, Machine, Registers, Trouble, enter};
+use super::machine::{Context, ExecResult, Failed, Failure, Machine, Registers, enter};
 use super::program::Program;
 use super::word::{NIL, Word, literal, reference};
 
-/// The most words, and the most frames, on the stack of one goroutine.
-const DEEPEST: usize = 1 << 24;
+/// Maximum number of words, and of frames, on the stack of one goroutine.
+const MAX_STACK_SIZE: usize = 1 << 24;
 
-/// How far a goroutine may go.
+/// Limits how long a goroutine may run before control returns to the scheduler.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reach {
-    /// How many steps: instructions that others could notice.
+pub(super) struct Fuel {
+    /// Remaining steps, which are instructions that other goroutines could observe.
     pub(super) steps: u32,
-    /// How many rounds of loops, and calls.
+    /// Remaining loop iterations and calls.
     pub(super) rounds: u64,
 }
 
-impl Reach {
+impl Fuel {
+    /// Consumes one iteration or call, and returns `true` if none is left.
     #[inline]
-    pub(super) fn is_out(&mut self) -> bool {
+    pub(super) fn runs_out(&mut self) -> bool {
         self.rounds = self.rounds.saturating_sub(1);
         self.rounds == 0
     }
 }
 
-/// Why a goroutine does not go on.
+/// The reason why a goroutine stopped running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Stop {
-    /// It has made the steps that it may.
+    /// It has used up its steps.
     Stepped,
-    /// It has gone round for as long as it may.
-    Tired,
-    /// It waits, until somebody wakes it.
-    Waits,
-    /// It lets all others go first.
+    /// It has used up its loop iterations and calls, or was cancelled.
+    OutOfFuel,
+    /// It is blocked until it is woken.
+    Blocked,
+    /// It called `runtime.Gosched`.
     Yields,
-    /// It lets who was woken last go first.
-    HandsOver,
-    /// It computes for a while.
+    /// It handed a starving mutex to a waiter, and yields so that the waiter runs next.
+    HandsOff,
+    /// It computes for this duration.
     Works(Time),
-    /// It is in a system call for a while.
-    Calls(Time),
+    /// It makes a system call of this duration.
+    Syscall(Time),
     /// It has ended.
     Ends,
-    /// The program ends with it: the main function has returned, or somebody exits.
+    /// The program exits with this status: `main` has returned, or `os.Exit` was called.
     Exits(i32),
-    /// The program dies. In a box: what every turn ends with fits into two registers.
-    Dies(Box<Death>),
-    /// What is outside has failed, and knows why.
-    Outside,
+    /// The program aborts. The reason is boxed so that a `Stop` fits into two machine registers.
+    Aborts(Box<Abort>),
+    /// The host of a foreign goroutine has failed.
+    HostFailed,
 }
 
-/// How a program dies.
+/// The reason why a program aborts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Death {
+pub(super) enum Abort {
     Panic(Arc<str>),
     Fatal(Arc<str>),
-    /// This machine has no more of something.
+    /// A resource limit was exceeded: the name of the resource, and the limit.
     Limit(&'static str, u64),
 }
 
-/// What becomes of an instruction.
+/// The control flow after an instruction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
     Next,
-    /// The goroutine stops; the instruction is done, or will be by who wakes it.
+    /// The goroutine stops. The instruction is complete, or the goroutine that wakes this one will complete
+    /// it.
     Stop(Stop),
-    /// The goroutine waits, and makes the same instruction again when it is woken.
+    /// The goroutine blocks, and repeats the instruction when it is woken.
     Again,
-    /// A function is called; the words that are handed over go to its registers from this one on.
+    /// Calls a function. The words in `Machine::handed` are copied to its registers, starting at the given
+    /// one.
     Enter(u32, u16),
-    /// The same, and then the same instruction comes again.
+    /// Like `Enter`, but repeats the current instruction after the call returns.
     EnterAgain(u32, u16),
 }
 
-/// Why the loop over calls pauses.
+/// The reason why [`Machine::interpret`] returned.
 enum Paused {
     Stop(Stop),
-    /// Memory is to be collected.
-    Full,
-    /// An instruction has failed; whether it had been given a step.
+    /// A garbage collection is due.
+    NeedsGc,
+    /// An instruction has failed. The flag tells whether it has already been counted as a step.
     Failed(bool),
-    /// A deferred function has returned that ran because of a panic.
+    /// A deferred function has returned while the stack is being unwound.
     Unwound,
 }
 
-/// Why the loop over instructions ends.
-enum Leaves {
-    /// By something that is not for this loop to decide.
-    By(Flow),
+/// The reason why [`Machine::run_frame`] returned.
+enum FrameExit {
+    /// An instruction returned a control flow that the caller must handle.
+    Flow(Flow),
     Call(u32),
     Return,
-    /// It lets all others go first.
+    /// The goroutine called `runtime.Gosched`.
     Yields,
-    /// The goroutine has no step left.
+    /// The goroutine has used up its steps.
     Stepped,
-    /// It has no round left.
-    Tired,
-    Full,
+    /// The goroutine has used up its loop iterations and calls.
+    OutOfFuel,
+    NeedsGc,
     Failed(bool),
 }
 
 impl Machine {
-    /// Lets a goroutine go on until it stops. If `STEPWISE`, only whoever still has a step may do what others could
-    /// notice. During long work `watch` is polled; if it returns `false`, the goroutine stops as [`Stop::Tired`].
-    pub(super) fn go_on<const STEPWISE: bool>(
+    /// Runs goroutine `me` until it stops. If `STEPWISE`, each instruction that other goroutines could
+    /// observe consumes a step of `fuel`. During long work `watch` is polled; if it returns `false`, the
+    /// goroutine stops with [`Stop::OutOfFuel`].
+    pub(super) fn resume<const STEPWISE: bool>(
         &mut self,
         program: &Program,
         host: &mut dyn Host,
         me: u32,
-        reach: &mut Reach,
+        fuel: &mut Fuel,
         watch: &mut dyn FnMut() -> bool,
     ) -> Stop {
         let goroutine = &mut self.goroutines[me as usize];
         if goroutine.foreign.is_some() {
-            return self.go_on_outside::<STEPWISE>(program, host, me, reach);
+            return self.resume_foreign::<STEPWISE>(program, host, me, fuel);
         }
         let mut stack = std::mem::take(&mut goroutine.stack);
         let mut frames = std::mem::take(&mut goroutine.frames);
         let stop = loop {
-            // A panic that was on its way up when the last step ended.
+            // Without frames, the previous step ended while a panic was unwinding the stack.
             let paused = if frames.is_empty() {
                 Paused::Unwound
             } else {
-                self.interpret::<STEPWISE>(program, me, &mut stack, &mut frames, reach)
+                self.interpret::<STEPWISE>(program, me, &mut stack, &mut frames, fuel)
             };
             let found = match paused {
                 Paused::Stop(stop) => Some(stop),
-                Paused::Full => {
+                Paused::NeedsGc => {
                     let cancelled = self.heap.needs_audit() && !watch();
-                    self.make_room(program, me, &mut stack, &mut frames).or(cancelled.then_some(Stop::Tired))
+                    self.collect_garbage(program, me, &mut stack, &mut frames)
+                        .or(cancelled.then_some(Stop::OutOfFuel))
                 }
-                // A failure is a step of its own: until it is this goroutine's turn, nothing has happened.
-                Paused::Failed(false) if STEPWISE && reach.steps == 0 => Some(Stop::Stepped),
-                Paused::Failed(noticed) => {
-                    reach.steps = reach.steps.saturating_sub(u32::from(!noticed));
+                // A failure is a step of its own, so it must wait until this goroutine is scheduled again.
+                Paused::Failed(false) if STEPWISE && fuel.steps == 0 => Some(Stop::Stepped),
+                Paused::Failed(visible) => {
+                    fuel.steps = fuel.steps.saturating_sub(u32::from(!visible));
                     self.begin_panic(program, me)
                         .or_else(|| self.unwind(program, me, &mut stack, &mut frames, None))
                 }
                 Paused::Unwound => {
-                    let steps = STEPWISE.then_some(&mut reach.steps);
+                    let steps = STEPWISE.then_some(&mut fuel.steps);
                     self.unwind(program, me, &mut stack, &mut frames, steps)
                 }
             };
@@ -162,95 +168,95 @@ impl Machine {
         stop
     }
 
-    /// The loop over functions that call each other.
+    /// Runs the goroutine's frames, and handles calls and returns.
     fn interpret<const STEPWISE: bool>(
         &mut self,
         program: &Program,
         me: u32,
         stack: &mut Vec<Word>,
         frames: &mut Vec<Frame>,
-        reach: &mut Reach,
+        fuel: &mut Fuel,
     ) -> Paused {
         loop {
             if self.heap.needs_audit() {
-                return Paused::Full;
+                return Paused::NeedsGc;
             }
             let depth = frames.len();
-            let frame = frames.last_mut().expect("a function runs");
+            let frame = frames.last_mut().expect("the stack has a frame");
             let Frame { function, base, unwinds, .. } = *frame;
             let function = &program.functions[function as usize];
-            let own = function.registers.len();
-            let here =
-                Here { program, me, base, own, location: function.location(0), depth: depth as u32, unwinds };
+            let (own, location) = (function.registers.len(), function.location(0));
+            let cx = Context { program, me, base, own, location, depth: depth as u32, unwinds };
             let mut regs = Registers(&mut stack[base as usize..]);
-            let leaves = self.straight_on::<STEPWISE>(here, &function.code, &mut regs, &mut frame.pc, reach);
+            let exit = self.run_frame::<STEPWISE>(cx, &function.code, &mut regs, &mut frame.pc, fuel);
             let base = base + own as u32;
             let called = |function| Frame { function, pc: 0, base, unwinds: false };
-            match leaves {
-                Leaves::Call(_) if reach.is_out() => return Paused::Stop(Stop::Tired),
-                Leaves::Call(_) | Leaves::By(Flow::Enter(..) | Flow::EnterAgain(..))
-                    if stack.len().max(depth) >= DEEPEST =>
+            match exit {
+                FrameExit::Call(_) if fuel.runs_out() => return Paused::Stop(Stop::OutOfFuel),
+                FrameExit::Call(_) | FrameExit::Flow(Flow::Enter(..) | Flow::EnterAgain(..))
+                    if stack.len().max(depth) >= MAX_STACK_SIZE =>
                 {
-                    self.trouble = Some(Trouble::Fatal("stack overflow".into()));
+                    self.trouble = Some(Failure::Fatal("stack overflow".into()));
                     return Paused::Failed(false);
                 }
-                Leaves::Call(function) => {
+                FrameExit::Call(function) => {
                     frame.pc += 1;
                     self.heap.spend(enter(program, stack, frames, called(function)));
                 }
-                Leaves::By(flow @ (Flow::Enter(function, at) | Flow::EnterAgain(function, at))) => {
+                FrameExit::Flow(flow @ (Flow::Enter(function, at) | Flow::EnterAgain(function, at))) => {
                     frame.pc += u32::from(matches!(flow, Flow::Enter(..)));
                     self.heap.spend(enter(program, stack, frames, called(function)));
                     let first = base as usize + usize::from(at);
                     stack[first..first + self.handed.len()].copy_from_slice(&self.handed);
                     self.handed.clear();
                 }
-                Leaves::Return if unwinds => return Paused::Unwound,
-                Leaves::Return if depth > 1 => {
+                FrameExit::Return if unwinds => return Paused::Unwound,
+                FrameExit::Return if depth > 1 => {
                     frames.pop();
                 }
-                Leaves::Return if STEPWISE && self.ends_program(me) && reach.steps == 0 => {
+                FrameExit::Return if STEPWISE && self.ends_program(me) && fuel.steps == 0 => {
                     return Paused::Stop(Stop::Stepped);
                 }
-                Leaves::Return if self.ends_program(me) => return Paused::Stop(Stop::Exits(0)),
-                Leaves::Return => return Paused::Stop(Stop::Ends),
-                Leaves::Yields => {
+                FrameExit::Return if self.ends_program(me) => return Paused::Stop(Stop::Exits(0)),
+                FrameExit::Return => return Paused::Stop(Stop::Ends),
+                FrameExit::Yields => {
                     frame.pc += 1;
                     return Paused::Stop(Stop::Yields);
                 }
-                Leaves::By(Flow::Again) => return Paused::Stop(Stop::Waits),
-                Leaves::By(Flow::Stop(stop)) => {
+                FrameExit::Flow(Flow::Again) => return Paused::Stop(Stop::Blocked),
+                FrameExit::Flow(Flow::Stop(stop)) => {
                     frame.pc += 1;
                     return Paused::Stop(stop);
                 }
-                Leaves::By(Flow::Next) => frame.pc += 1,
-                Leaves::Stepped => return Paused::Stop(Stop::Stepped),
-                Leaves::Tired => return Paused::Stop(Stop::Tired),
-                Leaves::Full => return Paused::Full,
-                Leaves::Failed(noticed) => return Paused::Failed(noticed),
+                FrameExit::Flow(Flow::Next) => frame.pc += 1,
+                FrameExit::Stepped => return Paused::Stop(Stop::Stepped),
+                FrameExit::OutOfFuel => return Paused::Stop(Stop::OutOfFuel),
+                FrameExit::NeedsGc => return Paused::NeedsGc,
+                FrameExit::Failed(visible) => return Paused::Failed(visible),
             }
         }
     }
 
-    /// The loop over instructions. Here is what a goroutine does by itself; the rest stands in `operate.rs`.
+    /// Executes instructions of one frame. Jumps and simple instructions are handled here, and the rest in
+    /// `execute.rs`.
     #[inline]
-    fn straight_on<const STEPWISE: bool>(
+    fn run_frame<const STEPWISE: bool>(
         &mut self,
-        mut here: Here,
+        mut cx: Context,
         code: &[Instr],
         regs: &mut Registers,
         next: &mut u32,
-        reach: &mut Reach,
-    ) -> Leaves {
-        let (mut pc, first) = (*next as usize, here.location);
-        let leaves = loop {
+        fuel: &mut Fuel,
+    ) -> FrameExit {
+        let (mut pc, first) = (*next as usize, cx.location);
+        let exit = loop {
             let instr = code[pc];
-            let noticed = STEPWISE && self.is_noticed(regs, instr);
-            if noticed {
-                if reach.steps == 0 {
-                    break Leaves::Stepped;
+            let visible = STEPWISE && self.is_visible(regs, instr);
+            if visible {
+                if fuel.steps == 0 {
+                    break FrameExit::Stepped;
                 }
-                reach.steps -= 1;
+                fuel.steps -= 1;
             }
             let to = match instr {
                 Instr::Jump { to } => to as usize,
@@ -258,27 +264,27 @@ impl Machine {
                 Instr::JumpUnless { is, to } if regs[is] == 0 => to as usize,
                 Instr::JumpIfLess { a, b, to } if regs[a] < regs[b] => to.into(),
                 Instr::JumpUnlessLess { a, b, to } if regs[a] >= regs[b] => to.into(),
-                Instr::Call { function } => break Leaves::Call(function),
-                Instr::Return => break Leaves::Return,
-                Instr::Gosched if !self.explores() => break Leaves::Yields,
-                _ if own(here.program, regs, instr) => {
+                Instr::Call { function } => break FrameExit::Call(function),
+                Instr::Return => break FrameExit::Return,
+                Instr::Gosched if !self.explores() => break FrameExit::Yields,
+                _ if execute_local(cx.program, regs, instr) => {
                     pc += 1;
                     continue;
                 }
                 _ => {
-                    here.location = first + pc as u32;
-                    match self.with_memory(here, regs, instr) {
+                    cx.location = first + pc as u32;
+                    match self.execute_fallible(cx, regs, instr) {
                         Ok(true) => {}
-                        Ok(false) => match self.operate(here, regs, instr) {
-                            Ok(Flow::Next) if self.heap.is_due() => {
+                        Ok(false) => match self.execute(cx, regs, instr) {
+                            Ok(Flow::Next) if self.heap.needs_collection() => {
                                 pc += 1;
-                                break Leaves::Full;
+                                break FrameExit::NeedsGc;
                             }
                             Ok(Flow::Next) => {}
-                            Ok(flow) => break Leaves::By(flow),
-                            Err(Failed) => break Leaves::Failed(noticed),
+                            Ok(flow) => break FrameExit::Flow(flow),
+                            Err(Failed) => break FrameExit::Failed(visible),
                         },
-                        Err(Failed) => break Leaves::Failed(noticed),
+                        Err(Failed) => break FrameExit::Failed(visible),
                     }
                     pc += 1;
                     continue;
@@ -286,30 +292,36 @@ impl Machine {
             };
             let back = to <= pc;
             pc = to;
-            if back && reach.is_out() {
-                break Leaves::Tired;
+            if back && fuel.runs_out() {
+                break FrameExit::OutOfFuel;
             }
         };
         *next = pc as u32;
-        leaves
+        exit
     }
 
-    /// What needs nobody else. False: it is something else.
+    /// Executes an arithmetic, load or store instruction. Returns `false` for any other instruction.
     #[inline]
-    pub(super) fn simple(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done<bool> {
-        if own(here.program, regs, instr) { Ok(true) } else { self.with_memory(here, regs, instr) }
+    pub(super) fn execute_simple(
+        &mut self,
+        cx: Context,
+        regs: &mut Registers,
+        instr: Instr,
+    ) -> ExecResult<bool> {
+        if execute_local(cx.program, regs, instr) { Ok(true) } else { self.execute_fallible(cx, regs, instr) }
     }
 
-    /// What may need memory, or fail. False: it is something else.
+    /// Executes a binary operation, load or store, each of which can panic. Returns `false` for any other
+    /// instruction.
     #[inline(always)]
-    fn with_memory(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done<bool> {
+    fn execute_fallible(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<bool> {
         match instr {
             Instr::Binary { op, to, a, b } => match binary(op, regs[a], regs[b]) {
                 Some(word) => regs[to] = word,
                 None => return Err(self.bad_operand(op)),
             },
-            Instr::Load { to, from, place } => regs[to] = self.load(here, regs[from], place.into())?,
-            Instr::Store { into, place, from } => self.store(here, regs[into], place.into(), regs[from])?,
+            Instr::Load { to, from, place } => regs[to] = self.load(cx, regs[from], place.into())?,
+            Instr::Store { into, place, from } => self.store(cx, regs[into], place.into(), regs[from])?,
             _ => return Ok(false),
         }
         Ok(true)
@@ -325,20 +337,21 @@ impl Machine {
         })
     }
 
-    /// Whether the program ends with this goroutine.
+    /// Returns `true` if `me` is the main goroutine, whose return ends the program.
     pub(super) fn ends_program(&self, me: u32) -> bool {
         self.goroutines[me as usize].number == 1
     }
 
     // --- panics ---------------------------------------------------------------------------------------
 
-    /// An instruction has failed: that is a panic, unless no program survives it.
+    /// Handles a failed instruction. Starts a panic, or returns the `Stop` if the failure cannot be recovered
+    /// from.
     fn begin_panic(&mut self, program: &Program, me: u32) -> Option<Stop> {
-        match self.trouble.take().expect("whoever fails says why") {
-            Trouble::Fatal(text) => Some(Stop::Dies(Death::Fatal(text).into())),
-            Trouble::Limit(what, most) => Some(Stop::Dies(Death::Limit(what, most).into())),
-            Trouble::Leaves => None,
-            Trouble::Panic(text, value) => {
+        match self.trouble.take().expect("a failed instruction records its reason") {
+            Failure::Fatal(text) => Some(Stop::Aborts(Abort::Fatal(text).into())),
+            Failure::Limit(what, most) => Some(Stop::Aborts(Abort::Limit(what, most).into())),
+            Failure::Goexit => None,
+            Failure::Panic(text, value) => {
                 let value = if value == NIL { self.error_value(program, &text) } else { value };
                 self.goroutines[me as usize].panic = Some(Box::new(Panic { text, value, recovered: false }));
                 None
@@ -346,8 +359,9 @@ impl Machine {
         }
     }
 
-    /// Runs what was deferred, function by function, until somebody recovers. With `steps`, the death of a program is a
-    /// step of its own.
+    /// Unwinds the stack until a deferred call must run or a panic has been recovered, and then returns
+    /// `None`. Returns the `Stop` if the stack is empty. If `steps` is given, this end of the goroutine
+    /// counts as a step of its own.
     fn unwind(
         &mut self,
         program: &Program,
@@ -362,7 +376,8 @@ impl Machine {
         }
         if goroutine.panic.as_ref().is_some_and(|it| it.recovered) {
             goroutine.panic = None;
-            let frame = frames.last_mut().expect("somebody deferred who recovered");
+            let frame =
+                frames.last_mut().expect("the frame that deferred the recovering call is on the stack");
             frame.pc = program.functions[frame.function as usize].exit;
             return None;
         }
@@ -382,12 +397,12 @@ impl Machine {
             return Some(Stop::Stepped);
         }
         Some(match goroutine.panic.take() {
-            Some(panic) => Stop::Dies(Death::Panic(panic.text).into()),
+            Some(panic) => Stop::Aborts(Abort::Panic(panic.text).into()),
             None => Stop::Ends, // it called Goexit
         })
     }
 
-    fn make_room(
+    fn collect_garbage(
         &mut self,
         program: &Program,
         me: u32,
@@ -401,13 +416,14 @@ impl Machine {
         put_back(&mut self.goroutines[me as usize], stack, frames);
         let room = self.collect(program);
         put_back(&mut self.goroutines[me as usize], stack, frames);
-        (!room).then_some(Stop::Dies(Death::Limit(MEMORY, MOST_WORDS).into()))
+        (!room).then_some(Stop::Aborts(Abort::Limit(MEMORY, MAX_WORDS).into()))
     }
 }
 
-/// What a goroutine does with its own registers. False: it is something else.
+/// Executes an instruction that touches only the goroutine's registers. Returns `false` for any other
+/// instruction.
 #[inline(always)]
-fn own(program: &Program, regs: &mut Registers, instr: Instr) -> bool {
+fn execute_local(program: &Program, regs: &mut Registers, instr: Instr) -> bool {
     match instr {
         Instr::Int { to, value } => regs[to] = value.into(),
         Instr::Constant { to, index } => regs[to] = program.constants[index as usize],
@@ -417,7 +433,7 @@ fn own(program: &Program, regs: &mut Registers, instr: Instr) -> bool {
         Instr::AddInt { to, a, value } => regs[to] = regs[a].wrapping_add(value.into()),
         Instr::Unary { op, to, from } => regs[to] = unary(op, regs[from]),
         Instr::Global { to, index } => regs[to] = reference(index + 1, 0),
-        // The jumps that were not taken.
+        // Conditional jumps that were not taken.
         Instr::JumpIf { .. } | Instr::JumpUnless { .. } => {}
         Instr::JumpIfLess { .. } | Instr::JumpUnlessLess { .. } => {}
         _ => return false,
@@ -425,7 +441,7 @@ fn own(program: &Program, regs: &mut Registers, instr: Instr) -> bool {
     true
 }
 
-/// What becomes of two words; none if there is no result.
+/// Applies a binary operator. Returns `None` for a division by zero or a negative shift count.
 #[inline]
 fn binary(op: Binary, a: Word, b: Word) -> Option<Word> {
     let float = |it: Word| f64::from_bits(it as u64);

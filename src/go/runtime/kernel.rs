@@ -1,7 +1,7 @@
-//! The operating system beneath: threads on cores, in turn.
+//! The operating system's scheduler: round-robin scheduling of threads on cores.
 //!
-//! Go only offers threads; which of them run is decided here. Whoever waits for a core gets one in order of coming, and
-//! leaves it after 10 ms if others wait.
+//! The Go runtime only makes threads runnable; this module decides which of them run. Threads get a core in
+//! FIFO order, and are preempted after 10 ms if other threads are waiting.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -9,24 +9,24 @@ use distlab_sim::Time;
 
 use super::timeline::{Slice, Timeline};
 
-/// How long a thread may have a core if others want it: 10 ms.
-const SLICE: Time = 10_000_000;
+/// The time for which a thread keeps a core while other threads are waiting: 10 ms.
+const TIME_SLICE: Time = 10_000_000;
 
-/// Who may want a core.
+/// A thread that competes for a core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Thread {
-    /// The thread of a processor.
+    /// The thread of the Go processor with this index.
     Ours(u32),
-    /// One of another process, which always computes.
+    /// A thread of another process, which is always runnable.
     Other(u32),
 }
 
-/// Cores, and who waits for one.
+/// The cores and the queue of runnable threads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Kernel {
     cores: Vec<Core>,
     waiting: VecDeque<Thread>,
-    /// What it costs to switch a core to another thread.
+    /// The cost of a context switch between threads, in nanoseconds.
     cost: Time,
 }
 
@@ -35,7 +35,7 @@ struct Core {
     thread: Option<Thread>,
     last: Option<Thread>,
     since: Time,
-    /// From when on it computes: before that, it is switched.
+    /// The time at which the context switch ends and the thread starts to compute.
     from: Time,
 }
 
@@ -45,23 +45,24 @@ impl Kernel {
         Self { cores: vec![Core::default(); cores as usize], waiting, cost }
     }
 
-    /// Whether a processor's thread computes now.
+    /// Returns `true` if the processor's thread is executing on a core at time `now`.
     pub(super) fn runs(&self, processor: u32, now: Time) -> bool {
         self.cores.iter().any(|it| it.thread == Some(Thread::Ours(processor)) && it.from <= now)
     }
 
-    /// A processor's thread wants a core, or does no more.
-    pub(super) fn wants(
+    /// Queues a processor's thread for a core if `runnable`; otherwise removes it from its core and from the
+    /// queue.
+    pub(super) fn set_runnable(
         &mut self,
         processor: u32,
-        wants: bool,
+        runnable: bool,
         now: Time,
         timeline: &mut Timeline,
         thread: u32,
     ) {
         let ours = Thread::Ours(processor);
         let core = self.cores.iter().position(|it| it.thread == Some(ours));
-        if !wants {
+        if !runnable {
             self.waiting.retain(|it| *it != ours);
             if let Some(core) = core {
                 self.leave(core, now, timeline, thread);
@@ -79,14 +80,14 @@ impl Kernel {
         timeline.slice(Slice { core: core as u32, thread, begin: it.since, end: now });
     }
 
-    /// Gives free cores to those who wait, after taking them from those whose time is over. `thread_of` tells the thread
-    /// of a processor.
+    /// Preempts threads whose time slice has expired, and assigns free cores to waiting threads. `thread_of`
+    /// maps a processor to its thread number.
     pub(super) fn dispatch(&mut self, now: Time, timeline: &mut Timeline, thread_of: impl Fn(u32) -> u32) {
         for core in 0..self.cores.len() {
             let it = self.cores[core];
             if let Some(thread) = it.thread
                 && !self.waiting.is_empty()
-                && now >= it.from + SLICE
+                && now >= it.from + TIME_SLICE
             {
                 let ours = if let Thread::Ours(it) = thread { thread_of(it) } else { 0 };
                 self.leave(core, now, timeline, ours);
@@ -103,15 +104,15 @@ impl Kernel {
         }
     }
 
-    /// When something happens here next, if nobody else does anything.
+    /// Returns the time at which the next context switch ends or the next preemption is due.
     pub(super) fn next(&self, now: Time) -> Option<Time> {
         let switched = self.cores.iter().map(|it| it.from).filter(|it| *it > now).min();
-        let over = self.cores.iter().filter(|it| it.thread.is_some()).map(|it| it.from + SLICE).min();
+        let over = self.cores.iter().filter(|it| it.thread.is_some()).map(|it| it.from + TIME_SLICE).min();
         let over = over.filter(|_| !self.waiting.is_empty()).map(|it| it.max(now + 1));
         switched.into_iter().chain(over).min()
     }
 
-    /// The run ends, or is looked at: who is on a core still is.
+    /// Returns the time slices that are still in progress, cut off at `now`.
     pub(super) fn unfinished(&self, now: Time, thread_of: impl Fn(u32) -> u32) -> Vec<Slice> {
         let slice = |(core, it): (usize, &Core)| {
             let thread = match it.thread? {

@@ -1,10 +1,11 @@
-//! Mutexes and whatever else is made of semaphores, as Go makes them.
+//! `sync.Mutex`, `RWMutex`, `WaitGroup` and `Once`, built on semaphores as in Go.
 //!
-//! On one processor it can be seen how they are made: who runs may lock a mutex before the goroutine that an unlock has
-//! woken gets its turn, and a semaphore's permit may go to somebody else than who was woken for it. So these are Go's
-//! own algorithms (`internal/sync/mutex.go`, `sync/rwmutex.go`, `sync/waitgroup.go`, `runtime/sema.go`), without the
-//! loops around atomic operations, which nobody disturbs here. A goroutine that has to wait is put into the queue of a
-//! semaphore; when it is woken it makes the same call again, and [`Attempt`] remembers how far it was.
+//! Their implementation is observable on one processor: a running goroutine can acquire a mutex before the
+//! waiter that an unlock has woken, and a semaphore's permit can go to a goroutine other than the woken one.
+//! So this file follows Go's own algorithms (`internal/sync/mutex.go`, `sync/rwmutex.go`,
+//! `sync/waitgroup.go`, `runtime/sema.go`), without their compare-and-swap loops, since operations here are
+//! never interrupted. A goroutine that must block joins a semaphore's queue. When it is woken it repeats the
+//! call, and [`Attempt`] records how far it had got.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -13,32 +14,32 @@ use smallvec::SmallVec;
 
 use super::races::{Clock, Shadow};
 
-/// How long a goroutine may wait for a mutex until it is handed over: a millisecond.
-const PATIENCE: Time = 1_000_000;
+/// The waiting time after which a mutex enters starvation mode and is handed directly to a waiter: 1 ms.
+const STARVATION_THRESHOLD: Time = 1_000_000;
 
-/// What waits for permits.
+/// A counting semaphore with a queue of goroutine indices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Semaphore {
     pub(super) permits: u32,
     pub(super) waiting: VecDeque<u32>,
 }
 
-/// Somebody to be woken.
+/// A goroutine that must be woken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Wakes {
+pub(super) struct Wakeup {
     pub(super) goroutine: u32,
-    /// Whether it has the permit already, and runs at once.
+    /// Whether it was handed the permit directly, and runs at once.
     pub(super) handed: bool,
 }
 
 impl Semaphore {
     fn take(&mut self) -> bool {
-        let there = self.permits > 0;
-        self.permits -= u32::from(there);
-        there
+        let available = self.permits > 0;
+        self.permits -= u32::from(available);
+        available
     }
 
-    /// Takes a permit, or gets in line.
+    /// Takes a permit and returns `true`, or joins the queue (at the front if `first`) and returns `false`.
     fn acquire(&mut self, me: u32, first: bool) -> bool {
         if self.take() {
             return true;
@@ -51,21 +52,21 @@ impl Semaphore {
         false
     }
 
-    fn release(&mut self, hand_over: bool) -> Option<Wakes> {
+    fn release(&mut self, hand_over: bool) -> Option<Wakeup> {
         self.permits += 1;
         let goroutine = self.waiting.pop_front()?;
-        Some(Wakes { goroutine, handed: hand_over && self.take() })
+        Some(Wakeup { goroutine, handed: hand_over && self.take() })
     }
 }
 
-/// How far a goroutine is in getting a lock.
+/// The progress of a goroutine's blocking lock operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Attempt {
-    /// Whether it is in the line of a semaphore, or was until it was woken.
+    /// Whether it is in a semaphore's queue, or was until it was woken.
     pub(super) waits: bool,
-    /// Whether it was handed the permit.
+    /// Whether it was handed the permit directly.
     pub(super) handed: bool,
-    /// Of a writer: whether it has the other writers behind it, and waits for readers.
+    /// For a writer: whether it has excluded the other writers and now waits for the readers to leave.
     pub(super) announced: bool,
     first: bool,
     since: Option<Time>,
@@ -74,53 +75,54 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// The same without a place in any line.
-    pub(super) fn anew(&self) -> Self {
+    /// Returns this attempt without its position in any queue.
+    pub(super) fn unqueued(&self) -> Self {
         Self { announced: self.announced, ..Self::default() }
     }
 
-    /// Whether the permit is there for which it was woken; if not, it is in line again.
-    fn goes_on(&mut self, semaphore: &mut Semaphore, me: u32) -> bool {
+    /// Takes the permit for which the goroutine was woken. Returns `false` and queues again if the permit is
+    /// gone.
+    fn retry_acquire(&mut self, semaphore: &mut Semaphore, me: u32) -> bool {
         self.waits = !std::mem::take(&mut self.handed) && !semaphore.acquire(me, self.first);
         !self.waits
     }
 
-    fn waits_for(&mut self, semaphore: &mut Semaphore, me: u32, first: bool) -> bool {
+    fn blocks_on(&mut self, semaphore: &mut Semaphore, me: u32, first: bool) -> bool {
         self.first = first;
         self.waits = !semaphore.acquire(me, first);
         self.waits
     }
 }
 
-/// What a lock was misused for, in Go's words.
+/// Go's error message for the misuse of a lock.
 pub(super) type Misuse = &'static str;
 
 /// A `sync.Mutex`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Mutex {
-    /// Who locked it: the index of a goroutine, from 1 on; 0: nobody.
+    /// The index of the goroutine that holds the mutex, plus 1; 0 if it is unlocked.
     pub(super) owner: u32,
     woken: bool,
     starving: bool,
     waiters: u32,
     pub(super) semaphore: Semaphore,
-    /// What who unlocked it last knew.
+    /// The vector clock of the last unlock.
     pub(super) clock: Clock,
 }
 
 impl Mutex {
-    /// Locks it, or gets in line.
+    /// Acquires the mutex and returns `true`, or joins its queue and returns `false`.
     pub(super) fn lock(&mut self, me: u32, attempt: &mut Attempt, now: Time) -> bool {
-        let mut goes_on = false;
+        let mut resumed = false;
         if attempt.waits {
-            if !attempt.goes_on(&mut self.semaphore, me) {
+            if !attempt.retry_acquire(&mut self.semaphore, me) {
                 return false;
             }
-            goes_on = true;
+            resumed = true;
         }
         loop {
-            if std::mem::take(&mut goes_on) {
-                attempt.starves |= attempt.since.is_some_and(|since| now - since > PATIENCE);
+            if std::mem::take(&mut resumed) {
+                attempt.starves |= attempt.since.is_some_and(|since| now - since > STARVATION_THRESHOLD);
                 if self.starving {
                     self.waiters -= 1;
                     self.starving = attempt.starves && self.waiters > 0;
@@ -137,18 +139,18 @@ impl Mutex {
             }
             let waited = attempt.since.is_some();
             attempt.since.get_or_insert(now);
-            if attempt.waits_for(&mut self.semaphore, me, waited) {
+            if attempt.blocks_on(&mut self.semaphore, me, waited) {
                 return false;
             }
-            goes_on = true;
+            resumed = true;
         }
         *attempt = Attempt::default();
         self.owner = me + 1;
         true
     }
 
-    /// Locks it if it is free. For those who explore all runs: nobody stands in line.
-    pub(super) fn take(&mut self, me: u32) -> bool {
+    /// Acquires the mutex if it is unlocked, and never queues. Used in model checking.
+    pub(super) fn lock_unqueued(&mut self, me: u32) -> bool {
         let free = self.owner == 0;
         if free {
             self.owner = me + 1;
@@ -156,12 +158,12 @@ impl Mutex {
         free
     }
 
-    /// Whether somebody who runs could lock it.
+    /// Returns `true` if a running goroutine could acquire the mutex now.
     pub(super) fn is_free(&self) -> bool {
         self.owner == 0 && !self.starving
     }
 
-    pub(super) fn unlock(&mut self) -> Result<Option<Wakes>, Misuse> {
+    pub(super) fn unlock(&mut self) -> Result<Option<Wakeup>, Misuse> {
         if self.owner == 0 {
             return Err("sync: unlock of unlocked mutex");
         }
@@ -177,13 +179,13 @@ impl Mutex {
         Ok(self.semaphore.release(false))
     }
 
-    /// The same lock with nobody in line: who waited comes again.
-    pub(super) fn without_line(&mut self) {
+    /// Empties the wait queue. The goroutines that were queued must retry.
+    pub(super) fn clear_wait_queue(&mut self) {
         (self.woken, self.starving, self.waiters) = (false, false, 0);
         self.semaphore = Semaphore::default();
     }
 
-    /// What a copy of the variable holds: its state, without those who wait for the original.
+    /// Returns the result of copying the variable: the same state, with an empty wait queue.
     pub(super) fn copied(&self) -> Self {
         let state = (self.owner, self.woken, self.starving, self.waiters);
         Self { owner: state.0, woken: state.1, starving: state.2, waiters: state.3, ..Self::default() }
@@ -193,19 +195,19 @@ impl Mutex {
 /// A `sync.RWMutex`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RwMutex {
-    /// Keeps writers apart.
+    /// Provides mutual exclusion among writers.
     pub(super) writers: Mutex,
-    /// Whether a writer is inside or waits for readers to leave; readers that come then wait.
+    /// Whether a writer holds the lock or waits for readers to leave. New readers block while this is set.
     pub(super) announced: bool,
-    /// Readers that are inside or wait.
+    /// Number of readers that hold the lock or wait for it.
     readers: u32,
-    /// Readers that a writer waits for.
+    /// Number of readers that the pending writer still waits for.
     leaving: i32,
     pub(super) writer_line: Semaphore,
     pub(super) reader_line: Semaphore,
-    /// Who reads, by the index of its goroutine.
+    /// The indices of the goroutines that hold a read lock.
     pub(super) inside: SmallVec<[u32; 4]>,
-    /// What the last writer knew, and what the readers since then.
+    /// The vector clock of the last write unlock. `read` is the join of the clocks of all read unlocks.
     pub(super) written: Clock,
     pub(super) read: Clock,
 }
@@ -213,12 +215,12 @@ pub(super) struct RwMutex {
 impl RwMutex {
     pub(super) fn read_lock(&mut self, me: u32, attempt: &mut Attempt) -> bool {
         if attempt.waits {
-            if !attempt.goes_on(&mut self.reader_line, me) {
+            if !attempt.retry_acquire(&mut self.reader_line, me) {
                 return false;
             }
         } else {
             self.readers += 1;
-            if self.announced && attempt.waits_for(&mut self.reader_line, me, false) {
+            if self.announced && attempt.blocks_on(&mut self.reader_line, me, false) {
                 return false;
             }
         }
@@ -227,11 +229,11 @@ impl RwMutex {
         true
     }
 
-    pub(super) fn read_unlock(&mut self, me: u32) -> Result<Option<Wakes>, Misuse> {
+    pub(super) fn read_unlock(&mut self, me: u32) -> Result<Option<Wakeup>, Misuse> {
         if self.readers == 0 || self.inside.is_empty() {
             return Err("sync: RUnlock of unlocked RWMutex");
         }
-        // Anybody may unlock for anybody else.
+        // Go allows a goroutine to release a read lock that another goroutine acquired.
         let leaves = self.inside.iter().rposition(|it| *it == me).unwrap_or(0);
         self.inside.remove(leaves);
         self.readers -= 1;
@@ -242,8 +244,8 @@ impl RwMutex {
         Ok(if self.leaving == 0 { self.writer_line.release(false) } else { None })
     }
 
-    /// As `read_lock`, for those who explore all runs.
-    pub(super) fn take_to_read(&mut self, me: u32) -> bool {
+    /// Like `read_lock`, but never queues. Used in model checking.
+    pub(super) fn read_lock_unqueued(&mut self, me: u32) -> bool {
         if !self.announced {
             self.inside.push(me);
             self.readers = self.inside.len() as u32;
@@ -251,8 +253,9 @@ impl RwMutex {
         !self.announced
     }
 
-    /// As `write_lock`, for those who explore all runs. Announcing itself is a step: readers that come later wait.
-    pub(super) fn take_to_write(&mut self, me: u32, attempt: &mut Attempt) -> bool {
+    /// Like `write_lock`, but never queues. Used in model checking. The writer's announcement is a step of
+    /// its own, because it blocks later readers.
+    pub(super) fn write_lock_unqueued(&mut self, me: u32, attempt: &mut Attempt) -> bool {
         if !attempt.announced {
             if self.announced {
                 return false;
@@ -269,7 +272,7 @@ impl RwMutex {
 
     pub(super) fn write_lock(&mut self, me: u32, attempt: &mut Attempt, now: Time) -> bool {
         if attempt.announced {
-            if attempt.waits && !attempt.goes_on(&mut self.writer_line, me) {
+            if attempt.waits && !attempt.retry_acquire(&mut self.writer_line, me) {
                 return false;
             }
         } else {
@@ -279,7 +282,7 @@ impl RwMutex {
             (self.announced, self.leaving) = (true, self.readers as i32);
             if self.leaving > 0 {
                 attempt.announced = true;
-                if attempt.waits_for(&mut self.writer_line, me, false) {
+                if attempt.blocks_on(&mut self.writer_line, me, false) {
                     return false;
                 }
             }
@@ -288,13 +291,14 @@ impl RwMutex {
         true
     }
 
-    /// Lets the waiting readers in, first to last, then the next writer.
-    pub(super) fn write_unlock(&mut self) -> Result<SmallVec<[Wakes; 2]>, Misuse> {
+    /// Releases the write lock. Returns the goroutines to wake: the waiting readers in order, then the next
+    /// writer.
+    pub(super) fn write_unlock(&mut self) -> Result<SmallVec<[Wakeup; 2]>, Misuse> {
         if !self.announced {
             return Err("sync: Unlock of unlocked RWMutex");
         }
         self.announced = false;
-        let mut woken: SmallVec<[Wakes; 2]> =
+        let mut woken: SmallVec<[Wakeup; 2]> =
             (0..self.readers).filter_map(|_| self.reader_line.release(false)).collect();
         woken.extend(self.writers.unlock()?);
         Ok(woken)
@@ -304,9 +308,9 @@ impl RwMutex {
         !self.announced && self.readers == 0 && self.writers.is_free()
     }
 
-    /// The same lock with nobody in line.
-    pub(super) fn without_line(&mut self) {
-        self.writers.without_line();
+    /// Empties all wait queues. The goroutines that were queued must retry.
+    pub(super) fn clear_wait_queue(&mut self) {
+        self.writers.clear_wait_queue();
         (self.writer_line, self.reader_line) = (Semaphore::default(), Semaphore::default());
         self.readers = self.inside.len() as u32;
         self.leaving = if self.announced { self.readers as i32 } else { 0 };
@@ -325,9 +329,9 @@ pub(super) struct WaitGroup {
     pub(super) count: i32,
     waiters: u32,
     pub(super) line: Semaphore,
-    /// What those who are done knew.
+    /// The join of the vector clocks of all `Done` calls.
     pub(super) clock: Clock,
-    /// The first `Add` and the first `Wait` must be in order: that is what this variable is for.
+    /// Race detector state, which checks that the first `Add` happens before the first `Wait`.
     pub(super) shadow: Shadow,
 }
 
@@ -336,17 +340,17 @@ const MISUSED: Misuse = "sync: WaitGroup misuse: Add called concurrently with Wa
 const REUSED: Misuse = "sync: WaitGroup is reused before previous Wait has returned";
 
 impl WaitGroup {
-    /// Whether adding begins a new round.
+    /// Returns `true` if adding `by` raises the counter from zero.
     pub(super) fn begins(&self, by: i32) -> bool {
         by > 0 && self.count == 0
     }
 
-    /// Whether nobody waits yet, but whoever comes now has to.
+    /// Returns `true` if a call of `Wait` would be the first one to block.
     pub(super) fn is_first_wait(&self) -> bool {
         self.count != 0 && self.waiters == 0
     }
 
-    pub(super) fn add(&mut self, by: i32) -> Result<SmallVec<[Wakes; 2]>, Misuse> {
+    pub(super) fn add(&mut self, by: i32) -> Result<SmallVec<[Wakeup; 2]>, Misuse> {
         let begins = self.begins(by);
         self.count = self.count.wrapping_add(by);
         if self.count < 0 {
@@ -364,7 +368,7 @@ impl WaitGroup {
 
     pub(super) fn wait(&mut self, me: u32, attempt: &mut Attempt) -> Result<bool, Misuse> {
         if attempt.waits {
-            if !attempt.goes_on(&mut self.line, me) {
+            if !attempt.retry_acquire(&mut self.line, me) {
                 return Ok(false);
             }
         } else {
@@ -372,7 +376,7 @@ impl WaitGroup {
                 return Ok(true);
             }
             self.waiters += 1;
-            if attempt.waits_for(&mut self.line, me, false) {
+            if attempt.blocks_on(&mut self.line, me, false) {
                 return Ok(false);
             }
         }
@@ -397,30 +401,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_runs_may_lock_before_who_was_woken() {
+    fn running_goroutine_can_lock_before_woken_waiter() {
         let (mut mutex, mut ann, mut bob) = (Mutex::default(), Attempt::default(), Attempt::default());
         assert!(mutex.lock(0, &mut ann, 0));
         assert!(!mutex.lock(1, &mut bob, 0));
-        assert_eq!(mutex.unlock(), Ok(Some(Wakes { goroutine: 1, handed: false })));
+        assert_eq!(mutex.unlock(), Ok(Some(Wakeup { goroutine: 1, handed: false })));
         assert!(mutex.lock(0, &mut ann, 0));
-        assert!(!mutex.lock(1, &mut bob, 0), "tries again, in vain");
-        assert_eq!(mutex.unlock(), Ok(Some(Wakes { goroutine: 1, handed: false })));
+        assert!(!mutex.lock(1, &mut bob, 0), "the woken waiter retries and blocks again");
+        assert_eq!(mutex.unlock(), Ok(Some(Wakeup { goroutine: 1, handed: false })));
         assert!(mutex.lock(1, &mut bob, 0));
         assert_eq!((mutex.unlock(), mutex.unlock()), (Ok(None), Err("sync: unlock of unlocked mutex")));
     }
 
     #[test]
-    fn who_has_waited_for_a_millisecond_is_handed_the_mutex() {
+    fn starving_waiter_is_handed_the_mutex() {
         let (mut mutex, mut ann, mut bob) = (Mutex::default(), Attempt::default(), Attempt::default());
         assert!(mutex.lock(0, &mut ann, 0));
         assert!(!mutex.lock(1, &mut bob, 0));
         mutex.unlock().unwrap();
         assert!(mutex.lock(0, &mut ann, 0));
-        assert!(!mutex.lock(1, &mut bob, PATIENCE + 1));
-        assert_eq!(mutex.unlock(), Ok(Some(Wakes { goroutine: 1, handed: true })));
-        assert!(!mutex.lock(0, &mut ann, PATIENCE + 1), "others get in line");
+        assert!(!mutex.lock(1, &mut bob, STARVATION_THRESHOLD + 1));
+        assert_eq!(mutex.unlock(), Ok(Some(Wakeup { goroutine: 1, handed: true })));
+        assert!(!mutex.lock(0, &mut ann, STARVATION_THRESHOLD + 1), "new callers queue in starvation mode");
         bob.handed = true;
-        assert!(mutex.lock(1, &mut bob, PATIENCE + 1));
+        assert!(mutex.lock(1, &mut bob, STARVATION_THRESHOLD + 1));
     }
 
     #[test]
@@ -430,22 +434,22 @@ mod tests {
         assert!(lock.read_lock(0, &mut first));
         assert!(!lock.write_lock(1, &mut writer, 0));
         assert!(!lock.read_lock(2, &mut second));
-        assert_eq!(lock.read_unlock(0), Ok(Some(Wakes { goroutine: 1, handed: false })));
+        assert_eq!(lock.read_unlock(0), Ok(Some(Wakeup { goroutine: 1, handed: false })));
         assert!(lock.write_lock(1, &mut writer, 0));
         let woken = lock.write_unlock().unwrap();
-        assert_eq!(woken[..], [Wakes { goroutine: 2, handed: false }]);
+        assert_eq!(woken[..], [Wakeup { goroutine: 2, handed: false }]);
         assert!(lock.read_lock(2, &mut second));
         assert!(!lock.is_free());
     }
 
     #[test]
-    fn a_wait_group_lets_go_at_nothing() {
+    fn wait_group_releases_waiters_at_zero() {
         let (mut group, mut main) = (WaitGroup::default(), Attempt::default());
         assert_eq!(group.wait(0, &mut main), Ok(true));
         assert!(group.add(2).unwrap().is_empty());
         assert_eq!(group.wait(0, &mut main), Ok(false));
         assert!(group.add(-1).unwrap().is_empty());
-        assert_eq!(group.add(-1).unwrap()[..], [Wakes { goroutine: 0, handed: false }]);
+        assert_eq!(group.add(-1).unwrap()[..], [Wakeup { goroutine: 0, handed: false }]);
         assert_eq!(group.wait(0, &mut main), Ok(true));
         assert_eq!(group.add(-1), Err("sync: negative WaitGroup counter"));
     }

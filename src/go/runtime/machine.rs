@@ -1,4 +1,5 @@
-//! What goroutines share. How one of them goes on stands in `interpret.rs`; who goes on is somebody else's business.
+//! The state that all goroutines share. `interpret.rs` executes a goroutine; `run.rs` and `state.rs` choose
+//! which one runs.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,7 +7,7 @@ use distlab_sim::SortedMap;
 use distlab_sim::{Rng, Time};
 use smallvec::SmallVec;
 
-use super::budget::{MOST_WORDS, stack_words};
+use super::budget::{MAX_WORDS, stack_words};
 use super::deadlock::{Deadlock, LockOrder};
 use super::foreign::Handle;
 use super::goroutine::{Frame, Goroutine, Status, Waits};
@@ -18,98 +19,101 @@ use super::races::{Clock, Races};
 use super::timer::Timers;
 use super::word::{NIL, Word};
 
-/// The most goroutines at a time.
-const MOST_GOROUTINES: u32 = 1 << 20;
+/// Maximum number of live goroutines.
+const MAX_GOROUTINES: u32 = 1 << 20;
 
-/// Goroutines and what they share.
+/// All goroutines and their shared state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Machine {
     pub(super) heap: Heap,
     pub(super) goroutines: Vec<Goroutine>,
     pub(super) vacant: Vec<u32>,
-    /// How many goroutines there are.
+    /// Number of live goroutines.
     pub(super) alive: u32,
-    /// Of each goroutine that there was, where it started.
+    /// The creation site of every goroutine ever started, indexed by its number minus 1.
     pub(super) births: Vec<Birth>,
-    /// Who can go on since somebody last looked, in order.
+    /// Goroutines that became runnable and that the scheduler has not queued yet, in order.
     pub(super) woken: Vec<u32>,
-    /// Those for which something has come from the network.
+    /// Goroutines whose network wait has ended, and that the scheduler has not queued yet.
     pub(super) polled: Vec<u32>,
     pub(super) now: Time,
     pub(super) timers: Timers,
-    /// Of what is accessed indivisibly, what knew who did so last.
+    /// For each atomically accessed address, the vector clock of the last atomic operation.
     pub(super) atomics: SortedMap<Word, Clock>,
     pub(super) races: Races,
     pub(super) order: LockOrder,
     pub(super) deadlocks: Vec<Deadlock>,
     pub(super) output: Output,
-    pub(super) chance: Chance,
+    pub(super) chance: ChoiceSource,
     pub(super) mode: Mode,
     /// `GOMAXPROCS`.
     pub(super) processors: u32,
-    /// Names of what was not made by the program's own text: they are numbered on from its sites.
+    /// Names of foreign goroutines and objects. Their indices continue after the program's functions or
+    /// sites.
     pub(super) names: Vec<Arc<str>>,
-    /// What was made outside, by its handle.
+    /// The objects that foreign goroutines created, by handle.
     pub(super) handles: SortedMap<Handle, Word>,
-    /// What else the last instruction found out.
+    /// The second result of the last instruction; see `Instr::Also`.
     pub(super) also: Word,
-    /// What goes into the registers of the function that is called next.
+    /// Words to copy into the registers of the next function that is called.
     pub(super) handed: SmallVec<[Word; 4]>,
-    /// Why the last instruction failed.
+    /// The reason why the last instruction failed.
     #[serde(skip)]
-    pub(super) trouble: Option<Trouble>,
+    pub(super) trouble: Option<Failure>,
 }
 
-/// Where a goroutine started.
+/// The creation site of a goroutine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Birth {
-    /// The number of who started it; 0: nobody.
+    /// The number of the goroutine that started it; 0 if there is none.
     pub parent: u32,
-    /// What it runs.
+    /// The index of its entry function.
     pub function: u32,
-    /// The instruction that started it.
+    /// The program-wide index of the instruction that started it.
     pub location: u32,
 }
 
-/// What a machine is used for.
+/// The way in which a machine is executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Mode {
-    /// One run, with processors and time.
+    /// A single run, with processors and time.
     Runs,
-    /// All runs: whoever can make a step may be next. Whether sleeps are longer than any work.
+    /// Model checking: any runnable goroutine may take the next step. If `synchronous`, time advances only
+    /// when no goroutine can run.
     Explores { synchronous: bool },
 }
 
-/// Where it is decided what the program leaves open.
+/// The source of nondeterministic choices, such as among ready `select` cases.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) enum Chance {
-    /// By lot.
+#[serde(rename = "Chance")]
+pub(super) enum ChoiceSource {
+    /// A random number generator.
     Drawn(Rng),
-    /// By who explores.
+    /// A choice fixed by the model checker.
     Given(u32),
 }
 
-/// Why something cannot be done.
+/// The reason why an instruction failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Trouble {
-    /// A panic with a text, or with a value, which is an `any`.
+pub(super) enum Failure {
+    /// A panic: its message, and its value of type `any` (nil for a runtime error).
     Panic(Arc<str>, Word),
-    /// What no program survives.
+    /// A fatal error, which cannot be recovered from.
     Fatal(Arc<str>),
-    /// The goroutine ends.
-    Leaves,
-    /// The machine has no more of something.
+    /// The goroutine called `runtime.Goexit`.
+    Goexit,
+    /// A resource limit was exceeded: the name of the resource, and the limit.
     Limit(&'static str, u64),
 }
 
-/// It cannot be done; somebody has kept the reason.
+/// Marks a failed instruction. The reason is stored in `Machine::trouble`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Failed;
 
-/// Whether something could be done.
-pub(super) type Done<T = ()> = Result<T, Failed>;
+/// The result of executing an instruction.
+pub(super) type ExecResult<T = ()> = Result<T, Failed>;
 
-/// The registers of a function that runs, and what lies behind them.
+/// The registers of the current function, followed by its argument area.
 pub(super) struct Registers<'a>(pub(super) &'a mut [Word]);
 
 impl std::ops::Index<Reg> for Registers<'_> {
@@ -127,27 +131,27 @@ impl std::ops::IndexMut<Reg> for Registers<'_> {
     }
 }
 
-/// Who makes an instruction, and where.
+/// The goroutine and frame that execute an instruction.
 #[derive(Clone, Copy)]
-pub(super) struct Here<'a> {
+pub(super) struct Context<'a> {
     pub(super) program: &'a Program,
     /// The index of the goroutine.
     pub(super) me: u32,
-    /// Where its registers begin on its stack.
+    /// Stack index of the frame's first register.
     pub(super) base: u32,
-    /// How many are its own.
+    /// Number of the function's registers, which is also the offset of its argument area.
     pub(super) own: usize,
-    /// The number of the instruction.
+    /// The program-wide index of the instruction.
     pub(super) location: u32,
-    /// How many functions have been called that have not returned, this one included.
+    /// The call depth; 1 for the outermost frame.
     pub(super) depth: u32,
-    /// Whether the function was deferred and runs because of a panic.
+    /// Whether the function is a deferred call that runs because the stack is being unwound.
     pub(super) unwinds: bool,
 }
 
 impl Machine {
-    /// The machine before the program begins: global variables are there, and the main goroutine.
-    pub(super) fn new(program: &Program, chance: Chance, races: bool) -> Self {
+    /// Returns the initial state of a program, with zeroed global variables and the main goroutine.
+    pub(super) fn new(program: &Program, chance: ChoiceSource, races: bool) -> Self {
         let mut machine = Self {
             heap: Heap::default(),
             goroutines: Vec::new(),
@@ -182,16 +186,17 @@ impl Machine {
 
     // --- goroutines -----------------------------------------------------------------------------------
 
-    /// Starts a goroutine that runs a function.
+    /// Starts a goroutine that calls `function`, and returns its index. `by` is the context of the `go`
+    /// statement, if any.
     pub(super) fn start(
         &mut self,
         program: &Program,
-        by: Option<Here>,
+        by: Option<Context>,
         function: u32,
         arguments: &[Word],
-    ) -> Done<u32> {
-        if self.alive >= MOST_GOROUTINES {
-            return Err(self.fail(Trouble::Limit("goroutines", MOST_GOROUTINES.into())));
+    ) -> ExecResult<u32> {
+        if self.alive >= MAX_GOROUTINES {
+            return Err(self.fail(Failure::Limit("goroutines", MAX_GOROUTINES.into())));
         }
         let me = self.vacant.pop().unwrap_or(self.goroutines.len() as u32);
         if me as usize == self.goroutines.len() {
@@ -216,7 +221,7 @@ impl Machine {
         Ok(me)
     }
 
-    /// A goroutine is no more.
+    /// Removes a goroutine that has ended, and frees its slot.
     pub(super) fn end(&mut self, me: u32) {
         let goroutine = &mut self.goroutines[me as usize];
         if let Some(place) = goroutine.place {
@@ -231,7 +236,8 @@ impl Machine {
         self.vacant.push(me);
     }
 
-    /// What a goroutine does from now on is new to those who have heard of it before.
+    /// Advances the goroutine's vector clock, so that earlier copies of the clock do not cover its later
+    /// accesses.
     #[inline]
     pub(super) fn tick(&mut self, me: u32) {
         let goroutine = &mut self.goroutines[me as usize];
@@ -242,46 +248,50 @@ impl Machine {
         }
     }
 
-    /// Lets a goroutine go on that waited.
+    /// Makes a blocked goroutine runnable.
     #[inline]
     pub(super) fn wake(&mut self, it: u32) {
         let before = std::mem::replace(&mut self.goroutines[it as usize].status, Status::Ready);
-        let line = if before == Status::Waits(Waits::Network) { &mut self.polled } else { &mut self.woken };
-        line.push(it);
+        let queue = if before == Status::Waits(Waits::Network) { &mut self.polled } else { &mut self.woken };
+        queue.push(it);
     }
 
-    /// Lets a goroutine wait.
+    /// Blocks a goroutine.
     #[inline]
     pub(super) fn wait(&mut self, me: u32, what: Waits) {
         let goroutine = &mut self.goroutines[me as usize];
         (goroutine.status, goroutine.since) = (Status::Waits(what), self.now);
     }
 
-    /// The goroutines that there are, by their index.
-    pub(super) fn living(&self) -> impl Iterator<Item = (u32, &Goroutine)> {
-        self.goroutines.iter().enumerate().filter(|(_, it)| it.lives()).map(|(index, it)| (index as u32, it))
+    /// Returns the live goroutines with their indices.
+    pub(super) fn live_goroutines(&self) -> impl Iterator<Item = (u32, &Goroutine)> {
+        self.goroutines
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.is_alive())
+            .map(|(index, it)| (index as u32, it))
     }
 
-    // --- chance and trouble ---------------------------------------------------------------------------
+    // --- choices and failures -------------------------------------------------------------------------
 
-    /// One of `0..n`.
+    /// Returns a nondeterministic choice in `0..n`.
     pub(super) fn choose(&mut self, n: u64) -> u64 {
         match &mut self.chance {
-            Chance::Drawn(rng) => rng.below(n),
-            Chance::Given(choice) => u64::from(*choice) % n,
+            ChoiceSource::Drawn(rng) => rng.below(n),
+            ChoiceSource::Given(choice) => u64::from(*choice) % n,
         }
     }
 
     #[cold]
-    pub(super) fn fail(&mut self, why: Trouble) -> Failed {
+    pub(super) fn fail(&mut self, why: Failure) -> Failed {
         self.trouble = Some(why);
         Failed
     }
 
-    /// A panic of Go's runtime.
+    /// Fails the current instruction with a runtime panic.
     #[cold]
     pub(super) fn panic(&mut self, text: impl Into<Arc<str>>) -> Failed {
-        self.fail(Trouble::Panic(text.into(), NIL))
+        self.fail(Failure::Panic(text.into(), NIL))
     }
 
     #[cold]
@@ -291,38 +301,38 @@ impl Machine {
 
     #[cold]
     pub(super) fn out_of_range(&mut self, index: Word, length: usize) -> Failed {
-        // Go names no length for an index below 0.
+        // Go omits the length for a negative index.
         let of = if index < 0 { String::new() } else { format!(" with length {length}") };
         self.panic(format!("runtime error: index out of range [{index}]{of}"))
     }
 
-    // --- memory that is not needed any more -----------------------------------------------------------
+    // --- garbage collection ---------------------------------------------------------------------------
 
-    /// Forgets what nobody can reach. False: too much is left.
+    /// Collects garbage. Returns `false` if the remaining memory exceeds the limit.
     pub(super) fn collect(&mut self, program: &Program) -> bool {
         let mut roots: Vec<Word> =
             (1..=program.globals.len() as u32).map(|id| super::word::reference(id, 0)).collect();
-        let mut tell = |word: Word| roots.push(word);
-        for (_, goroutine) in self.living() {
-            goroutine.references(program, &mut tell);
+        let mut visit = |word: Word| roots.push(word);
+        for (_, goroutine) in self.live_goroutines() {
+            goroutine.references(program, &mut visit);
         }
-        self.timers.references(&mut tell);
-        self.handles.values().for_each(|it| tell(*it));
-        self.atomics.keys().for_each(|at| tell(*at));
+        self.timers.references(&mut visit);
+        self.handles.values().for_each(|it| visit(*it));
+        self.atomics.keys().for_each(|at| visit(*at));
         self.heap.collect(program, roots);
         if !self.heap.needs_audit() {
-            return self.heap.words() as u64 <= MOST_WORDS;
+            return self.heap.words() as u64 <= MAX_WORDS;
         }
         self.heap.audited();
         for ended in &self.vacant {
             let ended = &mut self.goroutines[*ended as usize];
             (ended.stack, ended.frames, ended.deferred, ended.clock) = Default::default();
         }
-        self.measure() <= MOST_WORDS
+        self.measure() <= MAX_WORDS
     }
 }
 
-/// Puts a function on a stack, without its arguments. Returns the words by which the stack grew.
+/// Pushes a frame, without writing its arguments. Returns the number of words by which the stack grew.
 #[inline]
 pub(super) fn enter(
     program: &Program,

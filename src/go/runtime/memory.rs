@@ -1,4 +1,5 @@
-//! Variables, structs and arrays: making, reading, writing and copying them, and who is told about it.
+//! Allocation, loads, stores and copies of variables, structs and arrays, with the hooks of the race
+//! detector.
 use std::fmt::Write;
 
 use smallvec::SmallVec;
@@ -6,15 +7,15 @@ use smallvec::SmallVec;
 use super::budget::words_of;
 use super::heap::{Cells, Form, Name, Object};
 use super::lock::{Mutex, Once, RwMutex, WaitGroup};
-use super::machine::{Done, Here, Machine};
+use super::machine::{Context, ExecResult, Machine};
 use super::program::{Kind, Program, Shape, TypeId};
-use super::races::{Access, Manner, Race, Shadow, Side, access};
+use super::races::{Access, AccessKind, Race, Shadow, Side, access};
 use super::word::{NIL, Word, object, place, reference};
 
 impl Machine {
-    // --- making ---------------------------------------------------------------------------------------
+    // --- allocation -----------------------------------------------------------------------------------
 
-    /// A new variable, struct or array, as its site says.
+    /// Allocates the zeroed variable, struct or array of an allocation site.
     pub(super) fn make(&mut self, program: &Program, site: u32) -> Word {
         let (of, name) = (program.sites[site as usize].of, Name { site, within: NIL });
         if program.shape(of).is_box() {
@@ -29,7 +30,7 @@ impl Machine {
         self.heap.add(Object::Cells(Cells { words, shadows: Vec::new(), name, form, of, shared: false }))
     }
 
-    /// The zero value of a type: a new box, if such values lie in boxes.
+    /// Returns the zero value of a type. For a boxed type, this allocates a new object.
     pub(super) fn zero(&mut self, program: &Program, of: TypeId, name: Name) -> Word {
         let shape = program.shape(of);
         match shape {
@@ -52,7 +53,7 @@ impl Machine {
         }
     }
 
-    /// A new array of zero values.
+    /// Allocates an array of zero values.
     pub(super) fn array(&mut self, program: &Program, of: TypeId, length: usize, name: Name) -> Word {
         let it = self.cells(Form::Array, of, length, name);
         if program.shape(of).is_box() {
@@ -64,17 +65,17 @@ impl Machine {
         it
     }
 
-    /// Writes a word that nobody has seen yet.
+    /// Initializes a word of a new object, bypassing the race detector.
     fn put(&mut self, at: Word, word: Word) {
         if let Object::Cells(cells) = self.heap.get_mut(at) {
             cells.words[place(at)] = word;
         }
     }
 
-    /// From now on, others may refer to it too.
+    /// Marks the object `word` and all variables reachable from it as shared between goroutines.
     pub(super) fn share(&mut self, program: &Program, word: Word) {
-        let mut waiting: SmallVec<[Word; 8]> = SmallVec::from_slice(&[word]);
-        while let Some(word) = waiting.pop() {
+        let mut worklist: SmallVec<[Word; 8]> = SmallVec::from_slice(&[word]);
+        while let Some(word) = worklist.pop() {
             match self.heap.get_mut(word) {
                 Object::Cells(it) if it.shared => continue,
                 Object::Cells(it) => it.shared = true,
@@ -83,11 +84,11 @@ impl Machine {
                 Object::Slice(_) | Object::Closure(_) | Object::Any(..) => {}
                 _ => continue,
             }
-            self.heap.get(word).references(program, &mut |it| waiting.push(it));
+            self.heap.get(word).references(program, &mut |it| worklist.push(it));
         }
     }
 
-    /// Whether somebody else may refer to it.
+    /// Returns `true` if more than one goroutine may be able to reach the object.
     pub(super) fn is_shared(&self, word: Word) -> bool {
         match self.heap.get(word) {
             Object::Cells(it) => it.shared,
@@ -97,52 +98,53 @@ impl Machine {
         }
     }
 
-    // --- one word -------------------------------------------------------------------------------------
+    // --- loads and stores -----------------------------------------------------------------------------
 
-    /// Reads the word `at` places behind a reference.
+    /// Reads the word at offset `at` from the reference `from`.
     #[inline]
-    pub(super) fn load(&mut self, here: Here, from: Word, at: usize) -> Done<Word> {
+    pub(super) fn load(&mut self, cx: Context, from: Word, at: usize) -> ExecResult<Word> {
         let Object::Cells(cells) = self.heap.get_mut(from) else { return Err(self.nil_pointer()) };
         let at = place(from) + at;
         let word = cells.words[at];
         if self.races.on && self.births.len() > 1 {
-            self.note(here, from, at, Manner::Read)?;
+            self.record_access(cx, from, at, AccessKind::Read)?;
         }
         Ok(word)
     }
 
-    /// Writes a word there.
+    /// Writes the word at offset `at` from the reference `into`.
     #[inline]
-    pub(super) fn store(&mut self, here: Here, into: Word, at: usize, word: Word) -> Done {
+    pub(super) fn store(&mut self, cx: Context, into: Word, at: usize, word: Word) -> ExecResult {
         let Object::Cells(cells) = self.heap.get_mut(into) else { return Err(self.nil_pointer()) };
         let at = place(into) + at;
         cells.words[at] = word;
         if cells.shared && word != NIL {
-            let kind = cells.kind_at(here.program, at);
+            let kind = cells.kind_at(cx.program, at);
             if kind != Kind::Plain {
-                self.share(here.program, word);
+                self.share(cx.program, word);
             }
         }
         if self.races.on && self.births.len() > 1 {
-            self.note(here, into, at, Manner::Write)?;
+            self.record_access(cx, into, at, AccessKind::Write)?;
         }
         Ok(())
     }
 
-    /// What lies in a box for good: nobody can change which box it is, so reading it is no access.
+    /// Returns the reference to a nested box. This reference never changes, so reading it does not count as
+    /// an access.
     #[inline]
-    pub(super) fn inner(&mut self, from: Word, at: usize) -> Done<Word> {
+    pub(super) fn inner(&mut self, from: Word, at: usize) -> ExecResult<Word> {
         let Object::Cells(cells) = self.heap.get_mut(from) else { return Err(self.nil_pointer()) };
         Ok(cells.words[place(from) + at])
     }
 
-    /// A pointer to a place in a box.
-    pub(super) fn point(&mut self, from: Word, at: usize) -> Done<Word> {
+    /// Returns a pointer to offset `at` of an object.
+    pub(super) fn point(&mut self, from: Word, at: usize) -> ExecResult<Word> {
         self.inner(from, at).map(|_| from + at as Word)
     }
 
-    /// The place of an element of an array.
-    pub(super) fn element(&mut self, array: Word, index: Word) -> Done<usize> {
+    /// Checks an array index against the bounds, and returns it as an offset.
+    pub(super) fn element(&mut self, array: Word, index: Word) -> ExecResult<usize> {
         let Object::Cells(cells) = self.heap.get_mut(array) else { return Err(self.nil_pointer()) };
         let length = cells.words.len();
         match usize::try_from(index) {
@@ -151,64 +153,71 @@ impl Machine {
         }
     }
 
-    // --- who accessed what ----------------------------------------------------------------------------
+    // --- race detection -------------------------------------------------------------------------------
 
-    /// Takes down an access of a word.
+    /// Records an access to a word, and reports a race if there is one.
     #[inline]
-    pub(super) fn note(&mut self, here: Here, word: Word, at: usize, manner: Manner) -> Done {
-        let goroutine = &self.goroutines[here.me as usize];
+    pub(super) fn record_access(
+        &mut self,
+        cx: Context,
+        word: Word,
+        at: usize,
+        manner: AccessKind,
+    ) -> ExecResult {
+        let goroutine = &self.goroutines[cx.me as usize];
         let Some(place) = goroutine.place else { return Ok(()) };
         let Object::Cells(cells) = self.heap.get_mut(word) else { return Ok(()) };
-        let Some(shadow) = cells.shadows.get_mut(at) else { return self.note_first(here, word, at, manner) };
-        let (now, before) =
-            (access(&goroutine.clock, place, goroutine.number, here.location), shadow.words());
+        let Some(shadow) = cells.shadows.get_mut(at) else {
+            return self.record_first_access(cx, word, at, manner);
+        };
+        let (now, before) = (access(&goroutine.clock, place, goroutine.number, cx.location), shadow.words());
         let race = shadow.access(now, manner, &goroutine.clock);
         let grown = shadow.words() - before;
         self.heap.spend(grown);
         if let Some(earlier) = race {
             let at = reference(object(word) as u32, at as u32);
-            self.found_race(here.program, at, earlier, (now, manner));
+            self.report_race(cx.program, at, earlier, (now, manner));
         }
         Ok(())
     }
 
     /// Allocates the race detector's data for an object, and records the first access.
     #[inline(never)]
-    fn note_first(&mut self, here: Here, word: Word, at: usize, manner: Manner) -> Done {
+    fn record_first_access(&mut self, cx: Context, word: Word, at: usize, manner: AccessKind) -> ExecResult {
         let Object::Cells(cells) = self.heap.get(word) else { return Ok(()) };
         let count = cells.words.len();
         assert!(at < count, "an access is within its object");
-        self.has_room(words_of::<Shadow>(count) as u64)?;
+        self.check_allocation(words_of::<Shadow>(count) as u64)?;
         self.heap.spend(words_of::<Shadow>(count));
         if let Object::Cells(cells) = self.heap.get_mut(word) {
             cells.shadows.resize_with(count, Shadow::default);
         }
-        self.note(here, word, at, manner)
+        self.record_access(cx, word, at, manner)
     }
 
-    /// Keeps a race, if it is a new one.
+    /// Reports a race, unless one with the same allocation site and instructions is already known.
     #[cold]
     #[inline(never)]
-    pub(super) fn found_race(
+    pub(super) fn report_race(
         &mut self,
         program: &Program,
         at: Word,
-        first: (Access, Manner),
-        second: (Access, Manner),
+        first: (Access, AccessKind),
+        second: (Access, AccessKind),
     ) {
         let site = self.heap.get(at).name().map_or(0, |it| it.site);
         if !self.races.is_new(site, first.0.location, second.0.location) {
             return;
         }
-        let side = |(access, manner): (Access, Manner)| {
-            let (function, line) = program.place_of(access.location);
+        let side = |(access, manner): (Access, AccessKind)| {
+            let (function, line) = program.source_location(access.location);
             Side { manner, goroutine: access.goroutine, function: function.to_string(), line }
         };
         let race = Race { variable: self.name_of(program, at), first: side(first), second: side(second) };
         self.races.found.push(race);
     }
 
-    /// What the program calls the thing at a place: `counter`, `p.age`, `forks[2]`.
+    /// Returns the source-level name of a memory location, such as `counter`, `p.age` or `forks[2]`.
     pub(super) fn name_of(&self, program: &Program, word: Word) -> String {
         let object = self.heap.get(word);
         let Some(name) = object.name() else { return "?".to_owned() };
@@ -236,18 +245,18 @@ impl Machine {
 
     // --- whole structs and arrays ---------------------------------------------------------------------
 
-    /// A copy of what is in a box, in a new one.
-    pub(super) fn copy(&mut self, here: Here, from: Word) -> Done<Word> {
+    /// Returns a deep copy of a boxed value.
+    pub(super) fn copy(&mut self, cx: Context, from: Word) -> ExecResult<Word> {
         let (name, copied) = match self.heap.get(from) {
             Object::Cells(cells) => {
                 let (form, of, words, name) = (cells.form, cells.of, cells.words.len(), cells.name);
                 let name = Name { within: NIL, ..name };
                 let it = match form {
-                    Form::Array => self.array(here.program, of, words, name),
-                    Form::Struct => self.zero(here.program, of, name),
+                    Form::Array => self.array(cx.program, of, words, name),
+                    Form::Struct => self.zero(cx.program, of, name),
                     Form::Variable => self.cells(form, of, words, name),
                 };
-                return self.assign(here, it, from).map(|()| it);
+                return self.assign(cx, it, from).map(|()| it);
             }
             Object::Mutex(it) => (it.0, Object::Mutex(Box::new((it.0, it.1.copied())))),
             Object::RwMutex(it) => (it.0, Object::RwMutex(Box::new((it.0, it.1.copied())))),
@@ -262,10 +271,10 @@ impl Machine {
         Ok(self.heap.add(copied))
     }
 
-    /// Makes the contents of a box those of another one.
-    pub(super) fn assign(&mut self, here: Here, into: Word, from: Word) -> Done {
+    /// Copies the contents of the box `from` into the box `into`.
+    pub(super) fn assign(&mut self, cx: Context, into: Word, from: Word) -> ExecResult {
         let Object::Cells(cells) = self.heap.get(from) else {
-            let copy = self.copy(here, from)?;
+            let copy = self.copy(cx, from)?;
             let copied = std::mem::replace(self.heap.get_mut(copy), Object::Free);
             return match self.heap.get_mut(into) {
                 Object::Free => Err(self.nil_pointer()),
@@ -276,31 +285,31 @@ impl Machine {
             };
         };
         for at in 0..cells.words.len() {
-            self.transfer(here, (into, at), (from, at))?;
+            self.transfer(cx, (into, at), (from, at))?;
         }
         Ok(())
     }
 
-    /// Copies one field or element: by value, whatever it is.
-    pub(super) fn transfer(&mut self, here: Here, into: (Word, usize), from: (Word, usize)) -> Done {
+    /// Copies one field or element by value, recursing if it is boxed.
+    pub(super) fn transfer(&mut self, cx: Context, into: (Word, usize), from: (Word, usize)) -> ExecResult {
         self.heap.spend(1);
         let is_box = match self.heap.get(from.0) {
             Object::Cells(cells) => {
-                here.program.shape(cells.type_at(here.program, place(from.0) + from.1)).is_box()
+                cx.program.shape(cells.type_at(cx.program, place(from.0) + from.1)).is_box()
             }
             _ => false,
         };
         if is_box {
             let (into, from) = (self.inner(into.0, into.1)?, self.inner(from.0, from.1)?);
-            return self.assign(here, into, from);
+            return self.assign(cx, into, from);
         }
-        let word = self.load(here, from.0, from.1)?;
-        self.store(here, into.0, into.1, word)
+        let word = self.load(cx, from.0, from.1)?;
+        self.store(cx, into.0, into.1, word)
     }
 
     /// Returns whether two structs or arrays are equal. Does not recurse: values of type `any` nest without limit.
-    pub(super) fn same_boxes(&mut self, here: Here, a: Word, b: Word) -> Done<bool> {
-        let program = here.program;
+    pub(super) fn same_boxes(&mut self, cx: Context, a: Word, b: Word) -> ExecResult<bool> {
+        let program = cx.program;
         // Pairs of boxes, each with the index of its next word.
         let mut open: SmallVec<[(Word, Word, usize); 4]> = SmallVec::from_slice(&[(a, b, 0)]);
         while let Some((a, b, at)) = open.pop() {
@@ -311,7 +320,7 @@ impl Machine {
             open.push((a, b, at + 1));
             let mut of = cells.type_at(program, at);
             let is_box = program.shape(of).is_box();
-            let mut get = |it| if is_box { self.inner(it, at) } else { self.load(here, it, at) };
+            let mut get = |it| if is_box { self.inner(it, at) } else { self.load(cx, it, at) };
             let (mut a, mut b) = (get(a)?, get(b)?);
             self.heap.spend(1);
             while *program.shape(of) == Shape::Any
@@ -340,7 +349,7 @@ impl Machine {
 }
 
 impl Cells {
-    /// The type of one of its words.
+    /// Returns the type of the word at offset `at`.
     pub(super) fn type_at(&self, program: &Program, at: usize) -> TypeId {
         match program.shape(self.of) {
             Shape::Struct(fields) if self.form == Form::Struct => fields[at].of,
@@ -348,7 +357,7 @@ impl Cells {
         }
     }
 
-    /// What one of its words is.
+    /// Returns the representation of the word at offset `at`.
     pub(super) fn kind_at(&self, program: &Program, at: usize) -> Kind {
         program.kind(self.type_at(program, at))
     }

@@ -1,49 +1,53 @@
-//! Goroutines and what they share, as one value: it runs, forks, is saved, and all its runs can be explored.
+//! A deterministic Go runtime whose whole state is one value, so that it can be forked, saved and model
+//! checked.
 //!
-//! A [`Program`] is data: functions of instructions, and tables of what these refer to. Go text is made into one by
-//! `distlab_go::compiler`; functions of somebody outside take part through a [`Host`]. Two things go on with a program: a
-//! [`Run`], which has processors, threads, cores and time, and picks who is next as Go does; and a [`State`], in which
-//! whoever can make a step may be next. What an instruction does is the same in both, and stands once.
+//! A [`Program`] is data: bytecode functions and the tables that they refer to. `distlab_go::compiler`
+//! produces one from Go source. Functions written in another language (foreign goroutines) take part through
+//! a [`Host`]. A program can be executed in two ways. A [`Run`] has processors, threads, cores and time, and
+//! schedules goroutines as Go does. A [`State`] lets any runnable goroutine take the next step, for model
+//! checking. Both share one implementation of each instruction.
 //!
-//! | file | what it is about |
+//! | files | contents |
 //! |---|---|
-//! | `program`, `instr`, `word` | what programs consist of |
-//! | `machine`, `heap`, `goroutine` | what there is while one runs |
+//! | `program`, `instr`, `word` | programs, instructions and values |
+//! | `machine`, `heap`, `goroutine`, `output` | the state of a running program |
 //! | `budget` | the memory limit |
-//! | `interpret`, `operate`, `calls` | how a goroutine goes on |
-//! | `memory`, `slices`, `text` | variables, arrays, slices, maps, texts |
-//! | `talk`, `channel`; `guard`, `lock`; `timer` | channels; locks; time |
-//! | `races`, `deadlock` | what is wrong with a program |
-//! | `run`, `time`, `kernel`, `timeline`, `look` | one run |
-//! | `state`, `fingerprint`, `spin`, `say` | all runs |
-//! | `threads` | tasks on cores, without a program |
+//! | `interpret`, `execute`, `calls` | the interpreter |
+//! | `foreign` | goroutines that a host executes |
+//! | `memory`, `slices`, `text` | variables, arrays, slices, maps and strings |
+//! | `channel`, `channel_ops`; `lock`, `lock_ops`; `timer` | channels; locks; timers |
+//! | `races`, `deadlock` | detection of data races, deadlocks and goroutine leaks |
+//! | `run`, `time`, `kernel`, `timeline`, `inspect` | the scheduler and the record of one run |
+//! | `state`, `fingerprint`, `spin`, `replay` | model checking |
+//! | `threads` | scheduling of tasks on cores, without a program |
 
 mod budget;
 mod calls;
 mod channel;
+mod channel_ops;
 mod deadlock;
+mod execute;
 mod fingerprint;
 mod foreign;
 mod goroutine;
-mod guard;
 mod heap;
+mod inspect;
 mod instr;
 mod interpret;
 mod kernel;
 mod lock;
-mod look;
+mod lock_ops;
 mod machine;
 mod memory;
-mod operate;
+mod old_names;
 mod output;
 mod program;
 mod races;
+mod replay;
 mod run;
-mod say;
 mod slices;
 mod spin;
 mod state;
-mod talk;
 mod text;
 pub mod threads;
 mod time;
@@ -52,21 +56,24 @@ mod timer;
 mod word;
 
 pub use deadlock::{Deadlock, Leak, Member};
+pub use execute::MAX_PROCESSORS;
 pub use foreign::{
-    Answer, Asked, Foreign, Given, Gone, Handle, Host, MOST_CASES, Made, New, Nobody, Request, outside, told,
+    Foreign, Handle, Host, HostError, HostRequest, HostValue, MAX_SELECT_CASES, NewObject, NoHost,
+    ObjectKind, Request, Response, extend_history, foreign_program,
 };
-pub use instr::{Atomic, Binary, Instr, NOWHERE, Reg, Texts, Unary};
-pub use look::Waiting;
+pub use inspect::GoroutineInfo;
+pub use instr::{Atomic, Binary, Instr, NO_REG, Reg, Texts, Unary};
 pub use machine::Birth;
-pub use operate::MOST_PROCESSORS;
+#[doc(hidden)]
+pub use old_names::*;
 pub use output::{Output, Printed};
 pub use program::{
     Case, Field, Function, Growth, Kind, Piece, Program, Select, Shape, Site, Type, TypeId, Verb,
 };
-pub use races::{Manner, Race, Side};
+pub use races::{AccessKind, Race, Side};
+pub use replay::{ReplayError, StepDescription};
 pub use run::{Costs, End, Error, Order, Pause, Run, Settings};
-pub use say::{Astray, Told};
 pub use state::{Found, State, Step};
 pub use text::duration;
-pub use timeline::{Slice, Timeline, Turn, Why};
-pub use word::{MOST_SMALL, Word};
+pub use timeline::{Slice, StopReason, Timeline, Turn};
+pub use word::{MAX_SMALL_INT, Word};

@@ -1,24 +1,24 @@
-//! What a program prints, by whom and when.
+//! The standard output of a program, with the time and goroutine of each write.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
 /// Everything that was printed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Output {
-    /// The text.
+    /// The complete output.
     pub text: String,
-    /// Its parts, in order.
+    /// One entry for each print call, in order.
     pub parts: Vec<Printed>,
 }
 
-/// What one statement printed.
+/// The output of one print call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Printed {
-    /// When, in nanoseconds.
+    /// The time of the call, in nanoseconds.
     pub time: Time,
     /// The number of the goroutine.
     pub goroutine: u32,
-    /// Where it ends in the text, in bytes.
+    /// The byte offset in [`Output::text`] at which this part ends.
     pub end: u64,
 }
 

@@ -1,91 +1,92 @@
-//! A program as data: functions of instructions, and what these refer to.
+//! A compiled program: bytecode functions and the tables that their instructions refer to.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
-use super::instr::{Instr, NOWHERE, Reg};
+use super::instr::{Instr, NO_REG, Reg};
 use super::word::Word;
 
-/// The number of a type.
+/// An index into [`Program::types`].
 pub type TypeId = u32;
 
-/// A program.
+/// A compiled program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
-    /// Its functions; the first one is where the main goroutine begins.
+    /// The functions. The first is the entry point of the main goroutine.
     pub functions: Vec<Function>,
-    /// The types of what it makes and prints.
+    /// The types of the values that the program allocates or prints.
     pub types: Vec<Type>,
-    /// The places where it makes something.
+    /// The allocation sites.
     pub sites: Vec<Site>,
-    /// The sites of its global variables.
+    /// The allocation sites of the global variables, as indices into `sites`.
     pub globals: Vec<u32>,
-    /// Numbers too large for an instruction.
+    /// Constants that do not fit into an instruction.
     pub constants: Vec<Word>,
-    /// Its texts.
+    /// The string literals.
     pub texts: Vec<Arc<str>>,
-    /// What it prints and formats.
+    /// The parsed format of each print or format call.
     pub prints: Vec<Vec<Piece>>,
-    /// Where it waits for several channels at once.
+    /// The `select` statements.
     pub selects: Vec<Select>,
-    /// How its slices grow.
+    /// The calls of `append`.
     pub growths: Vec<Growth>,
 }
 
-/// A function.
+/// A compiled function.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Function {
-    /// Its name, as Go has it: `countUp`, or `main.func1` for the first one within `main`.
+    /// The name as Go reports it: `countUp`, or `main.func1` for the first function literal in `main`.
     pub name: Arc<str>,
-    /// The line in which it begins, from 1 on.
+    /// The source line at which the function begins, starting at 1.
     pub line: u32,
-    /// What it does.
+    /// The instructions.
     pub code: Vec<Instr>,
-    /// The line of each instruction.
+    /// The source line of each instruction.
     pub lines: Vec<u32>,
-    /// What its registers hold: first its parameters, then the variables that it captures.
+    /// The representation of each register. Parameters come first, then captured variables.
     pub registers: Vec<Kind>,
-    /// How many parameters it has.
+    /// Number of parameters.
     pub parameters: u16,
-    /// How many variables it captures.
+    /// Number of captured variables.
     pub captures: u16,
-    /// How many words it needs behind its registers.
+    /// Size in words of the argument area that follows the registers.
     pub room: u16,
-    /// Where it goes on after it recovered from a panic.
+    /// The instruction at which execution resumes after a recovered panic.
     pub exit: u32,
-    /// Of each instruction, which of the first 64 registers are still needed when it comes; see [`Program::link`].
+    /// For each instruction, a bit set of the first 64 registers that are live before it; see
+    /// [`Program::link`].
     #[serde(skip)]
     live: Vec<u64>,
-    /// The number of its first instruction among those of the whole program.
+    /// The program-wide index of the first instruction.
     #[serde(skip)]
     first: u32,
     #[serde(skip)]
     reads_time: bool,
 }
 
-/// What a word is.
+/// The representation of a value in a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Kind {
-    /// A number.
+    /// A number or boolean.
     Plain,
-    /// A reference.
+    /// A reference to a heap object.
     Reference,
-    /// It tells itself.
+    /// A Python value: the lowest bit distinguishes an integer from a reference.
     Tagged,
 }
 
-/// A type, with the name that Go has for it.
+/// A type and its Go name.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Type {
-    /// Its name: `[]int`, `main.rect`.
+    /// The name, such as `[]int` or `main.rect`.
     pub name: Arc<str>,
-    /// What it consists of.
+    /// The underlying type.
     pub shape: Shape,
 }
 
-/// What a type consists of.
+/// The structure of a type (its underlying type).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[allow(missing_docs)] // by the names of Go's types
+#[allow(missing_docs)] // the variants are named after Go's types
 pub enum Shape {
     Int {
         bytes: u8,
@@ -122,112 +123,112 @@ pub enum Shape {
     RwMutex,
     WaitGroup,
     Once,
-    /// A number that is only accessed indivisibly.
+    /// A type of `sync/atomic`, such as `atomic.Int64`.
     Atomic {
         of: TypeId,
     },
-    /// Anything of Python's.
+    /// Any Python value.
     Plain,
 }
 
 /// A field of a struct.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Field {
-    /// Its name.
+    /// The field's name.
     pub name: Arc<str>,
-    /// Its type.
+    /// The field's type.
     pub of: TypeId,
 }
 
-/// Where something is made.
+/// An allocation site.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Site {
-    /// What it is called there: the name of the variable.
+    /// The name of the allocated object in reports, usually that of the variable.
     pub name: Arc<str>,
-    /// In which line.
+    /// The source line.
     pub line: u32,
-    /// What is made; of a slice, what its elements are.
+    /// The allocated type; for a slice or a channel, the element type.
     pub of: TypeId,
 }
 
-/// A piece of what is printed.
+/// A piece of a parsed format string.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Piece {
-    /// This text.
+    /// Literal text.
     Text(Arc<str>),
     /// The value in a register.
     Value {
-        /// Which register.
+        /// The register that holds the value.
         from: Reg,
-        /// Its type.
+        /// The value's type.
         of: TypeId,
-        /// How.
+        /// The formatting verb.
         verb: Verb,
     },
 }
 
-/// How a value is formatted: `%-8.3f`.
+/// A formatting verb with its flags, such as `%-8.3f`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Verb {
-    /// The letter.
+    /// The verb's letter.
     pub letter: char,
-    /// `+`: with signs, and the names of fields.
+    /// The `+` flag: always print a sign, or print the field names of a struct.
     pub plus: bool,
-    /// `#`: as Go would write it.
+    /// The `#` flag for the alternate format. It is parsed, but has no effect.
     pub sharp: bool,
-    /// `-`: to the left.
+    /// The `-` flag: pad on the right.
     pub left: bool,
-    /// `0`: filled up with zeros.
+    /// The `0` flag: pad with leading zeros.
     pub zeros: bool,
-    /// The least width.
+    /// The minimum width in characters.
     pub width: u16,
-    /// How many decimals, or characters.
+    /// The number of decimals of a float, or the maximum number of characters of a string.
     pub precision: Option<u16>,
 }
 
 impl Verb {
-    /// As `Println` does it.
+    /// The verb `%v`, which `Println` uses.
     pub const PLAIN: Self = Self::letter('v');
 
-    /// Just a letter.
+    /// Returns a verb without flags, width or precision.
     pub const fn letter(letter: char) -> Self {
         Self { letter, plus: false, sharp: false, left: false, zeros: false, width: 0, precision: None }
     }
 }
 
-/// A wait for one of several channels.
+/// A `select` statement.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Select {
-    /// What it waits for.
+    /// The send and receive cases.
     pub cases: Vec<Case>,
-    /// Whether it does not wait; then it answers with the number behind the last case.
+    /// Whether there is a `default` case. Its index is `cases.len()`.
     pub default: bool,
 }
 
-/// Something to send or to receive.
+/// A send or receive case of a `select`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Case {
-    /// Whether it sends.
+    /// `true` for a send, `false` for a receive.
     pub sends: bool,
-    /// The channel.
+    /// The register that holds the channel.
     pub channel: Reg,
-    /// What is sent, or where what is received goes.
+    /// The register that holds the value to send, or receives the value.
     pub value: Reg,
-    /// Where it goes whether something was received.
+    /// The register for the comma-ok result of a receive.
     pub ok: Reg,
 }
 
-/// How a slice grows.
+/// The growth of a slice in one call of `append`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Growth {
-    /// What its new array is.
+    /// The allocation site for a new underlying array.
     pub site: u32,
-    /// By how many elements.
+    /// Number of appended elements.
     pub by: u32,
 }
 
 impl Shape {
-    /// What a value of this type is as a word.
+    /// Returns how a value of this type is represented in a word.
     pub const fn kind(&self) -> Kind {
         match self {
             Self::Int { .. } | Self::Bool | Self::Float | Self::Duration | Self::Time => Kind::Plain,
@@ -236,7 +237,8 @@ impl Shape {
         }
     }
 
-    /// Whether a variable of this type is a box that stays where it is, and is copied by what it holds.
+    /// Returns `true` for boxed types. A variable of such a type is a heap object with a fixed address, and
+    /// assignment copies its contents.
     pub const fn is_box(&self) -> bool {
         matches!(
             self,
@@ -252,39 +254,40 @@ impl Shape {
 }
 
 impl Function {
-    /// A function without instructions.
+    /// Returns a function without instructions.
     pub fn new(name: impl Into<Arc<str>>, line: u32) -> Self {
         Self { name: name.into(), line, ..Self::default() }
     }
 
-    /// The line of an instruction.
+    /// Returns the source line of the instruction at `pc`.
     pub fn line_at(&self, pc: u32) -> u32 {
         self.lines.get(pc as usize).copied().unwrap_or(self.line)
     }
 
-    /// Whether a register is needed by what comes from an instruction on.
-    pub(super) fn needs(&self, pc: u32, register: usize) -> bool {
+    /// Returns `true` if `register` may be live before the instruction at `pc`.
+    pub(super) fn is_live(&self, pc: u32, register: usize) -> bool {
         register >= 64 || self.live.get(pc as usize).is_none_or(|live| live >> register & 1 != 0)
     }
 
-    /// With how many words it begins: arguments, and captured variables.
+    /// Returns the number of words that a caller passes: arguments and captured variables.
     pub(super) fn words(&self) -> usize {
         usize::from(self.parameters) + usize::from(self.captures)
     }
 
-    /// How many words a call takes on the stack.
+    /// Returns the size of the function's stack frame in words.
     pub(super) fn size(&self) -> usize {
         self.registers.len() + usize::from(self.room)
     }
 
-    /// The number of an instruction among those of the whole program.
+    /// Returns the program-wide index of the instruction at `pc`.
     pub(super) fn location(&self, pc: usize) -> u32 {
         self.first + pc as u32
     }
 }
 
 impl Program {
-    /// Works out what follows from the rest. To be called when the program is complete, or was read from a file.
+    /// Computes the derived data: live registers and instruction offsets. Call this after building or
+    /// deserializing a program.
     #[must_use]
     pub fn link(mut self) -> Self {
         let mut first = 0;
@@ -298,41 +301,41 @@ impl Program {
         self
     }
 
-    /// Function and line of an instruction, by its number among all.
-    pub fn place_of(&self, location: u32) -> (&str, u32) {
+    /// Returns the function name and source line for a program-wide instruction index.
+    pub fn source_location(&self, location: u32) -> (&str, u32) {
         let index = self.functions.partition_point(|it| it.first <= location).saturating_sub(1);
         let function = &self.functions[index];
-        if self.is_outside() {
+        if self.is_foreign() {
             (&function.name, location)
         } else {
             (&function.name, function.line_at(location - function.first))
         }
     }
 
-    /// Whether it may ask for the time.
+    /// Returns `true` if the program contains an instruction that reads the clock.
     pub(super) fn reads_time(&self) -> bool {
         self.functions.iter().any(|it| it.reads_time)
     }
 
-    /// Whether what goroutines do is written outside; then locations are lines.
-    pub fn is_outside(&self) -> bool {
+    /// Returns `true` if the program's goroutines are foreign. Locations are then source lines.
+    pub fn is_foreign(&self) -> bool {
         self.types.first().is_some_and(|it| it.shape == Shape::Plain)
     }
 
-    /// What a value of a type is as a word.
+    /// Returns how a value of type `of` is represented in a word.
     pub fn kind(&self, of: TypeId) -> Kind {
         self.types[of as usize].shape.kind()
     }
 
-    /// What a value of a type consists of.
+    /// Returns the structure of type `of`.
     pub fn shape(&self, of: TypeId) -> &Shape {
         &self.types[of as usize].shape
     }
 
-    /// Of each instruction, which registers are needed from there on: what the next ones need, without what it sets,
-    /// and with what it uses. Calls of deferred functions may lead to the exit from anywhere.
+    /// Returns the live registers before each instruction, by backward data-flow analysis. In a function with
+    /// deferred calls, a recovered panic can jump to the exit from any instruction.
     fn live_registers(&self, function: &Function) -> Vec<u64> {
-        if self.is_outside() {
+        if self.is_foreign() {
             return Vec::new();
         }
         let code = &function.code;
@@ -362,23 +365,23 @@ impl Program {
         }
     }
 
-    /// Tells every register of an instruction, and whether it sets it.
-    fn registers(&self, instr: Instr, tell: &mut dyn FnMut(Reg, bool)) {
-        instr.registers(tell);
+    /// Calls `visit` for every register that an instruction uses, with `true` if the instruction writes it.
+    fn registers(&self, instr: Instr, visit: &mut dyn FnMut(Reg, bool)) {
+        instr.registers(visit);
         match instr {
             Instr::Print { index } | Instr::Format { index, .. } => {
                 for piece in &self.prints[index as usize] {
                     if let Piece::Value { from, .. } = piece {
-                        tell(*from, false);
+                        visit(*from, false);
                     }
                 }
             }
             Instr::Select { index, .. } => {
                 for case in &self.selects[index as usize].cases {
-                    tell(case.channel, false);
-                    // What a case receives is set only if it is chosen, so it counts as needed all along.
-                    tell(case.value, false);
-                    tell(case.ok, false);
+                    visit(case.channel, false);
+                    // A case writes its registers only if it is chosen, so they count as uses and stay live.
+                    visit(case.value, false);
+                    visit(case.ok, false);
                 }
             }
             _ => {}
@@ -387,7 +390,7 @@ impl Program {
 }
 
 impl Instr {
-    /// Where it leads: to the next one, and elsewhere.
+    /// Returns the possible next instructions: the fall-through and the jump target.
     fn successors(self, pc: usize) -> (Option<usize>, Option<usize>) {
         match self {
             Self::Jump { to } => (None, Some(to as usize)),
@@ -398,9 +401,9 @@ impl Instr {
         }
     }
 
-    /// Tells the registers in it, and whether it sets them.
+    /// Calls `visit` for every register operand, with `true` if the instruction writes it.
     #[rustfmt::skip]
-    fn registers(self, tell: &mut dyn FnMut(Reg, bool)) {
+    fn registers(self, visit: &mut dyn FnMut(Reg, bool)) {
         use Instr::*;
         let (set, used): (&[Reg], &[Reg]) = match self {
             Jump { .. } | Call { .. } | Return | Go { .. } | Defer { .. } | RunDeferred | Goexit | Gosched
@@ -450,7 +453,7 @@ impl Instr {
             OnceBegin { to, once } => (&[to], &[once]),
             OnceEnd { once } => (&[], &[once]),
             Atomic { to, at, with, .. } => {
-                tell(with.saturating_add(1), false);
+                visit(with.saturating_add(1), false);
                 (&[to], &[at, with])
             }
             Sleep { duration } | Work { duration } | Io { duration } | Network { duration } => (&[], &[duration]),
@@ -462,12 +465,12 @@ impl Instr {
             Random { to, below } => (&[to], &[below]),
             Exit { code } => (&[], &[code]),
         };
-        set.iter().filter(|it| **it != NOWHERE).for_each(|it| tell(*it, true));
-        used.iter().filter(|it| **it != NOWHERE).for_each(|it| tell(*it, false));
+        set.iter().filter(|it| **it != NO_REG).for_each(|it| visit(*it, true));
+        used.iter().filter(|it| **it != NO_REG).for_each(|it| visit(*it, false));
     }
 }
 
-/// How a program is saved with a run: what follows from the rest is worked out anew.
+/// Serialization of the program of a run. The derived data is recomputed on loading.
 pub(super) mod linked {
     pub(in super::super) use std::convert::identity as Write;
 
@@ -489,7 +492,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_register_is_needed_until_its_last_use() {
+    fn register_is_live_until_its_last_use() {
         let code = vec![
             Instr::Int { to: 0, value: 1 },
             Instr::Int { to: 1, value: 2 },
@@ -499,7 +502,7 @@ mod tests {
         ];
         let function = Function { code, registers: vec![Kind::Plain; 2], ..Function::default() };
         let program = Program { functions: vec![function], ..Program::default() }.link();
-        let needed = |pc| [0, 1].map(|it| program.functions[0].needs(pc, it));
+        let needed = |pc| [0, 1].map(|it| program.functions[0].is_live(pc, it));
         assert_eq!(needed(0), [false, false]);
         assert_eq!(needed(1), [true, false]);
         assert_eq!(needed(2), [true, true]);

@@ -1,13 +1,14 @@
-//! One run: which goroutine goes on when, and on which processor.
+//! The goroutine scheduler for a single run.
 //!
-//! Go's scheduler, as it is in `runtime/proc.go`. A goroutine that is new or was woken gets the place `next` of the
-//! processor that did it; who was there goes to the end of the processor's queue. A processor that needs somebody looks
-//! into the global queue every 61st time, then takes `next`, which goes on with the time slice of the one before it, then
-//! its own queue, then a part of the global one; and if nothing is there, it polls the network and takes half of the
-//! queue of another processor.
+//! It follows Go's `runtime/proc.go`. A new or woken goroutine goes into the `next` slot (`runnext`) of the
+//! processor that readied it, and the previous occupant moves to the back of the local run queue. To find a
+//! goroutine, a processor checks the global queue on every 61st scheduling tick. Otherwise it takes `next`,
+//! which inherits the current time slice, then the local queue, then a batch from the global queue. If all
+//! are empty, it polls the network and then steals half of another processor's queue.
 //!
-//! Computing takes no time unless the program says so. Then only the order matters: with one processor it follows from
-//! these rules, with several it is drawn whose goroutine makes the next step.
+//! Computation takes no simulated time unless the program declares it, so usually only the order of steps
+//! matters. With one processor the rules above determine that order. With several, the processor that takes
+//! the next step is chosen at random.
 use std::collections::VecDeque;
 use std::hash::Hasher;
 use std::sync::Arc;
@@ -17,51 +18,53 @@ use distlab_sim::SortedMap;
 use distlab_sim::{Fingerprint, Invalid, Purpose, Rng, Time};
 
 use super::budget::variables_fit;
+use super::execute::MAX_PROCESSORS;
 use super::foreign::Host;
 use super::goroutine::{Status, Waits};
-use super::interpret::{Death, Reach, Stop};
+use super::interpret::{Abort, Fuel, Stop};
 use super::kernel::Kernel;
-use super::machine::{Chance, Machine, Mode};
-use super::operate::MOST_PROCESSORS;
+use super::machine::{ChoiceSource, Machine, Mode};
 use super::program::{Program, linked};
-use super::timeline::{Timeline, Why};
+use super::timeline::{StopReason, Timeline};
 
-/// How many goroutines fit into a processor's own queue.
-const ROOM: usize = 256;
-/// Every so many times, a processor looks into the global queue first.
-const FAIR: u64 = 61;
-/// How long a goroutine may run if others wait: 10 ms.
-pub(super) const SLICE: Time = 10_000_000;
-/// How long a system call may keep its processor if somebody waits for it: 20 us.
-pub(super) const PATIENCE: Time = 20_000;
-/// How many rounds are made between two looks at whoever watches.
-const ROUNDS: u64 = 1 << 20;
-/// The turns between two polls for cancellation.
-const TURNS: u64 = 1 << 14;
-/// How often time may pass in a run that nobody has set an end.
-const MOST_INSTANTS: u64 = 10_000_000;
+/// Capacity of a processor's local run queue.
+const LOCAL_QUEUE_CAPACITY: usize = 256;
+/// A processor checks the global queue first once in this many scheduling ticks.
+const GLOBAL_QUEUE_INTERVAL: u64 = 61;
+/// The time after which a goroutine is preempted if others are runnable: 10 ms.
+pub(super) const TIME_SLICE: Time = 10_000_000;
+/// The time after which a system call loses its processor if other goroutines are runnable: 20 us.
+pub(super) const SYSCALL_RETAKE_DELAY: Time = 20_000;
+/// Number of loop iterations and calls between two polls for cancellation.
+const POLL_INTERVAL_ROUNDS: u64 = 1 << 20;
+/// Number of turns between two polls for cancellation.
+const POLL_INTERVAL_TURNS: u64 = 1 << 14;
+/// Maximum number of time advances in a call of [`Run::run`] that has neither a time limit nor a step limit.
+const MAX_INSTANTS: u64 = 10_000_000;
 
-/// How a run is made.
+/// The configuration of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
     /// `GOMAXPROCS`.
     pub processors: u32,
-    /// How many cores there are for the threads; none: enough.
+    /// Number of CPU cores; `None` means one for each processor.
     pub cores: Option<u32>,
-    /// Threads of other processes, which always compute.
+    /// Number of threads of other processes that compete for the cores and never block.
     pub others: u32,
-    /// Where chance comes from.
+    /// The seed of all random choices.
     pub seed: u64,
-    /// How often the scheduler has picked somebody before the main goroutine.
+    /// The initial scheduling tick (`schedtick`) of the first processor. It determines when the global queue
+    /// is checked.
     pub phase: u32,
-    /// In which order a processor looks for work.
+    /// The order in which a processor searches for work.
     pub order: Order,
-    /// What things cost.
+    /// The simulated cost of switches and steps.
     pub costs: Costs,
-    /// Whether to look for races.
+    /// Whether race detection is enabled.
     pub races: bool,
-    /// The most rounds of loops, calls and turns at one instant.
+    /// Maximum number of loop iterations, calls and yields while time stands still. Exceeding it is reported
+    /// as a livelock.
     pub instant: u64,
 }
 
@@ -81,87 +84,88 @@ impl Default for Settings {
     }
 }
 
-/// In which order a processor looks for work.
+/// The order in which a processor searches for work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
-    /// As Go does: its own queue, the global one, the network, others.
+    /// Go's order: local queue, global queue, network, then stealing from other processors.
     Go,
-    /// As the notes have it: its own queue, others, the global one, the network.
+    /// The order of the lecture notes: local queue, stealing from other processors, global queue, then
+    /// network.
     Notes,
 }
 
-/// What things cost, in nanoseconds.
+/// Simulated costs, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Costs {
-    /// To switch a processor to another goroutine.
+    /// The cost of switching a processor to another goroutine.
     pub goroutine: Time,
-    /// To switch a core to another thread.
+    /// The cost of switching a core to another thread.
     pub thread: Time,
-    /// A step: an access to something shared, an operation, a print.
+    /// The cost of a step: a shared memory access, a synchronizing operation or a print.
     pub step: Time,
 }
 
 /// How a program ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum End {
-    /// The main function has returned, or somebody exited with this status.
+    /// The program exited with this status: `main` returned, or `os.Exit` was called.
     Exit(i32),
-    /// All goroutines wait for each other.
+    /// All goroutines are blocked.
     Deadlock,
-    /// The same, after the main goroutine has left the others alone.
+    /// All goroutines have ended after the main goroutine called `runtime.Goexit`.
     DeadlockWithoutMain,
-    /// A panic.
+    /// An unrecovered panic, with its message.
     Panic(Arc<str>),
-    /// What Go calls a fatal error.
+    /// A fatal error of the Go runtime, with its message.
     Fatal(Arc<str>),
 }
 
-/// Why a run cannot go on.
+/// An error that stops the simulation of a program.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Time stands still.
-    #[error("{function}, line {line}: it goes round and round, and no time passes")]
+    /// A goroutine keeps running without simulated time advancing.
+    #[error("{function}, line {line}: the goroutine loops without simulated time advancing")]
     Livelock {
         /// The number of the goroutine that ran last.
         goroutine: u32,
-        /// In which function.
+        /// The function that it was executing.
         function: String,
-        /// In which line.
+        /// The source line that it was executing.
         line: u32,
     },
-    /// The machine has no more of something.
+    /// A resource limit was exceeded.
     #[error("more than {most} {what}")]
     Limit {
-        /// Of what.
+        /// The name of the resource.
         what: &'static str,
-        /// How much there is.
+        /// The limit.
         most: u64,
     },
-    /// It does not end by itself.
-    #[error("the program has not ended after {instants} instants, at {now} ns")]
+    /// The program did not terminate, and no time or step limit was given.
+    #[error("the program has not ended after {instants} time steps, at {now} ns")]
     Endless {
-        /// How often time has passed.
+        /// Number of times that time has advanced.
         instants: u64,
-        /// Simulated time.
+        /// The simulated time, in nanoseconds.
         now: Time,
     },
-    /// Who is outside has failed, and knows why.
-    #[error("what is outside has failed")]
+    /// The host of a foreign goroutine has failed. The host keeps the details.
+    #[error("the code of a foreign goroutine has failed")]
     Outside,
 }
 
-/// Why a run pauses.
+/// The reason why [`Run::run`] returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pause {
     /// The program has ended.
     Ended,
-    /// The time has come.
+    /// The time limit was reached.
     Time,
-    /// It has made as many steps as it may.
+    /// The step limit was reached.
     Steps,
-    /// Who watches has said so.
+    /// The `watch` callback cancelled the run.
     Stopped,
 }
 
@@ -174,41 +178,41 @@ pub struct Run {
     pub(super) settings: Settings,
     pub(super) processors: Vec<Processor>,
     pub(super) global: VecDeque<u32>,
-    /// Goroutines for which something has come from the network.
+    /// Goroutines whose network wait has ended, until a processor polls the network.
     pub(super) network: VecDeque<u32>,
-    /// Who is in a system call, by when it ends.
+    /// The threads in system calls, keyed by end time and goroutine index.
     pub(super) calls: SortedMap<(Time, u32), u32>,
     pub(super) kernel: Option<Kernel>,
     threads: u32,
     pub(super) idle_threads: Vec<u32>,
-    /// Decides whose step is next.
+    /// Chooses the processor that takes the next step, and the victim of work stealing.
     rng: Rng,
     pub(super) end: Option<End>,
     main_left: bool,
-    /// Rounds left at this instant.
+    /// Remaining loop iterations, calls and yields before time must advance.
     pub(super) rounds: u64,
-    /// How often time has passed.
+    /// Number of times that time has advanced.
     pub(super) instants: u64,
-    /// How many turns have begun or ended, and how many steps were made by themselves.
+    /// Number of turns and separately scheduled steps so far.
     pub(super) moments: u64,
     pub(super) timeline: Timeline,
     pub(super) trail: Fingerprint,
 }
 
-/// What Go calls a P: what it takes to run goroutines, one at a time.
+/// A processor (a P in Go's runtime): the scheduling context that runs one goroutine at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Processor {
     pub(super) next: Option<u32>,
     pub(super) queue: VecDeque<u32>,
-    /// How often it has picked somebody with a time slice of his own.
+    /// Number of time slices that it has started (`schedtick`).
     pub(super) tick: u64,
     pub(super) state: State,
-    /// Since when the time slice runs.
+    /// The start time of the current time slice.
     pub(super) slice: Time,
     pub(super) thread: u32,
-    /// When the turn began, and how many moments there had been.
+    /// The time and the value of `Run::moments` at the start of the current turn.
     pub(super) began: (Time, u64),
-    /// How often it has looked for work in vain.
+    /// Number of consecutive failed attempts to steal work.
     pub(super) looks: u8,
 }
 
@@ -216,16 +220,16 @@ pub(super) struct Processor {
 pub(super) enum State {
     #[default]
     Idle,
-    /// This goroutine can make a step.
+    /// The goroutine with this index can take a step.
     Runs(u32),
-    /// It computes, for so long.
+    /// The goroutine is computing, with this much time remaining.
     Works(u32, Time),
-    /// It is in a system call that began then.
+    /// The goroutine is in a system call that began at this time.
     Calls(u32, Time),
 }
 
-impl Death {
-    /// How a program ends by it.
+impl Abort {
+    /// Converts the abort into the end of the program, or into an error if a resource limit was exceeded.
     pub(super) fn end(self) -> Result<End, Error> {
         match self {
             Self::Panic(text) => Ok(End::Panic(text)),
@@ -236,23 +240,24 @@ impl Death {
 }
 
 impl Run {
-    /// A program before its first step.
+    /// Returns a run of `program` that has not taken a step yet.
     ///
     /// # Errors
-    /// If a setting makes no sense, or the variables of the program exceed the memory limit.
+    /// If a setting is out of range, or the variables of the program exceed the memory limit.
     pub fn new(program: Arc<Program>, settings: Settings) -> Result<Self, Invalid> {
         let refuse = |wrong: bool, name: &str, value: u32, allowed| {
             if wrong { Err(Invalid::new(name, value, allowed)) } else { Ok(()) }
         };
         let processors = settings.processors;
-        refuse(!(1..=MOST_PROCESSORS).contains(&processors), "processors", processors, "from 1 to 256")?;
+        refuse(!(1..=MAX_PROCESSORS).contains(&processors), "processors", processors, "from 1 to 256")?;
         let cores = settings.cores.unwrap_or(1);
-        refuse(!(1..=MOST_PROCESSORS).contains(&cores), "cores", cores, "from 1 to 256, or None")?;
+        refuse(!(1..=MAX_PROCESSORS).contains(&cores), "cores", cores, "from 1 to 256, or None")?;
         refuse(settings.others > 10_000, "others", settings.others, "at most 10000")?;
         if !variables_fit(&program) {
             return Err(Invalid::new("program", "too large", "variables of at most 512 MiB"));
         }
-        let mut machine = Machine::new(&program, Chance::Drawn(stream(settings.seed, 0)), settings.races);
+        let mut machine =
+            Machine::new(&program, ChoiceSource::Drawn(stream(settings.seed, 0)), settings.races);
         machine.processors = processors;
         let needs_kernel = settings.cores.is_some() || settings.others > 0;
         let cores = settings.cores.unwrap_or(processors);
@@ -279,21 +284,21 @@ impl Run {
         };
         run.resize();
         run.processors[0].tick = run.settings.phase.into();
-        run.place_woken(0);
+        run.enqueue_woken(0);
         Ok(run)
     }
 
-    /// Makes the main goroutine one of somebody outside, who knows what it does by a key.
-    pub fn hand_out(&mut self, key: u64) {
-        self.machine.hand_out(0, key);
+    /// Turns the main goroutine into a foreign goroutine whose function the host finds by `key`.
+    pub fn set_foreign_main(&mut self, key: u64) {
+        self.machine.make_foreign(0, key);
     }
 
-    /// Goes on until the program ends, a time has come, or so many steps were made. Now and then `watch` is asked whether
-    /// to go on.
+    /// Runs until the program ends, the time `until` is reached, or `steps` steps have been taken. `watch` is
+    /// polled periodically, and cancels the run by returning `false`.
     ///
     /// # Errors
-    /// If time stands still, or the program wants more than there is.
-    pub fn go_on(
+    /// If the program livelocks, exceeds a resource limit or never ends, or if the host fails.
+    pub fn run(
         &mut self,
         host: &mut dyn Host,
         until: Option<Time>,
@@ -301,11 +306,11 @@ impl Run {
         watch: &mut dyn FnMut() -> bool,
     ) -> Result<Pause, Error> {
         let (mut left, first, mut turns) = (steps, self.instants, 0_u64);
-        // A cancellation that a goroutine has noticed is still known when its turn has ended.
-        let mut goes_on = true;
+        // Latch the cancellation, so that one seen inside a goroutine's turn still holds after the turn.
+        let mut keep_running = true;
         let mut watch = || {
-            goes_on = goes_on && watch();
-            goes_on
+            keep_running = keep_running && watch();
+            keep_running
         };
         loop {
             if self.end.is_some() {
@@ -314,27 +319,28 @@ impl Run {
             if left == Some(0) {
                 return Ok(Pause::Steps);
             }
-            if let Some(processor) = self.whose_turn() {
+            if let Some(processor) = self.next_processor() {
                 let stepwise = steps.is_some() || self.processors.len() > 1 || self.settings.costs.step > 0;
-                let made = self.act(host, processor, stepwise, &mut watch)?;
+                let progress = self.run_processor(host, processor, stepwise, &mut watch)?;
                 turns += 1;
-                left = left.map(|it| it - u64::from(made != Made::Nothing));
-                if (made == Made::Rounds || turns.is_multiple_of(TURNS)) && !watch() {
+                left = left.map(|it| it - u64::from(progress != Progress::Nothing));
+                if (progress == Progress::OutOfFuel || turns.is_multiple_of(POLL_INTERVAL_TURNS)) && !watch()
+                {
                     return Ok(Pause::Stopped);
                 }
                 continue;
             }
             match (self.next_event(), until) {
                 (Some(time), Some(until)) if time > until => {
-                    self.pass(until)?;
+                    self.advance_to(until)?;
                     return Ok(Pause::Time);
                 }
                 (Some(time), _) => {
-                    self.pass(time)?;
-                    if until.is_none() && steps.is_none() && self.instants - first > MOST_INSTANTS {
-                        return Err(Error::Endless { instants: MOST_INSTANTS, now: self.machine.now });
+                    self.advance_to(time)?;
+                    if until.is_none() && steps.is_none() && self.instants - first > MAX_INSTANTS {
+                        return Err(Error::Endless { instants: MAX_INSTANTS, now: self.machine.now });
                     }
-                    // Programs that never end may have little to do at each instant.
+                    // A program that never ends may do too little at each instant to reach the poll above.
                     if self.instants.is_multiple_of(4_096) && !watch() {
                         return Ok(Pause::Stopped);
                     }
@@ -347,19 +353,19 @@ impl Run {
         }
     }
 
-    /// Draws chance from another seed from now on.
+    /// Makes all future random choices depend on `seed`.
     pub fn reseed(&mut self, seed: u64) {
         self.settings.seed = seed;
-        self.machine.chance = Chance::Drawn(stream(seed, 0));
+        self.machine.chance = ChoiceSource::Drawn(stream(seed, 0));
         self.rng = stream(seed, 1);
     }
 
-    /// A run that goes on from a state found elsewhere, with nobody on a processor yet.
-    pub(super) fn going_on_from(&self, mut machine: Machine, end: Option<End>) -> Self {
+    /// Returns a run that continues from a state of the model checker. All its processors start idle.
+    pub(super) fn resumed_from(&self, mut machine: Machine, end: Option<End>) -> Self {
         let settings = &self.settings;
         machine.mode = Mode::Runs;
-        machine.chance = Chance::Drawn(stream(settings.seed, 0));
-        machine.line_up(&self.program);
+        machine.chance = ChoiceSource::Drawn(stream(settings.seed, 0));
+        machine.leave_exploration(&self.program);
         let kernel = self.kernel.as_ref().map(|_| {
             Kernel::new(settings.cores.unwrap_or(settings.processors), settings.others, settings.costs.thread)
         });
@@ -372,28 +378,28 @@ impl Run {
         run.calls.clear();
         run.idle_threads.clear();
         run.resize();
-        run.place_woken(0);
+        run.enqueue_woken(0);
         run
     }
 
-    // --- whose turn it is -----------------------------------------------------------------------------
+    // --- choosing a processor -------------------------------------------------------------------------
 
-    /// A processor that can do something now; of several, one by lot.
-    fn whose_turn(&mut self) -> Option<u32> {
+    /// Returns a processor that can make progress now, chosen at random if there are several.
+    fn next_processor(&mut self) -> Option<u32> {
         if let ([processor], None) = (&self.processors[..], &self.kernel) {
             return match processor.state {
                 State::Runs(_) => Some(0),
-                State::Idle => self.finds_work(0).then_some(0),
+                State::Idle => self.has_work(0).then_some(0),
                 State::Works(..) | State::Calls(..) => None,
             };
         }
-        self.give_cores();
+        self.assign_cores();
         let able = |run: &Self, it: u32| {
             let on_core = run.kernel.as_ref().is_none_or(|kernel| kernel.runs(it, run.machine.now));
             on_core
                 && match run.processors[it as usize].state {
                     State::Runs(_) => true,
-                    State::Idle => run.finds_work(it),
+                    State::Idle => run.has_work(it),
                     State::Works(..) | State::Calls(..) => false,
                 }
         };
@@ -406,8 +412,8 @@ impl Run {
         }
     }
 
-    /// Whether an idle processor would find a goroutine to run.
-    fn finds_work(&self, processor: u32) -> bool {
+    /// Returns `true` if an idle processor would find a runnable goroutine or a due timer.
+    fn has_work(&self, processor: u32) -> bool {
         let now = self.machine.now;
         !self.global.is_empty()
             || !self.network.is_empty()
@@ -416,127 +422,127 @@ impl Run {
             || self.processors[processor as usize].next.is_some()
     }
 
-    /// Those who have something to do get a core, if the operating system lets them.
-    fn give_cores(&mut self) {
+    /// Tells the kernel which threads are runnable, and lets it assign the cores.
+    fn assign_cores(&mut self) {
         let Some(mut kernel) = self.kernel.take() else { return };
         let now = self.machine.now;
         for it in 0..self.processors.len() as u32 {
-            let wants = match self.processors[it as usize].state {
+            let runnable = match self.processors[it as usize].state {
                 State::Runs(_) | State::Works(..) => true,
-                State::Idle => self.finds_work(it),
+                State::Idle => self.has_work(it),
                 State::Calls(..) => false,
             };
             let thread = self.processors[it as usize].thread;
-            kernel.wants(it, wants, now, &mut self.timeline, thread);
+            kernel.set_runnable(it, runnable, now, &mut self.timeline, thread);
         }
         let processors = &self.processors;
         kernel.dispatch(now, &mut self.timeline, |it| processors[it as usize].thread);
         self.kernel = Some(kernel);
     }
 
-    // --- what a processor does ------------------------------------------------------------------------
+    // --- running a processor --------------------------------------------------------------------------
 
-    /// A processor picks somebody if it has nobody, and lets him go on.
-    fn act(
+    /// Runs the goroutine on processor `index`, after scheduling one if the processor is idle.
+    fn run_processor(
         &mut self,
         host: &mut dyn Host,
         index: u32,
         stepwise: bool,
         watch: &mut dyn FnMut() -> bool,
-    ) -> Result<Made, Error> {
+    ) -> Result<Progress, Error> {
         let at = index as usize;
         let me = match self.processors[at].state {
             State::Runs(me) => me,
-            _ => match self.pick(index)? {
-                // Others may make their steps before he makes his first one.
+            _ => match self.find_runnable(index)? {
+                // With several processors, others may step before this goroutine's first step.
                 Some(State::Runs(me)) if self.processors.len() == 1 => me,
-                _ => return Ok(Made::Nothing), // or it is being switched, or computes
+                _ => return Ok(Progress::Nothing), // or it is switching or computing
             },
         };
-        let rounds = ROUNDS.min(self.rounds);
-        let mut reach = Reach { steps: if stepwise { 1 } else { u32::MAX }, rounds };
+        let rounds = POLL_INTERVAL_ROUNDS.min(self.rounds);
+        let mut fuel = Fuel { steps: if stepwise { 1 } else { u32::MAX }, rounds };
         let stop = if stepwise {
-            self.machine.go_on::<true>(&self.program, host, me, &mut reach, watch)
+            self.machine.resume::<true>(&self.program, host, me, &mut fuel, watch)
         } else {
-            self.machine.go_on::<false>(&self.program, host, me, &mut reach, watch)
+            self.machine.resume::<false>(&self.program, host, me, &mut fuel, watch)
         };
-        self.rounds -= rounds - reach.rounds;
-        // On one processor nobody can tell whether somebody looked between two steps.
+        self.rounds -= rounds - fuel.rounds;
+        // On one processor, pausing between steps must not change the fingerprint.
         let alone = self.processors.len() == 1 && self.settings.costs.step == 0;
-        if !(alone && matches!(stop, Stop::Stepped | Stop::Tired)) {
+        if !(alone && matches!(stop, Stop::Stepped | Stop::OutOfFuel)) {
             self.moments += 1;
             let number = self.machine.goroutines[me as usize].number;
             self.trail.write_u64(
                 u64::from(number) << 16 ^ u64::from(index) << 8 ^ self.machine.now.rotate_left(32),
             );
         }
-        self.place_woken(index);
-        let tired = matches!(stop, Stop::Tired);
-        self.stopped(index, me, stop)?;
+        self.enqueue_woken(index);
+        let out_of_fuel = matches!(stop, Stop::OutOfFuel);
+        self.handle_stop(index, me, stop)?;
         if self.machine.processors as usize != self.processors.len() {
             self.resize();
         }
-        Ok(if tired { Made::Rounds } else { Made::Step })
+        Ok(if out_of_fuel { Progress::OutOfFuel } else { Progress::Step })
     }
 
-    /// Where a goroutine goes that does not go on.
-    fn stopped(&mut self, index: u32, me: u32, stop: Stop) -> Result<(), Error> {
+    /// Updates the processor and the queues after goroutine `me` has stopped.
+    fn handle_stop(&mut self, index: u32, me: u32, stop: Stop) -> Result<(), Error> {
         let at = index as usize;
         match stop {
             Stop::Stepped if self.settings.costs.step > 0 => {
                 self.processors[at].state = State::Works(me, self.settings.costs.step);
             }
             Stop::Stepped => {}
-            Stop::Tired if self.rounds == 0 => return Err(self.livelock(me)),
-            Stop::Tired => {}
-            Stop::Waits => {
+            Stop::OutOfFuel if self.rounds == 0 => return Err(self.livelock(me)),
+            Stop::OutOfFuel => {}
+            Stop::Blocked => {
                 let sleeps = matches!(self.machine.goroutines[me as usize].status, Status::Waits(it) if !it.needs_others());
-                self.end_turn(index, me, if sleeps { Why::Sleeps } else { Why::Waits });
+                self.end_turn(index, me, if sleeps { StopReason::Sleeps } else { StopReason::Waits });
             }
             Stop::Yields => {
-                self.end_turn(index, me, Why::Yielded);
+                self.end_turn(index, me, StopReason::Yielded);
                 self.global.push_back(me);
                 self.rounds = self.rounds.saturating_sub(1);
                 if self.rounds == 0 {
                     return Err(self.livelock(me));
                 }
             }
-            Stop::HandsOver => {
-                self.end_turn(index, me, Why::Yielded);
+            Stop::HandsOff => {
+                self.end_turn(index, me, StopReason::Yielded);
                 self.enqueue(at, me);
             }
             Stop::Works(time) => self.processors[at].state = State::Works(me, time),
-            Stop::Calls(time) => {
-                self.end_turn(index, me, Why::Calls);
+            Stop::Syscall(time) => {
+                self.end_turn(index, me, StopReason::Calls);
                 let now = self.machine.now;
                 self.machine.wait(me, Waits::SystemCall);
                 self.processors[at].state = State::Calls(me, now);
                 self.calls.insert((now.saturating_add(time), me), self.processors[at].thread);
             }
             Stop::Ends => {
-                self.end_turn(index, me, Why::Ended);
+                self.end_turn(index, me, StopReason::Ended);
                 self.main_left |= self.machine.ends_program(me);
                 self.machine.end(me);
             }
             Stop::Exits(status) => self.finish(index, me, End::Exit(status)),
-            Stop::Dies(death) => self.finish(index, me, death.end()?),
-            Stop::Outside => return Err(Error::Outside),
+            Stop::Aborts(abort) => self.finish(index, me, abort.end()?),
+            Stop::HostFailed => return Err(Error::Outside),
         }
         Ok(())
     }
 
     fn finish(&mut self, index: u32, me: u32, end: End) {
-        self.end_turn(index, me, Why::Exited);
+        self.end_turn(index, me, StopReason::Exited);
         if matches!(end, End::Exit(0)) && self.machine.goroutines[me as usize].number == 1 {
             self.machine.end(me);
         }
         self.end = Some(end);
     }
 
-    /// The program wanted more than there is.
-    pub(super) fn out_of_something(&mut self) -> Error {
+    /// Returns the error for the resource limit that the machine has exceeded.
+    pub(super) fn limit_error(&mut self) -> Error {
         match self.machine.trouble.take() {
-            Some(super::machine::Trouble::Limit(what, most)) => Error::Limit { what, most },
+            Some(super::machine::Failure::Limit(what, most)) => Error::Limit { what, most },
             _ => Error::Limit { what: "goroutines", most: 0 },
         }
     }
@@ -544,15 +550,16 @@ impl Run {
     #[cold]
     fn livelock(&self, me: u32) -> Error {
         let goroutine = &self.machine.goroutines[me as usize];
-        let (function, line) = self.machine.place_of(&self.program, goroutine);
+        let (function, line) = self.machine.source_location(&self.program, goroutine);
         Error::Livelock { goroutine: goroutine.number, function, line }
     }
 
     // --- queues ---------------------------------------------------------------------------------------
 
-    /// Who was woken or is new takes the place `next`, one after another.
+    /// Puts each new or woken goroutine in turn into the processor's `next` slot, moving the previous
+    /// occupant to the local queue.
     #[inline]
-    pub(super) fn place_woken(&mut self, index: u32) {
+    pub(super) fn enqueue_woken(&mut self, index: u32) {
         if self.machine.woken.is_empty() {
             return;
         }
@@ -566,28 +573,29 @@ impl Run {
         self.machine.woken.clear();
     }
 
-    /// Puts a goroutine at the end of a processor's queue. If that is full, half of it and the newcomer go to the global
-    /// one.
+    /// Appends a goroutine to a processor's local queue. If the queue is full, moves half of it and the new
+    /// goroutine to the global queue.
     fn enqueue(&mut self, at: usize, goroutine: u32) {
         let queue = &mut self.processors[at].queue;
-        if queue.len() < ROOM {
+        if queue.len() < LOCAL_QUEUE_CAPACITY {
             queue.push_back(goroutine);
         } else {
-            self.global.extend(queue.drain(..ROOM / 2));
+            self.global.extend(queue.drain(..LOCAL_QUEUE_CAPACITY / 2));
             self.global.push_back(goroutine);
         }
     }
 
-    /// Gives a processor a goroutine to run, if it finds one; what it does then.
-    fn pick(&mut self, index: u32) -> Result<Option<State>, Error> {
+    /// Schedules a goroutine on an idle processor. Returns the processor's new state, or `None` if it found
+    /// no work.
+    fn find_runnable(&mut self, index: u32) -> Result<Option<State>, Error> {
         let at = index as usize;
         if self.processors.len() == 1 && !self.machine.timers.set.is_empty() {
-            self.fire_one(index)?;
+            self.fire_next_timer(index)?;
         }
         let processor = &mut self.processors[at];
         let mut inherits = false;
         let mut found = None;
-        if processor.tick.is_multiple_of(FAIR) {
+        if processor.tick.is_multiple_of(GLOBAL_QUEUE_INTERVAL) {
             found = self.global.pop_front();
         }
         if found.is_none() {
@@ -597,16 +605,20 @@ impl Run {
         let found = match found.or_else(|| processor.queue.pop_front()) {
             Some(it) => Some(it),
             None if self.settings.order == Order::Go => {
-                // Who has just had his time goes behind those who wait elsewhere.
+                // If the head of the global queue was just preempted, goroutines queued at other processors
+                // go first.
                 let now = self.machine.now;
-                let just = |it: &u32| now > 0 && self.machine.goroutines[*it as usize].since == now;
-                let first = if self.global.front().is_some_and(just) { self.steal(at) } else { None };
+                let just_preempted = |it: &u32| now > 0 && self.machine.goroutines[*it as usize].since == now;
+                let first =
+                    if self.global.front().is_some_and(just_preempted) { self.steal(at) } else { None };
                 first
-                    .or_else(|| self.share_of_global(at))
+                    .or_else(|| self.take_global_batch(at))
                     .or_else(|| self.network.pop_front())
                     .or_else(|| self.steal(at))
             }
-            None => self.steal(at).or_else(|| self.share_of_global(at)).or_else(|| self.network.pop_front()),
+            None => {
+                self.steal(at).or_else(|| self.take_global_batch(at)).or_else(|| self.network.pop_front())
+            }
         };
         let Some(me) = found else { return Ok(None) };
         let now = self.machine.now;
@@ -622,15 +634,15 @@ impl Run {
         Ok(Some(processor.state))
     }
 
-    /// The first of the global queue, and a share of the others for the processor's own.
-    fn share_of_global(&mut self, at: usize) -> Option<u32> {
+    /// Returns the head of the global queue, and moves this processor's share of the rest to its local queue.
+    fn take_global_batch(&mut self, at: usize) -> Option<u32> {
         let first = self.global.pop_front()?;
         let all = self.global.len() + 1;
         let share = match self.processors.len() {
-            1 => all, // a division would take longer than all the rest
+            1 => all, // avoids a division on the hot path
             processors => all / processors + 1,
         };
-        let share = share.min(all).min(ROOM / 2);
+        let share = share.min(all).min(LOCAL_QUEUE_CAPACITY / 2);
         let queue = &mut self.processors[at].queue;
         for _ in 1..share {
             queue.extend(self.global.pop_front());
@@ -638,8 +650,8 @@ impl Run {
         Some(first)
     }
 
-    /// Half of another processor's queue: one of them to run, the others for the own queue. Only who has looked three
-    /// times in vain takes somebody's `next`.
+    /// Steals half of another processor's queue, returns one of those goroutines and queues the rest locally.
+    /// A victim's `next` slot is stolen only after three failed attempts.
     fn steal(&mut self, at: usize) -> Option<u32> {
         let count = self.processors.len();
         if count == 1 {
@@ -665,7 +677,8 @@ impl Run {
         None
     }
 
-    /// As many processors as the program wants. Those that go leave their goroutines to the others.
+    /// Adjusts the number of processors to `GOMAXPROCS`. Goroutines of removed processors move to the global
+    /// queue.
     fn resize(&mut self) {
         let wanted = self.machine.processors as usize;
         while self.processors.len() < wanted {
@@ -673,22 +686,23 @@ impl Run {
             self.processors.push(Processor { thread, ..Processor::default() });
         }
         while self.processors.len() > wanted {
-            let gone = self.processors.pop().expect("there are more than one");
-            for it in gone.queue.into_iter().rev().chain(gone.next) {
+            let removed = self.processors.pop().expect("there are surplus processors");
+            for it in removed.queue.into_iter().rev().chain(removed.next) {
                 self.global.push_front(it);
             }
-            let (me, work) = match gone.state {
+            let (me, work) = match removed.state {
                 State::Runs(me) => (me, 0),
                 State::Works(me, left) => (me, left),
                 State::Idle | State::Calls(..) => continue,
             };
-            // It is the caller himself, or somebody whom the stop of the world has interrupted.
+            // This is the caller of `GOMAXPROCS`, or a goroutine that the stop-the-world pause has
+            // interrupted.
             self.machine.goroutines[me as usize].work = work;
             self.global.push_front(me);
         }
     }
 
-    /// The goroutines that are on a processor.
+    /// Returns the indices of the goroutines that are running on a processor.
     pub(super) fn running(&self) -> Vec<u32> {
         let on = |it: &Processor| match it.state {
             State::Runs(me) | State::Works(me, _) => Some(me),
@@ -705,17 +719,17 @@ impl Run {
     }
 }
 
-/// Chance for what goroutines draw (0), and for whose step is next (1).
+/// Returns the random stream for choices made by goroutines (`of` = 0) or by the scheduler (`of` = 1).
 fn stream(seed: u64, of: u32) -> Rng {
     Rng::stream(seed, Purpose::Goroutines, of, 0)
 }
 
-/// What came of a processor's turn.
+/// The result of running a processor once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Made {
-    /// It found nobody, or has yet to switch.
+enum Progress {
+    /// No step was taken: the processor found no work, or has only just scheduled a goroutine.
     Nothing,
     Step,
-    /// The goroutine has gone round for long.
-    Rounds,
+    /// The goroutine used up its loop iterations and calls.
+    OutOfFuel,
 }

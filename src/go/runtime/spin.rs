@@ -1,10 +1,11 @@
-//! Goroutines that go round and round: they look at something that nobody will change any more.
+//! Detection of endless spinning: goroutines that busy-wait for a change that can no longer happen.
 //!
-//! No order of steps ends such a program, and none is a deadlock either: everybody who is left could go on for ever.
+//! No schedule ends such a program, but it is not deadlocked either, because the remaining goroutines can
+//! always take another step.
 
 use distlab_sim::SortedSet;
 
-use super::foreign::Nobody;
+use super::foreign::NoHost;
 use super::goroutine::Goroutine;
 use super::heap::Object;
 use super::instr::{Atomic, Instr, Reg};
@@ -14,43 +15,44 @@ use super::run::Error;
 use super::state::{State, Step};
 use super::word::{Word, place};
 
-/// The most states that are looked at to find out whether anything can still change.
-const MOST_STATES: usize = 1_000;
+/// Maximum number of states searched to decide whether anything can still change.
+const MAX_STATES: usize = 1_000;
 
 impl State {
-    /// Whether these `steps`, all that are possible, and all that can follow them, only look: nothing changes any more, and
-    /// nothing ends. Of goroutines that are written outside, nobody knows.
+    /// Returns `true` if `steps`, which must be all enabled steps, and all steps that can follow them are
+    /// read-only. The program then spins forever. Returns `false` for foreign goroutines, whose code cannot
+    /// be inspected.
     ///
     /// # Errors
-    /// If the program cannot go on somewhere.
+    /// If one of the searched steps stops the simulation with an error.
     pub fn spins(&self, program: &Program, steps: &[Step]) -> Result<bool, Error> {
-        if steps.is_empty() || !self.only_looks(program, steps) {
+        if steps.is_empty() || !self.are_read_only(program, steps) {
             return Ok(false);
         }
         let mut known = SortedSet::from([self.fingerprint(program, 0)]);
-        let mut waiting = vec![(self.clone(), steps.to_vec())];
-        while let Some((state, steps)) = waiting.pop() {
+        let mut worklist = vec![(self.clone(), steps.to_vec())];
+        while let Some((state, steps)) = worklist.pop() {
             for step in steps {
                 let mut next = state.clone();
-                next.go(program, &mut Nobody, step)?;
+                next.apply(program, &mut NoHost, step)?;
                 if !known.insert(next.fingerprint(program, 0)) {
                     continue;
                 }
                 let steps = next.steps(program)?;
-                if steps.is_empty() || !next.only_looks(program, &steps) || known.len() > MOST_STATES {
+                if steps.is_empty() || !next.are_read_only(program, &steps) || known.len() > MAX_STATES {
                     return Ok(false);
                 }
-                waiting.push((next, steps));
+                worklist.push((next, steps));
             }
         }
         Ok(true)
     }
 
-    fn only_looks(&self, program: &Program, steps: &[Step]) -> bool {
+    fn are_read_only(&self, program: &Program, steps: &[Step]) -> bool {
         steps.iter().all(|step| match step {
             Step::Go(number, _) => {
-                let mut living = self.machine.living();
-                living.any(|(_, it)| it.number == *number && self.machine.looks(program, it))
+                let mut living = self.machine.live_goroutines();
+                living.any(|(_, it)| it.number == *number && self.machine.is_read_only(program, it))
             }
             Step::Timer(_) => false,
         })
@@ -58,8 +60,8 @@ impl State {
 }
 
 impl Machine {
-    /// Whether a goroutine's next step changes nothing but where the goroutine is.
-    fn looks(&self, program: &Program, goroutine: &Goroutine) -> bool {
+    /// Returns `true` if the goroutine's next step changes no shared state.
+    fn is_read_only(&self, program: &Program, goroutine: &Goroutine) -> bool {
         let Some((instr, regs)) = self.next_instr(program, goroutine) else { return false };
         if goroutine.foreign.is_some() {
             return false;

@@ -1,71 +1,73 @@
-//! All runs: a state of a program in which whoever can make a step may be next.
+//! The state of a program for model checking: any runnable goroutine may take the next step.
 //!
-//! A step is one access to something that others may refer to, one operation, or one print, and all that the goroutine
-//! does by itself until it is about to make the next one. Nobody else could tell whether that happens now or later.
+//! A step is one shared memory access, synchronizing operation or print, together with the goroutine's local
+//! instructions up to its next such operation. Other goroutines cannot observe when local instructions
+//! execute, so merging them into the step loses no behavior.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
 use super::deadlock::{Deadlock, Leak};
 use super::foreign::Host;
 use super::goroutine::{Goroutine, Status, Waits};
-use super::guard::How;
 use super::heap::Object;
 use super::instr::Instr;
-use super::interpret::{Reach, Stop};
-use super::machine::{Chance, Machine, Mode, Registers};
+use super::interpret::{Fuel, Stop};
+use super::lock_ops::LockMode;
+use super::machine::{ChoiceSource, Machine, Mode, Registers};
 use super::program::Program;
 use super::races::Race;
 use super::run::{End, Error, Run};
 use super::timer::Timer;
 use super::word::Word;
 
-/// The most rounds of loops and calls that a goroutine may make without a step.
-const ROUNDS: u64 = 10_000_000;
-/// The most audits of memory without a step, which bounds loops of expensive instructions: 2^29 words are copied by then.
-const AUDITS: u32 = 64;
+/// Maximum number of loop iterations and calls that a goroutine may execute within one step.
+const MAX_ROUNDS_PER_STEP: u64 = 10_000_000;
+/// Maximum number of memory audits within one step. This bounds loops of expensive instructions, after 2^29
+/// copied words.
+const MAX_AUDITS_PER_STEP: u32 = 64;
 /// From this many words on the heap, the size of a state is measured instead of estimated.
-const LARGE: usize = 1 << 12;
-/// The most ways that one step may leave open.
-const MOST_WAYS: u64 = 256;
+const LARGE_HEAP_WORDS: usize = 1 << 12;
+/// Maximum number of nondeterministic choices in one step.
+const MAX_CHOICES: u64 = 256;
 
-/// A state of a program.
+/// A state of a program in model checking.
 #[derive(Clone, Debug, PartialEq)]
 pub struct State {
     pub(super) machine: Machine,
-    /// How the program has ended.
+    /// How the program ended; `None` while it is running.
     pub end: Option<End>,
 }
 
-/// What may happen next.
+/// A transition between two states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Step {
-    /// The goroutine with this number makes a step. Where the program leaves something open, it is decided like this.
+    /// A step of a goroutine: its number, and the index of the nondeterministic choice (0 if there is none).
     Go(u32, u32),
-    /// The timer goes off that was set as this one.
+    /// The timer with this number fires.
     Timer(u64),
 }
 
-/// What a step has shown to be wrong with the program.
+/// The defects that one step has revealed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
-    /// Races that were not known before.
+    /// Data races that were not known before.
     pub races: Vec<Race>,
-    /// Goroutines that wait for each other.
+    /// Cycles of goroutines that wait for each other's locks.
     pub deadlocks: Vec<Deadlock>,
 }
 
 impl State {
-    /// Where a run is.
+    /// Returns the current state of `run`. If `synchronous`, time advances only when no goroutine can run.
     ///
     /// # Errors
-    /// If some goroutine goes round for ever without a step.
+    /// If a goroutine loops forever without reaching a step.
     pub fn of(run: &Run, host: &mut dyn Host, synchronous: bool) -> Result<Self, Error> {
         let mut machine = run.machine.clone();
         machine.mode = Mode::Explores { synchronous };
-        machine.chance = Chance::Given(0);
+        machine.chance = ChoiceSource::Given(0);
         machine.woken.clear();
-        machine.leave_lines(&run.program, synchronous);
+        machine.enter_exploration(&run.program, synchronous);
         let mut state = Self { machine, end: run.end.clone() };
         if state.end.is_none() {
             state.settle(&run.program, host)?;
@@ -73,30 +75,30 @@ impl State {
         Ok(state)
     }
 
-    /// A run that goes on from here.
+    /// Returns a run that continues from this state, with the program and settings of `run`.
     pub fn into_run(self, run: &Run) -> Run {
-        run.going_on_from(self.machine, self.end)
+        run.resumed_from(self.machine, self.end)
     }
 
-    /// Everything that may happen next, in order.
+    /// Returns all enabled steps, in a deterministic order.
     ///
     /// # Errors
-    /// If a step leaves too much open.
+    /// If a step has too many nondeterministic choices.
     pub fn steps(&self, program: &Program) -> Result<Vec<Step>, Error> {
         let mut steps = Vec::new();
         if self.end.is_some() {
             return Ok(steps);
         }
-        for (_, goroutine) in self.machine.living().filter(|(_, it)| it.is_ready()) {
+        for (_, goroutine) in self.machine.live_goroutines().filter(|(_, it)| it.is_ready()) {
             if self.machine.blocked_at(program, goroutine).is_none() {
-                let ways = self.machine.ways(program, goroutine);
-                if ways > MOST_WAYS {
+                let choices = self.machine.choice_count(program, goroutine);
+                if choices > MAX_CHOICES {
                     return Err(Error::Limit {
-                        what: "ways to go on that one step leaves open",
-                        most: MOST_WAYS,
+                        what: "nondeterministic choices in one step",
+                        most: MAX_CHOICES,
                     });
                 }
-                steps.extend((0..ways as u32).map(|way| Step::Go(goroutine.number, way)));
+                steps.extend((0..choices as u32).map(|choice| Step::Go(goroutine.number, choice)));
             }
         }
         let timers = &self.machine.timers.set;
@@ -108,37 +110,39 @@ impl State {
             (true, true) => first.max(self.machine.now),
         };
         let due = timers.iter().take_while(|((due, _), _)| *due <= latest);
-        steps.extend(
-            due.filter(|(_, it)| self.machine.is_noticed_by_somebody(it)).map(|(key, _)| Step::Timer(key.1)),
-        );
+        steps.extend(due.filter(|(_, it)| self.machine.has_effect(it)).map(|(key, _)| Step::Timer(key.1)));
         if synchronous && steps.is_empty() && !timers.is_empty() {
-            // Ticks that nobody takes: time goes on to the next one.
+            // Only ticks that will be dropped are left, so advance time to the next one.
             steps.extend(timers.keys().next().map(|it| Step::Timer(it.1)));
         }
         Ok(steps)
     }
 
-    /// Makes a step, and tells what it has shown.
+    /// Takes a step, and returns the defects that it has revealed.
     ///
     /// # Errors
-    /// If the program cannot go on: a goroutine goes round for ever, or there is not enough of something.
+    /// If a goroutine loops forever, a resource limit is exceeded, or the host fails.
     ///
     /// # Panics
     /// If the step is not among [`Self::steps`].
-    pub fn go(&mut self, program: &Program, host: &mut dyn Host, step: Step) -> Result<Found, Error> {
+    pub fn apply(&mut self, program: &Program, host: &mut dyn Host, step: Step) -> Result<Found, Error> {
         match step {
-            Step::Go(number, way) => {
-                let me =
-                    self.machine.living().find(|(_, it)| it.number == number).expect("it can make a step").0;
-                self.machine.chance = Chance::Given(way);
-                self.let_go(program, host, me, 1)?;
-                self.machine.chance = Chance::Given(0);
+            Step::Go(number, choice) => {
+                let me = self
+                    .machine
+                    .live_goroutines()
+                    .find(|(_, it)| it.number == number)
+                    .expect("the goroutine is alive")
+                    .0;
+                self.machine.chance = ChoiceSource::Given(choice);
+                self.run_goroutine(program, host, me, 1)?;
+                self.machine.chance = ChoiceSource::Given(0);
             }
             Step::Timer(number) => {
                 let key =
                     *self.machine.timers.set.keys().find(|it| it.1 == number).expect("the timer is set");
                 self.machine.now = self.machine.now.max(key.0);
-                if self.machine.go_off(program, key).is_err() {
+                if self.machine.fire_timer(program, key).is_err() {
                     return Err(Error::Limit { what: "goroutines", most: 0 });
                 }
                 let polled = std::mem::take(&mut self.machine.polled);
@@ -147,118 +151,124 @@ impl State {
         }
         self.settle(program, host)?;
         if let Step::Go(number, _) = step {
-            let me = self.machine.living().find(|(_, it)| it.number == number).map(|it| it.0);
-            me.into_iter().for_each(|it| self.machine.look_for_deadlock(program, it));
+            let me = self.machine.live_goroutines().find(|(_, it)| it.number == number).map(|it| it.0);
+            me.into_iter().for_each(|it| self.machine.detect_deadlock(program, it));
         }
         let races = std::mem::take(&mut self.machine.races.found);
         Ok(Found { races, deadlocks: std::mem::take(&mut self.machine.deadlocks) })
     }
 
-    /// Lets everybody who was woken or is new go on until he is about to make a step.
+    /// Runs each new or woken goroutine up to its next step.
     fn settle(&mut self, program: &Program, host: &mut dyn Host) -> Result<(), Error> {
         while self.end.is_none()
             && let Some(me) = self.machine.woken.pop()
         {
             if self.machine.goroutines[me as usize].is_ready() {
-                self.let_go(program, host, me, 0)?;
+                self.run_goroutine(program, host, me, 0)?;
             }
         }
         self.machine.woken.clear();
         Ok(())
     }
 
-    fn let_go(&mut self, program: &Program, host: &mut dyn Host, me: u32, steps: u32) -> Result<(), Error> {
-        let (mut reach, mut audits) = (Reach { steps, rounds: ROUNDS }, 0);
+    fn run_goroutine(
+        &mut self,
+        program: &Program,
+        host: &mut dyn Host,
+        me: u32,
+        steps: u32,
+    ) -> Result<(), Error> {
+        let (mut fuel, mut audits) = (Fuel { steps, rounds: MAX_ROUNDS_PER_STEP }, 0);
         let mut has_time = || {
             audits += 1;
-            audits <= AUDITS
+            audits <= MAX_AUDITS_PER_STEP
         };
-        match self.machine.go_on::<true>(program, host, me, &mut reach, &mut has_time) {
+        match self.machine.resume::<true>(program, host, me, &mut fuel, &mut has_time) {
             Stop::Stepped
-            | Stop::Waits
+            | Stop::Blocked
             | Stop::Yields
-            | Stop::HandsOver
+            | Stop::HandsOff
             | Stop::Works(_)
-            | Stop::Calls(_) => {}
+            | Stop::Syscall(_) => {}
             Stop::Ends => self.machine.end(me),
             Stop::Exits(status) => {
                 self.machine.end(me);
                 self.end = Some(End::Exit(status));
             }
-            Stop::Dies(death) => self.end = Some(death.end()?),
-            Stop::Outside => return Err(Error::Outside),
-            Stop::Tired => {
+            Stop::Aborts(abort) => self.end = Some(abort.end()?),
+            Stop::HostFailed => return Err(Error::Outside),
+            Stop::OutOfFuel => {
                 let goroutine = &self.machine.goroutines[me as usize];
-                let (function, line) = self.machine.place_of(program, goroutine);
+                let (function, line) = self.machine.source_location(program, goroutine);
                 return Err(Error::Livelock { goroutine: goroutine.number, function, line });
             }
         }
         Ok(())
     }
 
-    // --- what there is to see -------------------------------------------------------------------------
+    // --- accessors ------------------------------------------------------------------------------------
 
-    /// What was printed.
+    /// Returns everything that the program has printed.
     pub fn output(&self) -> &str {
         &self.machine.output.text
     }
 
-    /// Who can never go on.
+    /// Returns the goroutines that are blocked forever.
     pub fn leaks(&self, program: &Program) -> Vec<Leak> {
         self.machine.leaks(program)
     }
 
-    /// In which function and line a goroutine is about to make a step.
-    pub fn place_of(&self, program: &Program, number: u32) -> (String, u32) {
-        let found = self.machine.living().find(|(_, it)| it.number == number);
-        found.map_or_else(Default::default, |(_, it)| self.machine.place_of(program, it))
+    /// Returns the function and source line of the next step of the goroutine with this number.
+    pub fn source_location(&self, program: &Program, number: u32) -> (String, u32) {
+        let found = self.machine.live_goroutines().find(|(_, it)| it.number == number);
+        found.map_or_else(Default::default, |(_, it)| self.machine.source_location(program, it))
     }
 
-    /// How many bytes a state has allocated, about.
+    /// Returns the approximate number of bytes that the state has allocated.
     pub fn heap_bytes(&self) -> usize {
         let goroutines = self.machine.goroutines.iter().map(|it| 320 + 8 * it.stack.len());
         let heap = &self.machine.heap;
-        let measured = if heap.words() >= LARGE { 8 * self.machine.measure() as usize } else { 0 };
+        let measured = if heap.words() >= LARGE_HEAP_WORDS { 8 * self.machine.measure() as usize } else { 0 };
         (64 * heap.len()).max(measured) + self.machine.output.text.len() + goroutines.sum::<usize>()
     }
 }
 
 impl Machine {
-    /// The instruction that a goroutine makes next, and its registers.
+    /// Returns a goroutine's next instruction and the registers of its current frame.
     pub(super) fn next_instr<'a>(
         &self,
         program: &Program,
         goroutine: &'a Goroutine,
     ) -> Option<(Instr, &'a [Word])> {
         if let Some(foreign) = &goroutine.foreign {
-            return foreign.asked().map(|it| (it, &goroutine.stack[..]));
+            return foreign.pending_instr().map(|it| (it, &goroutine.stack[..]));
         }
         let frame = goroutine.frames.last()?;
         let instr = program.functions[frame.function as usize].code[frame.pc as usize];
         Some((instr, &goroutine.stack[frame.base as usize..]))
     }
 
-    /// The lock because of which a goroutine cannot make its next step.
-    pub(super) fn blocked_at(&self, program: &Program, goroutine: &Goroutine) -> Option<(Word, How)> {
+    /// Returns the lock that prevents a goroutine's next step, if any, and the requested mode.
+    pub(super) fn blocked_at(&self, program: &Program, goroutine: &Goroutine) -> Option<(Word, LockMode)> {
         let (instr, regs) = self.next_instr(program, goroutine)?;
         let at = |register: u16| regs[usize::from(register)];
         let announced = goroutine.attempt.announced;
         let (word, how, free) = match instr {
             Instr::Lock { mutex } => match self.heap.get(at(mutex)) {
-                Object::Mutex(it) => (at(mutex), How::Mutex, it.1.owner == 0),
+                Object::Mutex(it) => (at(mutex), LockMode::Mutex, it.1.owner == 0),
                 _ => return None,
             },
             Instr::OnceBegin { once, .. } => match self.heap.get(at(once)) {
-                Object::Once(it) => (at(once), How::Mutex, it.1.done || it.1.mutex.owner == 0),
+                Object::Once(it) => (at(once), LockMode::Mutex, it.1.done || it.1.mutex.owner == 0),
                 _ => return None,
             },
             Instr::ReadLock { lock } => match self.heap.get(at(lock)) {
-                Object::RwMutex(it) => (at(lock), How::Reader, !it.1.announced),
+                Object::RwMutex(it) => (at(lock), LockMode::Reader, !it.1.announced),
                 _ => return None,
             },
             Instr::WriteLock { lock } => match self.heap.get(at(lock)) {
-                Object::RwMutex(it) if announced => (at(lock), How::Writer, it.1.inside.is_empty()),
-                Object::RwMutex(it) => (at(lock), How::Writer, !it.1.announced),
+                Object::RwMutex(it) if announced => (at(lock), LockMode::Writer, it.1.inside.is_empty()),
+                Object::RwMutex(it) => (at(lock), LockMode::Writer, !it.1.announced),
                 _ => return None,
             },
             _ => return None,
@@ -266,8 +276,8 @@ impl Machine {
         (!free).then_some((word, how))
     }
 
-    /// In how many ways a goroutine's next step may turn out.
-    fn ways(&self, program: &Program, goroutine: &Goroutine) -> u64 {
+    /// Returns the number of nondeterministic choices in a goroutine's next step.
+    fn choice_count(&self, program: &Program, goroutine: &Goroutine) -> u64 {
         let Some((instr, regs)) = self.next_instr(program, goroutine) else { return 1 };
         match instr {
             Instr::Random { below, .. } => regs[usize::from(below)].max(1) as u64,
@@ -281,8 +291,9 @@ impl Machine {
         }
     }
 
-    /// Whether anything changes if a timer goes off: a tick that nobody takes is dropped.
-    fn is_noticed_by_somebody(&self, timer: &Timer) -> bool {
+    /// Returns `true` if firing the timer changes anything. A tick is dropped if the channel's buffer is
+    /// full.
+    fn has_effect(&self, timer: &Timer) -> bool {
         let Timer::Send { channel, .. } = timer else { return true };
         match self.heap.get(*channel) {
             Object::Channel(it) => it.buffer.is_empty(),
@@ -290,9 +301,10 @@ impl Machine {
         }
     }
 
-    /// Whoever stands in the line of a lock is about to lock it. If sleeps may be short, sleepers are awake.
-    fn leave_lines(&mut self, program: &Program, synchronous: bool) {
-        self.heap.without_lines();
+    /// Prepares the machine of a run for model checking. Goroutines queued at a lock become runnable and
+    /// retry. Unless `synchronous`, sleeping goroutines are woken too.
+    fn enter_exploration(&mut self, program: &Program, synchronous: bool) {
+        self.heap.clear_wait_queues();
         for index in 0..self.goroutines.len() {
             let goroutine = &self.goroutines[index];
             let joins = matches!(self.next_instr(program, goroutine), Some((Instr::GroupWait { .. }, _)));
@@ -302,11 +314,11 @@ impl Machine {
                 Status::Waits(it) => !it.needs_others() || it.is_for_lock(),
             };
             let goroutine = &mut self.goroutines[index];
-            if !goroutine.lives() || !wakes {
+            if !goroutine.is_alive() || !wakes {
                 continue;
             }
             if !joins {
-                goroutine.attempt = goroutine.attempt.anew();
+                goroutine.attempt = goroutine.attempt.unqueued();
             }
             goroutine.status = Status::Ready;
             self.woken.push(index as u32);
@@ -316,9 +328,10 @@ impl Machine {
         }
     }
 
-    /// The way back: whoever can go on, does so as a run has it.
-    pub(super) fn line_up(&mut self, program: &Program) {
-        self.heap.without_lines();
+    /// Prepares a machine from model checking for a run: marks all runnable goroutines as woken, in order of
+    /// their numbers.
+    pub(super) fn leave_exploration(&mut self, program: &Program) {
+        self.heap.clear_wait_queues();
         self.woken.clear();
         for index in 0..self.goroutines.len() {
             let goroutine = &self.goroutines[index];

@@ -1,16 +1,16 @@
-//! Texts, and values as text: what `fmt` makes of them.
+//! Strings, and the formatting of values as Go's `fmt` package does it.
 use std::fmt::Write;
 use std::sync::Arc;
 
-use super::calls::MOST_BYTES;
+use super::calls::MAX_OUTPUT_BYTES;
 use super::heap::{Cells, Form, Key, Object};
-use super::machine::{Done, Here, Machine, Registers, Trouble};
+use super::machine::{Context, ExecResult, Failure, Machine, Registers};
 use super::program::{Piece, Program, Shape, Type, TypeId, Verb};
-use super::races::Manner;
+use super::races::AccessKind;
 use super::word::{NIL, Word, literal_index, place};
 
-/// How deep what is printed may be nested.
-const DEEPEST: u32 = 100;
+/// Maximum nesting depth of a printed value.
+const MAX_PRINT_DEPTH: u32 = 100;
 
 impl Machine {
     pub(super) fn text<'a>(&'a self, program: &'a Program, word: Word) -> &'a str {
@@ -23,17 +23,17 @@ impl Machine {
         }
     }
 
-    /// A text; the empty one is nothing, so that it is always the same.
+    /// Allocates a string. The empty string is always represented as nil.
     pub(super) fn new_text(&mut self, text: impl Into<Arc<str>>) -> Word {
         let text = text.into();
         if text.is_empty() { NIL } else { self.heap.add(Object::Text(text)) }
     }
 
-    /// A part of a text; behind the registers lies where it begins and ends.
-    pub(super) fn text_part(&mut self, here: Here, regs: &Registers, word: Word) -> Done<Word> {
-        let text = self.text(here.program, word);
+    /// Evaluates a slice expression on a string. The argument area holds the low and high bounds.
+    pub(super) fn text_part(&mut self, cx: Context, regs: &Registers, word: Word) -> ExecResult<Word> {
+        let text = self.text(cx.program, word);
         let length = text.len() as Word;
-        let (low, high) = (regs.0[here.own].max(0), regs.0[here.own + 1]);
+        let (low, high) = (regs.0[cx.own].max(0), regs.0[cx.own + 1]);
         let high = if high == -1 { length } else { high };
         if !(0..=length).contains(&high) {
             return Err(self
@@ -42,40 +42,41 @@ impl Machine {
         if low > high {
             return Err(self.panic(format!("runtime error: slice bounds out of range [{low}:{high}]")));
         }
-        // Texts are kept as characters: half of one is what Go prints for it.
+        // Strings are stored as valid UTF-8, so a split rune becomes the replacement character.
         let part = String::from_utf8_lossy(&text.as_bytes()[low as usize..high as usize]).into_owned();
         Ok(self.new_text(part))
     }
 
-    pub(super) fn byte_at(&mut self, here: Here, text: Word, index: Word) -> Done<Word> {
-        let text = self.text(here.program, text).as_bytes();
+    pub(super) fn byte_at(&mut self, cx: Context, text: Word, index: Word) -> ExecResult<Word> {
+        let text = self.text(cx.program, text).as_bytes();
         let (length, found) = (text.len(), usize::try_from(index).ok().and_then(|it| text.get(it)));
         found.map(|it| Word::from(*it)).ok_or_else(|| self.out_of_range(index, length))
     }
 
-    // --- what is printed ------------------------------------------------------------------------------
+    // --- formatting -----------------------------------------------------------------------------------
 
-    /// All pieces together.
-    pub(super) fn format(&mut self, here: Here, regs: &Registers, pieces: &[Piece]) -> Done<String> {
+    /// Formats all pieces into one string.
+    pub(super) fn format(&mut self, cx: Context, regs: &Registers, pieces: &[Piece]) -> ExecResult<String> {
         let mut text = String::new();
         for piece in pieces {
             match piece {
                 Piece::Text(it) => text.push_str(it),
                 Piece::Value { from, of, verb } => {
-                    self.note_printed(here, *of, regs[*from])?;
-                    self.value(here.program, &mut text, (*of, regs[*from]), *verb);
+                    self.record_print_reads(cx, *of, regs[*from])?;
+                    self.value(cx.program, &mut text, (*of, regs[*from]), *verb);
                 }
             }
         }
-        if text.len() > MOST_BYTES {
-            return Err(self.fail(Trouble::Limit("bytes of output", MOST_BYTES as u64)));
+        if text.len() > MAX_OUTPUT_BYTES {
+            return Err(self.fail(Failure::Limit("bytes of output", MAX_OUTPUT_BYTES as u64)));
         }
         Ok(text)
     }
 
-    /// What is printed is read: the elements of a slice, and what a pointer to a struct points at.
-    fn note_printed(&mut self, here: Here, of: TypeId, word: Word) -> Done {
-        let (at, count) = match (here.program.shape(of), self.heap.get(word)) {
+    /// Records the reads that printing implies: the elements of a slice, or the fields behind a pointer to a
+    /// struct.
+    fn record_print_reads(&mut self, cx: Context, of: TypeId, word: Word) -> ExecResult {
+        let (at, count) = match (cx.program.shape(of), self.heap.get(word)) {
             (Shape::Slice { .. }, Object::Slice(slice)) => (slice.array, slice.length as usize),
             (Shape::Pointer { .. }, Object::Cells(Cells { form: Form::Struct, words, .. })) => {
                 (word, words.len())
@@ -83,15 +84,15 @@ impl Machine {
             _ => return Ok(()),
         };
         if self.races.on && self.births.len() > 1 {
-            (0..count).try_for_each(|it| self.note(here, at, place(at) + it, Manner::Read))?;
+            (0..count).try_for_each(|it| self.record_access(cx, at, place(at) + it, AccessKind::Read))?;
         }
         Ok(())
     }
 
-    /// One value, with its width.
+    /// Appends one formatted value to `out`, padded to the verb's width.
     pub(super) fn value(&self, program: &Program, out: &mut String, value: (TypeId, Word), verb: Verb) {
         let begin = out.len();
-        self.bare(program, out, value, verb, 0);
+        self.emit(program, out, value, verb, 0);
         let (written, width) = (out[begin..].chars().count(), usize::from(verb.width));
         if written >= width {
             return;
@@ -107,7 +108,8 @@ impl Machine {
         }
     }
 
-    fn bare(&self, program: &Program, out: &mut String, (of, word): (TypeId, Word), verb: Verb, depth: u32) {
+    /// Appends one formatted value to `out`, without padding.
+    fn emit(&self, program: &Program, out: &mut String, (of, word): (TypeId, Word), verb: Verb, depth: u32) {
         let Type { name, shape } = &program.types[of as usize];
         if verb.letter == 'T' {
             match (shape, self.heap.get(word)) {
@@ -118,10 +120,10 @@ impl Machine {
             }
             return;
         }
-        if depth > DEEPEST || out.len() > MOST_BYTES {
+        if depth > MAX_PRINT_DEPTH || out.len() > MAX_OUTPUT_BYTES {
             return out.push_str("...");
         }
-        let inner = |out: &mut String, value| self.bare(program, out, value, verb, depth + 1);
+        let inner = |out: &mut String, value| self.emit(program, out, value, verb, depth + 1);
         match shape {
             Shape::Int { unsigned: true, .. } => number(out, word.cast_unsigned().into(), verb),
             Shape::Int { .. } | Shape::Atomic { .. } => number(out, word.into(), verb),
@@ -132,11 +134,11 @@ impl Machine {
             Shape::Text => text(out, self.text(program, word), verb),
             Shape::Duration if matches!(verb.letter, 'v' | 's') => out.push_str(&duration(word)),
             Shape::Duration => number(out, word.into(), verb),
-            Shape::Time => out.push_str(&moment(word)),
+            Shape::Time => out.push_str(&format_time(word)),
             Shape::Error => match self.heap.get(word) {
                 Object::Error(it, _) => text(out, self.text(program, *it), verb),
                 _ if verb.letter == 'v' => out.push_str("<nil>"),
-                _ => wrong(out, verb, "<nil>"),
+                _ => bad_verb(out, verb, "<nil>"),
             },
             Shape::Any => match self.heap.get(word) {
                 Object::Any(of, word) => inner(out, (*of, *word)),
@@ -150,7 +152,7 @@ impl Machine {
             Shape::Map { key, value } => {
                 out.push_str("map[");
                 if let Object::Map(map) = self.heap.get(word) {
-                    // The upper half of unsigned keys is kept below zero.
+                    // Unsigned keys of 2^63 and above are stored as negative words, but must be printed last.
                     let unsigned = matches!(program.shape(*key), Shape::Int { unsigned: true, .. });
                     let (upper, lower): (Vec<_>, Vec<_>) =
                         map.entries.iter().partition(|it| unsigned && matches!(it.0, Key::Word(..0)));
@@ -178,7 +180,7 @@ impl Machine {
         }
     }
 
-    /// A struct or an array.
+    /// Appends a formatted struct or array to `out`.
     fn cells_text(&self, program: &Program, out: &mut String, word: Word, verb: Verb, depth: u32) {
         let Object::Cells(cells) = self.heap.get(word) else { return out.push_str("{}") };
         let Shape::Struct(fields) = program.shape(cells.of) else {
@@ -193,7 +195,7 @@ impl Machine {
             if verb.plus {
                 let _ = write!(out, "{}:", field.name);
             }
-            self.bare(program, out, (field.of, *word), verb, depth + 1);
+            self.emit(program, out, (field.of, *word), verb, depth + 1);
         }
         out.push('}');
     }
@@ -209,19 +211,19 @@ impl Machine {
         out.push('[');
         if let Object::Cells(cells) = self.heap.get(first) {
             for (at, word) in cells.words[place(first)..][..count].iter().enumerate() {
-                if out.len() > MOST_BYTES {
+                if out.len() > MAX_OUTPUT_BYTES {
                     break; // values that share their parts can have a text of exponential length
                 }
                 out.push_str(if at > 0 { " " } else { "" });
-                self.bare(program, out, (cells.of, *word), verb, depth + 1);
+                self.emit(program, out, (cells.of, *word), verb, depth + 1);
             }
         }
         out.push(']');
     }
 }
 
-/// What Go writes for a verb that does not fit.
-fn wrong(out: &mut String, verb: Verb, value: &str) {
+/// Appends Go's error notation for a verb that does not match the value, such as `%!d(<nil>)`.
+fn bad_verb(out: &mut String, verb: Verb, value: &str) {
     let _ = write!(out, "%!{}({value})", verb.letter);
 }
 
@@ -253,7 +255,7 @@ fn text(out: &mut String, it: &str, verb: Verb) {
     };
 }
 
-/// `%v` is the shortest text that means the same number, in the form of `%g`.
+/// Appends a formatted float. `%v` gives the shortest text that round-trips, in the style of `%g`.
 fn float(out: &mut String, it: f64, verb: Verb) {
     if verb.plus && verb.letter != 'v' && it >= 0.0 {
         out.push('+');
@@ -277,14 +279,14 @@ fn float(out: &mut String, it: f64, verb: Verb) {
     };
 }
 
-/// Exponents have a sign and two digits at least.
+/// Rewrites the exponent with a sign and at least two digits, as Go prints it.
 fn scientific(text: String) -> String {
     let Some((digits, exponent)) = text.split_once('e') else { return text };
     let exponent: i32 = exponent.parse().unwrap_or(0);
     format!("{digits}e{}{:02}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
 }
 
-/// A duration as Go writes it: `1h2m3.5s`, `351ms`, `0s`.
+/// Formats a duration as Go does: `1h2m3.5s`, `351ms`, `0s`.
 pub fn duration(nanos: i64) -> String {
     let (sign, size) = (if nanos < 0 { "-" } else { "" }, nanos.unsigned_abs());
     let shortest = |whole: u64, part: u64, digits: usize| {
@@ -312,11 +314,11 @@ pub fn duration(nanos: i64) -> String {
     }
 }
 
-/// Programs begin when those of Go's playground do: on 10 November 2009, at 23:00.
-const BEGIN_SECONDS: i64 = 1_257_894_000;
+/// The Unix time at which programs start: 10 November 2009, 23:00 UTC, as in the Go playground.
+const START_SECONDS: i64 = 1_257_894_000;
 
-fn moment(nanos: Word) -> String {
-    let (seconds, nanos) = (BEGIN_SECONDS + nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000));
+fn format_time(nanos: Word) -> String {
+    let (seconds, nanos) = (START_SECONDS + nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000));
     let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
     // Days since 1 March of year 0, in eras of 400 years (Hinnant, "chrono-compatible low-level date algorithms").
     let days = days + 719_468;
@@ -338,7 +340,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_written_as_go_does() {
+    fn durations_are_formatted_as_in_go() {
         let ns = [
             0,
             999,
@@ -356,14 +358,14 @@ mod tests {
     }
 
     #[test]
-    fn moments_have_a_date() {
-        assert_eq!(moment(0), "2009-11-10 23:00:00 +0000 UTC");
-        assert_eq!(moment(3_600_500_000_000), "2009-11-11 00:00:00.5 +0000 UTC");
-        assert_eq!(moment(112 * 86_400_000_000_000), "2010-03-02 23:00:00 +0000 UTC");
+    fn times_are_formatted_with_a_date() {
+        assert_eq!(format_time(0), "2009-11-10 23:00:00 +0000 UTC");
+        assert_eq!(format_time(3_600_500_000_000), "2009-11-11 00:00:00.5 +0000 UTC");
+        assert_eq!(format_time(112 * 86_400_000_000_000), "2010-03-02 23:00:00 +0000 UTC");
     }
 
     #[test]
-    fn floats_are_written_as_go_does() {
+    fn floats_are_formatted_as_in_go() {
         let written = |it, letter, precision| {
             let mut out = String::new();
             float(&mut out, it, Verb { precision, ..Verb::letter(letter) });

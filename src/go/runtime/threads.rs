@@ -1,27 +1,30 @@
-//! Tasks on cores: how concurrency and parallelism are drawn in the notes (figures 1.1, 1.2 and 1.16 to 1.19).
+//! Scheduling of tasks on cores, to illustrate concurrency and parallelism (lecture notes, figures 1.1, 1.2
+//! and 1.16 to 1.19).
 //!
-//! A task is a list of bursts: it computes, or waits for a device. A core that is free takes the task that has been ready
-//! for longest; at the end of a burst, others go first. With [`Policy::List`] it takes the first ready one of the list
-//! (Graham 1969), and with an order it takes whoever is next there.
+//! A task is a sequence of CPU bursts and I/O bursts. By default, a free core takes the task that has been
+//! ready longest, and a task goes to the back of the queue after each CPU burst. With [`Policy::List`], a
+//! core takes the first ready task of the list (list scheduling, Graham 1969). An explicit order overrides
+//! the policy.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::SortedMap;
 use distlab_sim::{Invalid, Time};
 
-/// What there is to do, and by whom.
+/// A scheduling problem: tasks, cores and a policy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Work {
     /// The tasks.
     pub tasks: Vec<Task>,
-    /// How many cores there are.
+    /// Number of cores.
     pub cores: u32,
-    /// How a core chooses.
+    /// The policy by which a free core chooses a task.
     pub policy: Policy,
-    /// The tasks whose bursts come one after another; empty: nobody has decided that.
+    /// The task index of each CPU burst, in the order in which the bursts must start. If empty, `policy`
+    /// decides.
     pub order: Vec<u32>,
-    /// What it costs to switch a core to another task, in nanoseconds.
+    /// The cost of switching a core to another task, in nanoseconds.
     pub switch: Time,
 }
 
@@ -29,68 +32,68 @@ pub struct Work {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Task {
-    /// What it does.
+    /// The bursts, in order.
     pub bursts: Vec<Burst>,
-    /// The tasks that must be done before, by number.
+    /// The indices of the tasks that must finish before this one starts.
     pub after: Vec<u32>,
-    /// The core that it needs, if not any.
+    /// The core to which the task is pinned; `None` allows any core.
     pub on: Option<u32>,
 }
 
-/// A part of a task, in nanoseconds.
+/// A phase of a task, with its duration in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Burst {
-    /// It computes.
+    /// The task computes on a core.
     Cpu(Time),
-    /// It waits for a device.
+    /// The task waits for a device, and needs no core.
     Io(Time),
 }
 
-/// How a core chooses a task.
+/// The policy by which a free core chooses a task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Policy {
-    /// Whoever has been ready for longest.
+    /// The task that has been ready longest.
     #[default]
     Fifo,
-    /// The first ready one of the list.
+    /// The ready task with the lowest index.
     List,
 }
 
-/// What came of it.
+/// The computed schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// Who computed where, and from when to when.
+    /// The CPU bursts, in the order in which they were dispatched.
     pub runs: Vec<Turn>,
-    /// When each task was done.
+    /// The completion time of each task, in nanoseconds.
     pub finish: Vec<Time>,
 }
 
-/// A burst on a core.
+/// A CPU burst that ran on a core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turn {
-    /// The task.
+    /// The index of the task.
     pub task: u32,
-    /// The core.
+    /// The index of the core.
     pub core: u32,
-    /// From when to when, in nanoseconds.
+    /// The start time, in nanoseconds.
     pub begin: Time,
-    /// The end.
+    /// The end time, in nanoseconds.
     pub end: Time,
 }
 
-/// Until when a core runs whom, and who ran last.
+/// The state of a core: the end time and task of its current burst, and the task that it ran last.
 type Core = (Option<(Time, u32)>, Option<u32>);
 
 struct Scheduling<'a> {
     work: &'a Work,
     now: Time,
-    /// Of each task, how many bursts are done, and for how many others it waits.
+    /// Number of completed bursts of each task. `waits` counts each task's unfinished predecessors.
     done: Vec<usize>,
     waits: Vec<usize>,
     ready: VecDeque<u32>,
-    /// Of each core, until when it runs whom, and who ran last.
+    /// The state of each core.
     cores: Vec<Core>,
     devices: SortedMap<Time, Vec<u32>>,
     order: VecDeque<u32>,
@@ -98,10 +101,11 @@ struct Scheduling<'a> {
 }
 
 impl Work {
-    /// Lets the tasks run.
+    /// Simulates the tasks, and returns the schedule.
     ///
     /// # Errors
-    /// If some could never begin: they wait for each other, or the order leaves them out. If the order is too long.
+    /// If some task can never finish, because the dependencies form a cycle or `order` omits it, or if
+    /// `order` has too many entries.
     pub fn schedule(&self) -> Result<Plan, Invalid> {
         let waits: Vec<usize> = self.tasks.iter().map(|it| it.after.len()).collect();
         let mut scheduling = Scheduling {
@@ -118,18 +122,18 @@ impl Work {
         let free: Vec<u32> =
             (0..self.tasks.len() as u32).filter(|it| scheduling.waits[*it as usize] == 0).collect();
         free.into_iter().for_each(|it| scheduling.begin(it, &mut Vec::new()));
-        while scheduling.go_on() {}
+        while scheduling.advance() {}
         let left =
             |it: &usize| scheduling.done[*it] < self.tasks[*it].bursts.len() || scheduling.waits[*it] > 0;
         if let Some(task) = (0..self.tasks.len()).find(left) {
             let what = if self.order.is_empty() { "after" } else { "order" };
-            return Err(Invalid::new(what, task, "an order in which every task can be done"));
+            return Err(Invalid::new(what, task, "an order in which every task can finish"));
         }
         if let Some(task) = scheduling.order.front() {
             return Err(Invalid::new(
                 "order",
                 task,
-                "an order that names a task no more often than it computes",
+                "an order that lists each task at most once for each of its CPU bursts",
             ));
         }
         Ok(scheduling.plan)
@@ -137,7 +141,8 @@ impl Work {
 }
 
 impl Scheduling<'_> {
-    /// A task begins its next burst, or is done; who is to be put at the end of the line goes to `back`.
+    /// Starts the task's next burst, or finishes the task. A task that must requeue behind all other ready
+    /// tasks is pushed to `back`.
     fn begin(&mut self, task: u32, back: &mut Vec<u32>) {
         let it = task as usize;
         match self.work.tasks[it].bursts.get(self.done[it]) {
@@ -161,15 +166,15 @@ impl Scheduling<'_> {
         matches!(self.work.tasks[task].bursts[self.done[task] - 1], Burst::Io(_))
     }
 
-    /// Gives the free cores to those who are ready, then lets time pass until somebody is done with something. False:
-    /// nothing happens any more.
-    fn go_on(&mut self) -> bool {
+    /// Assigns ready tasks to free cores, and advances time to the end of the next burst. Returns `false` if
+    /// no burst is in progress.
+    fn advance(&mut self) -> bool {
         for core in 0..self.cores.len() {
             if self.cores[core].0.is_none()
                 && let Some(task) = self.choose(core as u32)
             {
                 let Burst::Cpu(time) = self.work.tasks[task as usize].bursts[self.done[task as usize]] else {
-                    unreachable!("only those are ready who want to compute");
+                    unreachable!("a ready task's next burst is a CPU burst");
                 };
                 let others = self.cores[core].1.is_some_and(|it| it != task);
                 let begin = self.now + if others { self.work.switch } else { 0 };
@@ -233,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn one_core_more_can_take_longer() {
+    fn additional_core_can_increase_the_makespan() {
         let after = |it: usize| match it {
             8 => vec![0],
             4..=7 => vec![3],
@@ -250,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn tasks_that_wait_for_each_other_are_refused() {
+    fn cyclic_dependencies_are_rejected() {
         let tasks = vec![task(&[Burst::Cpu(1)], &[1]), task(&[Burst::Cpu(1)], &[0])];
         assert_eq!(Work { tasks, cores: 1, ..Work::default() }.schedule().unwrap_err().parameter, "after");
     }

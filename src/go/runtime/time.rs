@@ -1,15 +1,15 @@
-//! Time passes: work gets done, timers go off, system calls return, and whoever has run for long is interrupted.
+//! Advancing simulated time: computation, timers, system calls and preemption.
 use distlab_sim::Time;
 
 use super::kernel::Kernel;
-use super::run::{Error, PATIENCE, Run, SLICE, State};
-use super::timeline::{MOST_TURNS, Turn, Why};
+use super::run::{Error, Run, SYSCALL_RETAKE_DELAY, State, TIME_SLICE};
+use super::timeline::{MAX_TURNS, StopReason, Turn};
 
 impl Run {
-    /// When something happens next, if nobody can do anything now.
+    /// Returns the time of the next event. Call this only when no processor can make progress now.
     pub(super) fn next_event(&self) -> Option<Time> {
         let now = self.machine.now;
-        let waits = self.somebody_waits();
+        let waits = self.has_runnable();
         let mut next = self.machine.timers.first().filter(|it| *it > now);
         let mut at = |time: Time| next = Some(next.map_or(time, |it| it.min(time)));
         if let Some(((time, _), _)) = self.calls.first_key_value() {
@@ -19,13 +19,15 @@ impl Run {
         for (index, processor) in self.processors.iter().enumerate() {
             match processor.state {
                 State::Works(_, left) if self.is_on_core(index as u32) => {
-                    wanted = true; // others may want its core
+                    wanted = true; // other threads may compete for its core
                     at(now.saturating_add(left));
                     if waits {
-                        at(processor.slice + ((now - processor.slice) / SLICE + 1) * SLICE);
+                        at(processor.slice + ((now - processor.slice) / TIME_SLICE + 1) * TIME_SLICE);
                     }
                 }
-                State::Calls(_, since) => at((since + if waits { PATIENCE } else { SLICE }).max(now)),
+                State::Calls(_, since) => {
+                    at((since + if waits { SYSCALL_RETAKE_DELAY } else { TIME_SLICE }).max(now))
+                }
                 State::Idle if !waits => {}
                 _ => wanted = true,
             }
@@ -36,8 +38,8 @@ impl Run {
         next
     }
 
-    /// Whether a goroutine could run if it had a processor.
-    fn somebody_waits(&self) -> bool {
+    /// Returns `true` if some goroutine could run if it had a processor.
+    fn has_runnable(&self) -> bool {
         !self.global.is_empty()
             || !self.network.is_empty()
             || self.machine.timers.first().is_some_and(|it| it <= self.machine.now)
@@ -48,8 +50,8 @@ impl Run {
         self.kernel.as_ref().is_none_or(|it: &Kernel| it.runs(processor, self.machine.now))
     }
 
-    /// Lets time pass until then.
-    pub(super) fn pass(&mut self, time: Time) -> Result<(), Error> {
+    /// Advances the clock to `time`, and handles the events that are due then.
+    pub(super) fn advance_to(&mut self, time: Time) -> Result<(), Error> {
         let passed = time - self.machine.now;
         for at in 0..self.processors.len() {
             if let State::Works(me, left) = self.processors[at].state
@@ -64,40 +66,43 @@ impl Run {
         if passed > 0 {
             self.rounds = self.settings.instant;
         }
-        let waits = self.somebody_waits();
+        let waits = self.has_runnable();
         for at in 0..self.processors.len() {
-            self.interrupt(at, waits);
+            self.retake(at, waits);
         }
         while let Some(((_, me), thread)) = self.calls.pop_first_if(|it| it.0 <= time) {
-            self.called(me, thread);
+            self.exit_syscall(me, thread);
         }
         if self.processors.len() > 1 {
             while self.machine.timers.first().is_some_and(|it| it <= time) {
                 let idle = self.processors.iter().position(|it| it.state == State::Idle && it.next.is_none());
-                self.fire_one(idle.unwrap_or(0) as u32)?;
+                self.fire_next_timer(idle.unwrap_or(0) as u32)?;
             }
         }
         Ok(())
     }
 
-    /// Who has run for 10 ms lets others go first; who is in a system call for long loses the processor.
-    fn interrupt(&mut self, at: usize, waits: bool) {
+    /// Preempts a goroutine that has run for 10 ms, and retakes the processor from a long system call, as
+    /// Go's `sysmon` does. `waits` tells whether other goroutines are runnable.
+    fn retake(&mut self, at: usize, waits: bool) {
         let now = self.machine.now;
         let processor = &mut self.processors[at];
         match processor.state {
-            State::Works(me, left) if waits && now >= processor.slice + SLICE => {
-                self.end_turn(at as u32, me, Why::Preempted);
+            State::Works(me, left) if waits && now >= processor.slice + TIME_SLICE => {
+                self.end_turn(at as u32, me, StopReason::Preempted);
                 let goroutine = &mut self.machine.goroutines[me as usize];
                 (goroutine.work, goroutine.since) = (left, now);
                 self.global.push_back(me);
             }
             State::Works(..) => {
-                // Nobody has noticed that it was interrupted now and then.
-                let slices = (now - processor.slice) / SLICE;
-                processor.slice += slices * SLICE;
+                // Account for the preemptions that had no effect because no other goroutine was runnable.
+                let slices = (now - processor.slice) / TIME_SLICE;
+                processor.slice += slices * TIME_SLICE;
                 processor.tick += slices;
             }
-            State::Calls(_, since) if now >= since + if waits { PATIENCE } else { SLICE } => {
+            State::Calls(_, since)
+                if now >= since + if waits { SYSCALL_RETAKE_DELAY } else { TIME_SLICE } =>
+            {
                 let thread = self.new_thread();
                 (self.processors[at].state, self.processors[at].thread) = (State::Idle, thread);
             }
@@ -105,11 +110,13 @@ impl Run {
         }
     }
 
-    /// A system call returns: to its processor, if that is still there, else to an idle one, else into the global queue.
-    fn called(&mut self, me: u32, thread: u32) {
+    /// Ends a system call. The goroutine resumes on its own processor if it still has it, otherwise on an
+    /// idle one, and otherwise goes to the global queue.
+    fn exit_syscall(&mut self, me: u32, thread: u32) {
         self.machine.goroutines[me as usize].status = super::goroutine::Status::Ready;
-        let waits = self.somebody_waits();
-        let own = self.processors.iter().position(|it| matches!(it.state, State::Calls(who, _) if who == me));
+        let waits = self.has_runnable();
+        let own =
+            self.processors.iter().position(|it| matches!(it.state, State::Calls(caller, _) if caller == me));
         let idle = || self.processors.iter().position(|it| it.state == State::Idle);
         match own.or_else(|| if waits { None } else { idle() }) {
             Some(at) => {
@@ -124,28 +131,28 @@ impl Run {
         }
     }
 
-    /// The first timer that is due goes off. Those that are due at one instant do so one by one, as they would if their
-    /// times differed by a little.
-    pub(super) fn fire_one(&mut self, processor: u32) -> Result<(), Error> {
+    /// Fires the first timer, if it is due. Timers with equal deadlines fire one at a time, as if their
+    /// deadlines differed slightly.
+    pub(super) fn fire_next_timer(&mut self, processor: u32) -> Result<(), Error> {
         let now = self.machine.now;
         let Some((key, _)) = self.machine.timers.set.first_key_value() else { return Ok(()) };
         let key = *key;
         if key.0 > now {
             return Ok(());
         }
-        if self.machine.go_off(&self.program, key).is_err() {
-            return Err(self.out_of_something());
+        if self.machine.fire_timer(&self.program, key).is_err() {
+            return Err(self.limit_error());
         }
-        // What comes from the network waits until somebody polls it.
+        // A goroutine woken by the network waits until a processor polls the network.
         let polled = std::mem::take(&mut self.machine.polled);
         self.network.extend(polled);
-        self.place_woken(processor);
+        self.enqueue_woken(processor);
         Ok(())
     }
 
-    /// A goroutine leaves its processor.
-    pub(super) fn end_turn(&mut self, index: u32, me: u32, why: Why) {
-        if self.timeline.turns.len() < MOST_TURNS {
+    /// Takes a goroutine off its processor, and records the turn in the timeline.
+    pub(super) fn end_turn(&mut self, index: u32, me: u32, why: StopReason) {
+        if self.timeline.turns.len() < MAX_TURNS {
             self.timeline.turns.push(self.turn(index, me, why));
         } else {
             self.timeline.dropped += 1;
@@ -153,8 +160,8 @@ impl Run {
         self.processors[index as usize].state = State::Idle;
     }
 
-    /// The turn of a goroutine as it is until now.
-    fn turn(&self, index: u32, me: u32, why: Why) -> Turn {
+    /// Returns the goroutine's current turn, cut off at the current time.
+    fn turn(&self, index: u32, me: u32, why: StopReason) -> Turn {
         let (processor, goroutine) =
             (&self.processors[index as usize], &self.machine.goroutines[me as usize]);
         let line = self.machine.line_of(&self.program, goroutine);
@@ -164,18 +171,18 @@ impl Run {
         Turn { processor: index, thread, goroutine, begin, end, first, last, why, line }
     }
 
-    /// All turns, with those that still last.
+    /// Returns all recorded turns, including those in progress.
     pub fn turns(&self) -> Vec<Turn> {
         let mut turns = self.timeline.turns.clone();
         for (index, processor) in self.processors.iter().enumerate() {
             if let State::Runs(me) | State::Works(me, _) = processor.state {
-                turns.push(self.turn(index as u32, me, Why::Runs));
+                turns.push(self.turn(index as u32, me, StopReason::Runs));
             }
         }
         turns
     }
 
-    /// All slices, with those that still last.
+    /// Returns all recorded time slices of threads on cores, including those in progress.
     pub fn slices(&self) -> Vec<super::timeline::Slice> {
         let mut slices = self.timeline.slices.clone();
         if let Some(kernel) = &self.kernel {

@@ -1,78 +1,78 @@
-//! Who ran when, where, and why it stopped.
+//! The scheduling timeline: which goroutine ran on which processor, and which thread on which core.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-/// A goroutine on a processor, without a pause.
+/// An interval in which one goroutine ran on one processor without interruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turn {
-    /// The processor, from 0 on.
+    /// The index of the processor, starting at 0.
     pub processor: u32,
-    /// The thread that it was on.
+    /// The number of the thread.
     pub thread: u32,
     /// The number of the goroutine.
     pub goroutine: u32,
-    /// From when to when, in nanoseconds.
+    /// The start time, in nanoseconds.
     pub begin: Time,
-    /// The end.
+    /// The end time, in nanoseconds.
     pub end: Time,
-    /// As many turns had begun and ended before, in the whole program: what puts those of one instant in order.
+    /// The run's count of moments at the start of the turn. It orders turns that have equal timestamps.
     pub first: u64,
-    /// The same at its end.
+    /// The run's count of moments at the end of the turn.
     pub last: u64,
-    /// Why it ended.
-    pub why: Why,
-    /// The line in which it was then.
+    /// The reason why the turn ended.
+    pub why: StopReason,
+    /// The goroutine's source line at the end of the turn.
     pub line: u32,
 }
 
-/// Why a goroutine's turn ended.
+/// The reason why a goroutine's turn ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Why {
-    /// It still runs.
+#[serde(rename = "Why", rename_all = "snake_case")]
+pub enum StopReason {
+    /// The turn is still in progress.
     Runs,
-    /// It had returned.
+    /// The goroutine returned.
     Ended,
-    /// It waits for another goroutine.
+    /// It blocked on a channel, a lock or a wait group.
     Waits,
-    /// It sleeps, or waits for the network.
+    /// It started to sleep, or to wait for the network.
     Sleeps,
-    /// It let others go first.
+    /// It yielded the processor.
     Yielded,
-    /// It had run for 10 ms.
+    /// It was preempted after running for 10 ms.
     Preempted,
-    /// It is in a system call.
+    /// It entered a system call.
     Calls,
     /// The program ended.
     Exited,
-    /// In a replay: it had made its step, and another one was next.
+    /// In a replay: the schedule switched to another goroutine.
     Stepped,
 }
 
-/// A thread on a core, without a pause.
+/// An interval in which one thread ran on one core without interruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slice {
-    /// The core, from 0 on.
+    /// The index of the core, starting at 0.
     pub core: u32,
-    /// The thread; none: one of another process.
+    /// The number of the thread; `None` for a thread of another process.
     pub thread: Option<u32>,
-    /// From when to when, in nanoseconds.
+    /// The start time, in nanoseconds.
     pub begin: Time,
-    /// The end.
+    /// The end time, in nanoseconds.
     pub end: Time,
 }
 
-/// The most turns that are kept.
-pub const MOST_TURNS: usize = 100_000;
+/// Maximum number of turns, and of time slices, in a timeline.
+pub const MAX_TURNS: usize = 100_000;
 
-/// All turns and slices, as far as they were kept.
+/// The turns and time slices of a run, up to 100,000 of each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeline {
     /// The turns, in the order in which they ended.
     pub turns: Vec<Turn>,
     /// The slices, in the order in which they ended.
     pub slices: Vec<Slice>,
-    /// How many more there were.
+    /// Number of turns and slices that were dropped because of the limit.
     pub dropped: u64,
 }
 
@@ -81,9 +81,9 @@ impl Timeline {
         if slice.begin == slice.end {
             return;
         }
-        let room = self.slices.len() < MOST_TURNS;
+        let room = self.slices.len() < MAX_TURNS;
         match self.slices.last_mut() {
-            // Nobody else wanted the core.
+            // The thread kept its core, so extend the previous slice.
             Some(last) if (last.core, last.thread, last.end) == (slice.core, slice.thread, slice.begin) => {
                 last.end = slice.end;
             }

@@ -1,4 +1,4 @@
-//! Timers: sleeping goroutines, channels that get the time, functions that are called later.
+//! Timers: `time.Sleep`, timer and ticker channels, and `time.AfterFunc`.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::SortedMap;
@@ -8,37 +8,38 @@ use super::budget::words_of;
 use super::goroutine::Waits;
 use super::heap::Object;
 use super::interpret::{Flow, Stop};
-use super::machine::{Done, Here, Machine, Mode};
+use super::machine::{Context, ExecResult, Machine, Mode};
 use super::program::Program;
 use super::races::Clock;
 use super::word::{NIL, Word};
 
-/// All timers that are set, by when they go off. Those of one instant go off in the order in which they were set.
+/// All pending timers, sorted by deadline. Timers with equal deadlines fire in the order in which they were
+/// set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Timers {
     pub(super) set: SortedMap<(Time, u64), Timer>,
-    /// When those go off that somebody may stop, by number.
+    /// The deadline of each timer that the program can stop, by timer number.
     stoppable: SortedMap<u64, Time>,
     next: u64,
 }
 
-/// What happens when a timer goes off.
+/// The action of a timer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Timer {
-    /// A goroutine goes on.
+    /// Wakes the goroutine with this index.
     Wake(u32),
-    /// A channel gets the time, if there is room; again and again after each period.
+    /// Sends the time on a channel unless its buffer is full. A ticker repeats this with the period `every`.
     Send { channel: Word, every: Option<Time>, clock: Clock },
-    /// A function is called in a goroutine of its own.
+    /// Calls a function in a new goroutine.
     Call { function: Word, parent: u32, location: u32, clock: Clock },
 }
 
-/// Where a timer of the program has its channel, and its number.
+/// Offsets of the channel and of the timer number in a `time.Timer` or `time.Ticker` struct.
 const CHANNEL: usize = 0;
 const NUMBER: usize = 1;
 
 impl Timer {
-    /// Returns the words that it occupies, apart from those of a sleeping goroutine.
+    /// Returns the timer's size in words. A sleep counts as part of its goroutine.
     pub(super) fn words(&self) -> usize {
         match self {
             Self::Wake(_) => 0,
@@ -48,18 +49,18 @@ impl Timer {
 }
 
 impl Timers {
-    /// When the next one goes off.
+    /// Returns the earliest deadline.
     #[inline]
     pub(super) fn first(&self) -> Option<Time> {
         self.set.first_key_value().map(|((due, _), _)| *due)
     }
 
-    pub(super) fn references(&self, tell: &mut dyn FnMut(Word)) {
+    pub(super) fn references(&self, visit: &mut dyn FnMut(Word)) {
         for timer in self.set.values() {
             match timer {
                 Timer::Wake(_) => {}
-                Timer::Send { channel, .. } => tell(*channel),
-                Timer::Call { function, .. } => tell(*function),
+                Timer::Send { channel, .. } => visit(*channel),
+                Timer::Call { function, .. } => visit(*function),
             }
         }
     }
@@ -84,7 +85,8 @@ impl Machine {
         self.now.saturating_add(duration.max(0) as Time)
     }
 
-    /// Lets a goroutine wait for a while. If all runs are explored and sleeps may be as short as they like, it is none.
+    /// Blocks a goroutine for `duration`. In asynchronous model checking a sleep may be arbitrarily short, so
+    /// it does nothing.
     pub(super) fn sleep(&mut self, me: u32, duration: Word, what: Waits) -> Flow {
         if duration <= 0 || self.mode == (Mode::Explores { synchronous: false }) {
             return Flow::Next;
@@ -92,11 +94,11 @@ impl Machine {
         let due = self.after(duration);
         self.timers.add(due, Timer::Wake(me));
         self.wait(me, what);
-        Flow::Stop(Stop::Waits)
+        Flow::Stop(Stop::Blocked)
     }
 
-    /// Sets a timer or a ticker of the program.
-    pub(super) fn set_timer(&mut self, here: Here, timer: Word, duration: Word, every: bool) -> Done {
+    /// Starts a `time.Timer`, or a `time.Ticker` if `every` is set.
+    pub(super) fn set_timer(&mut self, cx: Context, timer: Word, duration: Word, every: bool) -> ExecResult {
         if every && duration <= 0 {
             return Err(self.panic("non-positive interval for NewTicker"));
         }
@@ -104,22 +106,28 @@ impl Machine {
         if let Object::Channel(it) = self.heap.get_mut(channel) {
             it.timer = true;
         }
-        let clock = self.goroutines[here.me as usize].clock.clone();
+        let clock = self.goroutines[cx.me as usize].clock.clone();
         let every = every.then_some(duration as Time);
         self.arm(timer, duration, Timer::Send { channel, every, clock })
     }
 
-    pub(super) fn call_after(&mut self, here: Here, timer: Word, duration: Word, function: Word) -> Done {
+    pub(super) fn call_after(
+        &mut self,
+        cx: Context,
+        timer: Word,
+        duration: Word,
+        function: Word,
+    ) -> ExecResult {
         if function == NIL {
             return Err(self.nil_pointer());
         }
-        self.share(here.program, function);
-        let goroutine = &self.goroutines[here.me as usize];
+        self.share(cx.program, function);
+        let goroutine = &self.goroutines[cx.me as usize];
         let (parent, clock) = (goroutine.number, goroutine.clock.clone());
-        self.arm(timer, duration, Timer::Call { function, parent, location: here.location, clock })
+        self.arm(timer, duration, Timer::Call { function, parent, location: cx.location, clock })
     }
 
-    fn arm(&mut self, timer: Word, duration: Word, what: Timer) -> Done {
+    fn arm(&mut self, timer: Word, duration: Word, what: Timer) -> ExecResult {
         let due = self.after(duration);
         self.heap.spend(what.words());
         let number = self.timers.add(due, what);
@@ -130,8 +138,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Stops a timer, and forgets what it has sent that nobody took; tells whether it was still to come.
-    pub(super) fn stop_timer(&mut self, timer: Word) -> Done<Option<Timer>> {
+    /// Stops a timer, and discards any value still in its channel. Returns the timer if it was still pending.
+    pub(super) fn stop_timer(&mut self, timer: Word) -> ExecResult<Option<Timer>> {
         let (channel, number) = (self.inner(timer, CHANNEL)?, self.inner(timer, NUMBER)?);
         if let Object::Channel(it) = self.heap.get_mut(channel) {
             it.buffer.clear();
@@ -140,12 +148,12 @@ impl Machine {
         Ok(self.timers.remove(number as u64))
     }
 
-    /// Sets a timer anew, to do what it did.
-    pub(super) fn reset_timer(&mut self, here: Here, timer: Word, duration: Word) -> Done<bool> {
+    /// Restarts a timer with a new duration. Returns `true` if it was still pending.
+    pub(super) fn reset_timer(&mut self, cx: Context, timer: Word, duration: Word) -> ExecResult<bool> {
         let channel = self.inner(timer, CHANNEL)?;
         let stopped = self.stop_timer(timer)?;
         let was_set = stopped.is_some();
-        let clock = self.goroutines[here.me as usize].clock.clone();
+        let clock = self.goroutines[cx.me as usize].clock.clone();
         let what = match stopped {
             Some(Timer::Send { every: Some(_), .. }) if duration <= 0 => {
                 return Err(self.panic("non-positive interval for Ticker.Reset"));
@@ -159,16 +167,16 @@ impl Machine {
         self.arm(timer, duration, what).map(|()| was_set)
     }
 
-    /// One timer goes off.
-    pub(super) fn go_off(&mut self, program: &Program, key: (Time, u64)) -> Done {
-        let timer = self.timers.set.remove(&key).expect("it is set");
+    /// Fires the timer with this key.
+    pub(super) fn fire_timer(&mut self, program: &Program, key: (Time, u64)) -> ExecResult {
+        let timer = self.timers.set.remove(&key).expect("the timer is pending");
         match timer {
             Timer::Wake(goroutine) => self.wake(goroutine),
             Timer::Send { channel, every, clock } => {
                 self.send_time(channel, &clock);
                 self.timers.stoppable.remove(&key.1);
                 if let Some(period) = every {
-                    // It keeps its number, so that it can still be stopped.
+                    // A ticker keeps its number, so that it can still be stopped.
                     let due = key.0.max(self.now.saturating_sub(period)).saturating_add(period);
                     self.timers.stoppable.insert(key.1, due);
                     self.timers.set.insert((due, key.1), Timer::Send { channel, every, clock });
@@ -179,7 +187,7 @@ impl Machine {
                 let me = self.start_closure(program, function)?;
                 let goroutine = &mut self.goroutines[me as usize];
                 goroutine.clock.join(&clock);
-                let birth = self.births.last_mut().expect("it has just started");
+                let birth = self.births.last_mut().expect("the goroutine has just been started");
                 (birth.parent, birth.location) = (parent, location);
             }
         }

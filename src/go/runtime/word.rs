@@ -1,58 +1,58 @@
-//! Words: what registers, variables and channels hold, 64 bits each.
+//! The 64-bit words that registers, variables and channels hold.
 //!
-//! The type of a word is known where it is used, so it carries no tag. A whole number or a truth value is itself, a
-//! floating-point number its bits. A reference names an object and a place in it; nil is 0. Text that stands in the
-//! program is no object: its references are negative. Python's values have no types, so there a word tells itself
-//! what it is: odd ones are whole numbers.
+//! The type of a Go value is known statically, so its word carries no tag. Integers and booleans are stored
+//! directly, and floats as their bits. A reference combines an object index and an offset in that object; nil
+//! is 0. String literals are not heap objects, and references to them are negative. Python values have no
+//! static type, so their words are tagged: odd words are integers.
 
-/// What registers, variables and channels hold.
+/// The contents of a register, variable or channel slot.
 pub type Word = i64;
 
-/// No object.
+/// The nil reference.
 pub const NIL: Word = 0;
 
-/// A reference to a place in an object.
+/// Returns a reference to the offset `place` in an object.
 #[inline]
 pub const fn reference(object: u32, place: u32) -> Word {
     (object as i64) << 32 | place as i64
 }
 
-/// A reference to a text of the program.
+/// Returns a reference to the string literal with this index.
 #[inline]
 pub const fn literal(index: u32) -> Word {
     -((index as i64 + 1) << 32)
 }
 
-/// The text of the program that a negative reference is to.
+/// Returns the index of the string literal that a negative reference refers to.
 #[inline]
 pub const fn literal_index(word: Word) -> usize {
     (-(word >> 32) - 1) as usize
 }
 
-/// The object that a reference is to.
+/// Returns the object index of a reference.
 #[inline]
 pub const fn object(word: Word) -> usize {
     (word >> 32) as usize
 }
 
-/// The place in the object.
+/// Returns the offset of a reference within its object.
 #[inline]
 pub const fn place(word: Word) -> usize {
     word as u32 as usize
 }
 
-/// The greatest whole number of Python's that fits into a word; the least is one below its negative.
-pub const MOST_SMALL: i64 = i64::MAX >> 1;
+/// The largest Python integer that fits into a tagged word. The smallest is `-MAX_SMALL_INT - 1`.
+pub const MAX_SMALL_INT: i64 = i64::MAX >> 1;
 
-/// A whole number of Python's of which [`MOST_SMALL`] is the greatest.
+/// Returns the tagged word for a Python integer, which must not exceed [`MAX_SMALL_INT`].
 #[inline]
 pub const fn small(number: i64) -> Word {
     number << 1 | 1
 }
 
-/// Whether a word of Python's is a reference.
+/// Returns `true` if a tagged word is a non-nil reference.
 #[inline]
-pub const fn refers(word: Word) -> bool {
+pub const fn is_reference(word: Word) -> bool {
     word & 1 == 0 && word != NIL
 }
 
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn references_keep_what_they_are_made_of() {
+    fn references_round_trip() {
         for (id, at) in [(1, 0), (7, 3), (i32::MAX as u32, u32::MAX)] {
             assert_eq!((object(reference(id, at)), place(reference(id, at))), (id as usize, at as usize));
         }
@@ -71,11 +71,11 @@ mod tests {
     }
 
     #[test]
-    fn small_numbers_of_python_are_no_references() {
-        for number in [0, 1, -1, MOST_SMALL, -MOST_SMALL - 1] {
+    fn tagged_integers_are_not_references() {
+        for number in [0, 1, -1, MAX_SMALL_INT, -MAX_SMALL_INT - 1] {
             assert_eq!(small(number) >> 1, number);
-            assert!(!refers(small(number)));
+            assert!(!is_reference(small(number)));
         }
-        assert!(refers(reference(3, 0)) && !refers(NIL));
+        assert!(is_reference(reference(3, 0)) && !is_reference(NIL));
     }
 }

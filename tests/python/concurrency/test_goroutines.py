@@ -1,4 +1,4 @@
-"""Goroutines from Python: time, forks, files, all orders, functions written in Python, and what is refused."""
+"""The ``Goroutines`` API: time, forks, saves, model checking, goroutines written in Python, and invalid input."""
 
 import pickle
 
@@ -45,15 +45,15 @@ def lost_update(go):
     yield go.print((yield total.get()))
 
 
-def talk(go):
-    """A bit of everything."""
+def worker_pool(go):
+    """A worker pool that uses most operations of ``go``."""
     jobs, replies = go.channel(2, "jobs"), go.channel(name="replies")
     lock, shared = go.rwmutex("lock"), go.var("shared", ())
 
     def worker(name):
         while True:
-            job, there = yield jobs.recv_ok()
-            if not there:
+            job, ok = yield jobs.recv_ok()
+            if not ok:
                 return
             reply, number = job
             yield lock.lock()
@@ -87,8 +87,8 @@ def test_time_passes_as_it_does_for_clusters():
         run.run("1s")
 
 
-@pytest.mark.parametrize("program", [TICKS, talk], ids=["text", "function"])
-def test_forks_and_files_go_on_in_the_same_way(program, tmp_path):
+@pytest.mark.parametrize("program", [TICKS, worker_pool], ids=["text", "function"])
+def test_forks_and_saves_continue_identically(program, tmp_path):
     run = dl.Goroutines(program, seed=4).run("1ms")
     fork, other = run.fork(), run.fork(seed=9)
     run.save(tmp_path / "run")
@@ -113,14 +113,14 @@ def test_a_loaded_program_still_has_its_warnings():
         dl.Goroutines.load_from(run.save(), 5)
 
 
-def test_steps_change_nothing():
+def test_single_stepping_does_not_change_the_run():
     whole, stepped = dl.Goroutines(LOCKS), dl.Goroutines(LOCKS)
     while stepped.step():
         pass
     assert (whole.run().output, whole.fingerprint) == (stepped.output, stepped.fingerprint)
 
 
-def test_a_timeline_says_who_ran_and_why_it_stopped():
+def test_timeline_records_goroutines_and_stop_reasons():
     timeline = dl.Goroutines("func main() { go fmt.Println(1); time.Sleep(time.Second) }").run().timeline
     assert timeline.goroutine.tolist() == [1, 2, 1]
     assert timeline.why.tolist() == ["sleeps", "ended", "exited"]
@@ -128,22 +128,22 @@ def test_a_timeline_says_who_ran_and_why_it_stopped():
     assert timeline.functions == {1: "main", 2: "fmt.Println"}
 
 
-# -- what is wrong --------------------------------------------------------------------------------------------
+# -- finding bugs ---------------------------------------------------------------------------------------------
 
 
-def test_locks_that_could_end_in_a_deadlock_are_found_though_the_run_got_through():
+def test_lock_order_inversion_is_found_in_a_run_without_deadlock():
     run = dl.Goroutines(LOCKS).run()
     assert run.output == "done\n" and not run.deadlocks
     (order,) = run.lock_order
     assert sorted(order.locks) == ["lockA", "lockB"]
 
 
-def test_a_deadlock_comes_with_its_order_and_can_be_looked_at_step_by_step():
+def test_deadlock_has_an_interleaving_that_can_be_replayed_stepwise():
     found = dl.Goroutines(LOCKS).explore()
     assert set(found.outcomes) == {("done\n", "exit"), ("", "deadlock")}
     order = found.outcomes["", "deadlock"]
-    told = [step.what for step in order.steps]
-    assert told.count("locks lockA") == told.count("locks lockB") == 1
+    actions = [step.what for step in order.steps]
+    assert actions.count("locks lockA") == actions.count("locks lockB") == 1
     end = order.replay()
     assert end.run().ended == "deadlock"
     assert sorted(it.at for it in end.goroutines) == [("lockA",), ("lockB",), ("wg",)]
@@ -157,14 +157,14 @@ def test_a_deadlock_comes_with_its_order_and_can_be_looked_at_step_by_step():
     assert pickle.loads(pickle.dumps(found)).outcomes["", "deadlock"].steps == order.steps
 
 
-def test_a_pool_that_can_hang_is_shown_with_the_order_in_which_it_does():
+def test_must_not_hang_fails_only_for_the_program_that_can_deadlock():
     with pytest.raises(dl.ConcurrencyError, match="deadlock"):
         dl.concurrency.must_not_hang(LOCKS)
     kept = LOCKS.replace("lockB.Lock()\n        lockA.Lock()", "lockA.Lock()\n        lockB.Lock()")
     assert dl.concurrency.must_not_hang(kept).complete
 
 
-def test_few_preemptions_and_lots_find_what_all_orders_have():
+def test_preemption_bounding_and_sampling_find_all_outcomes():
     program = dl.Goroutines(LOCKS)
     everything = program.explore()
     assert set(program.explore(preemptions=0).outcomes) < set(everything.outcomes)
@@ -175,7 +175,7 @@ def test_few_preemptions_and_lots_find_what_all_orders_have():
         assert sum(sampled.counts.values()) == sampled.orders == 300
 
 
-def test_limits_say_that_not_every_order_was_tried():
+def test_limits_mark_the_exploration_as_incomplete():
     found = dl.Goroutines(LOCKS).explore(max_states=10)
     assert found.stopped == "states" and not found.complete
     with pytest.raises(dl.BudgetExceeded, match="max_states"):
@@ -185,7 +185,7 @@ def test_limits_say_that_not_every_order_was_tried():
 # -- functions written in Python ------------------------------------------------------------------------------
 
 
-def test_functions_written_in_python_do_what_the_same_text_does():
+def test_python_and_go_versions_have_the_same_outcomes():
     text = """
     func main() {
         total := 0
@@ -195,19 +195,19 @@ def test_functions_written_in_python_do_what_the_same_text_does():
         group.Wait()
         fmt.Println(total)
     }"""
-    ours, theirs = (dl.Goroutines(it).explore() for it in (lost_update, text))
-    assert set(ours.outcomes) == set(theirs.outcomes) == {(f"{n}\n", "exit") for n in (1, 2, 3)}
-    assert {it.variable for it in ours.races} == {it.variable for it in theirs.races} == {"total"}
-    assert ours.outcomes["1\n", "exit"].replay().output == "1\n"
+    from_python, from_source = (dl.Goroutines(it).explore() for it in (lost_update, text))
+    assert set(from_python.outcomes) == set(from_source.outcomes) == {(f"{n}\n", "exit") for n in (1, 2, 3)}
+    assert {it.variable for it in from_python.races} == {it.variable for it in from_source.races} == {"total"}
+    assert from_python.outcomes["1\n", "exit"].replay().output == "1\n"
 
 
 def test_channels_locks_and_values_cross_goroutines():
-    run = dl.Goroutines(talk).run()
+    run = dl.Goroutines(worker_pool).run()
     assert run.ended == "exit"
     assert sorted(run.output.splitlines()[-1].split()) == ["0", "1", "4", "9"]
 
 
-def test_exceptions_surface_as_they_are():
+def test_exceptions_propagate_unchanged():
     def main(go):
         yield go.sleep("1s")
         raise ValueError("no such job")
@@ -218,7 +218,7 @@ def test_exceptions_surface_as_they_are():
     assert set(dl.Goroutines(main).explore().outcomes) == {("", "panic: ValueError: no such job")}
 
 
-def test_what_is_asked_for_must_be_yielded():
+def test_requests_must_be_yielded():
     def forgets(go):
         lock = go.mutex()
         lock.lock()
@@ -233,12 +233,17 @@ def test_what_is_asked_for_must_be_yielded():
     def plain(go):
         return 5
 
-    for main, problem in ((forgets, "not yielded"), (yields, "int"), (nested, "yield from"), (plain, "no generator")):
+    for main, problem in (
+        (forgets, "not yielded"),
+        (yields, "int"),
+        (nested, "yield from"),
+        (plain, "not a generator"),
+    ):
         with pytest.raises(dl.HandlerError, match=problem):
             dl.Goroutines(main).run()
 
 
-def test_goroutines_that_share_more_than_go_made_are_not_explored():
+def test_exploration_rejects_untracked_shared_state():
     def main(go):
         seen, group = [], go.wait_group()
 
@@ -257,7 +262,7 @@ def test_goroutines_that_share_more_than_go_made_are_not_explored():
         dl.Goroutines(main).explore()
 
 
-def test_a_program_that_hangs_on_something_else_cannot_be_forked():
+def test_nondeterministic_program_cannot_be_forked():
     import random
 
     def main(go):
@@ -265,7 +270,7 @@ def test_a_program_that_hangs_on_something_else_cannot_be_forked():
             yield go.print(random.random())
         yield go.sleep("1s")
 
-    with pytest.raises(dl.ProgramError, match="told the same"):
+    with pytest.raises(dl.ProgramError, match="not deterministic"):
         dl.Goroutines(main).run("0.5s").fork()
 
 
@@ -288,7 +293,7 @@ def test_a_program_that_hangs_on_something_else_cannot_be_forked():
     ],
     ids=str,
 )
-def test_settings_are_refused_by_name(options, error):
+def test_invalid_setting_is_named_in_the_error(options, error):
     with pytest.raises(error) as raised:
         dl.Goroutines("func main() {}", **options)
     assert raised.value.parameter.startswith(next(iter(options)))
@@ -303,16 +308,16 @@ def test_settings_are_refused_by_name(options, error):
         (lambda go: go.var("x", 0).add(2**40), dl.ParameterError, "by"),
     ],
 )
-def test_numbers_that_goroutines_give_are_refused_by_name(ask, error, parameter):
+def test_invalid_integer_argument_is_named_in_the_error(request, error, parameter):
     def main(go):
-        with pytest.raises(error, match=f"{parameter}: .*a whole number from"):
-            ask(go)
+        with pytest.raises(error, match=f"{parameter}: .*an integer from"):
+            request(go)
         yield go.print("refused")
 
     assert dl.Goroutines(main).run().output == "refused\n"
 
 
-def test_programs_are_refused_with_their_place():
+def test_compile_errors_have_line_and_column():
     with pytest.raises(dl.ProgramError, match=r"line 2, column 5: undefined: x"):
         dl.Goroutines("func main() {\n    x = 1\n}")
     with pytest.raises(dl.ParameterTypeError):
@@ -322,7 +327,7 @@ def test_programs_are_refused_with_their_place():
         ("_ = strconv.Itoa(1)", "fmt, "),
         ("var b strings.Builder", "fmt, "),
     ):
-        with pytest.raises(dl.ProgramError, match=f"is not known here; known are {known}"):
+        with pytest.raises(dl.ProgramError, match=f"is not supported; supported [a-z -]+: {known}"):
             dl.Goroutines(f"func main() {{ {text} }}")
     with pytest.raises(dl.ProgramError, match="262144"):
         dl.Goroutines(" " * 300_000)
@@ -330,33 +335,33 @@ def test_programs_are_refused_with_their_place():
         dl.Goroutines("func main() { " + "(" * 10_000 + "1" + ")" * 10_000 + " }")
 
 
-def test_a_loop_in_no_time_is_named():
+def test_busy_loop_is_a_livelock_error_with_its_line():
     with pytest.raises(dl.LivelockError, match="line 3") as raised:
         dl.Goroutines("func main() {\n    ready := false\n    for !ready {}\n}").run()
     assert raised.value.line == 3
 
 
 @pytest.mark.slow
-def test_a_program_without_end_is_named():
-    with pytest.raises(dl.BudgetExceeded, match="until when"):
+def test_endless_program_exceeds_the_budget():
+    with pytest.raises(dl.BudgetExceeded, match="pass `until`"):
         dl.Goroutines("func main() { for { time.Sleep(time.Second) } }").run()
 
 
-def test_saved_runs_need_what_is_no_data():
+def test_loading_needs_the_python_function_and_intact_bytes():
     saved = dl.Goroutines(lost_update).save()
-    with pytest.raises(dl.ProgramError, match="given again"):
+    with pytest.raises(dl.ProgramError, match="passed again"):
         dl.Goroutines.load_from(saved)
     with pytest.raises(dl.SaveFileError):
         dl.Goroutines.load_from(saved[:-3], lost_update)
 
 
-def test_tasks_that_cannot_be_done_are_refused():
+def test_invalid_task_sets_are_rejected():
     one = [("cpu", 1)]
     with pytest.raises(dl.ParameterError, match="after"):
         dl.Threads({"A": one, "B": one}, after={"A": ["B"], "B": ["A"]})
     with pytest.raises(dl.ParameterError, match="order"):
         dl.Threads({"A": one, "B": one}, order="A")
-    with pytest.raises(dl.ParameterError, match=r"order: .*no more often.*'B'"):
+    with pytest.raises(dl.ParameterError, match=r"order: .*at most once for each.*'B'"):
         dl.Threads({"A": one, "B": one}, order="ABB")
     for wrong in ({"A": 1}, {"A": ["cpu"]}, {"A": [("gpu", 1)]}, {"A": [("cpu", -1)]}, {}, 5):
         with pytest.raises((dl.ParameterError, dl.ParameterTypeError)):

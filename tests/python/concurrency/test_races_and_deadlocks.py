@@ -1,4 +1,4 @@
-"""What is found in concurrent programs: every edge that puts accesses in order, deadlocks, leaks, and who runs when."""
+"""Happens-before edges, data races, deadlocks, leaks and scheduling in concurrent programs."""
 
 import pytest
 
@@ -38,7 +38,7 @@ EDGES = {
         "go func() { x = 1; flag.Store(1) }(); for flag.Load() == 0 {}; _ = x",
         "go func() { flag.Store(1); x = 1 }(); for flag.Load() == 0 {}; _ = x",
     ),
-    "a sleep is none": ("_ = x", "go func() { x = 1 }(); time.Sleep(time.Second); _ = x"),
+    "sleep does not synchronize": ("_ = x", "go func() { x = 1 }(); time.Sleep(time.Second); _ = x"),
 }
 MAIN = """
 func main() {{
@@ -55,13 +55,13 @@ def races(body):
 
 @pytest.mark.parametrize("edge", EDGES)
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_an_edge_puts_accesses_in_order_and_without_it_they_race(edge):
+def test_accesses_race_exactly_when_the_happens_before_edge_is_missing(edge):
     ordered, unordered = EDGES[edge]
     assert races(ordered) == set()
     assert races(unordered) == {"x"}
 
 
-def test_adding_beside_waiting_and_closing_beside_sending_are_races_too():
+def test_add_races_with_wait_and_close_races_with_send():
     assert races("go func() { wg.Add(1); wg.Done() }(); wg.Wait()") == {"wg"}
     assert races("wg.Add(1); go func() { wg.Add(1); wg.Done(); wg.Done() }(); wg.Wait()") == set()
     assert "c" in races("c := make(chan int, 1); go func() { c <- 1 }(); close(c)")
@@ -75,7 +75,7 @@ def test_a_race_has_both_accesses_with_goroutine_function_and_line():
     assert str(race).startswith("race: x written by goroutine 1 (main, line 7), and read by goroutine 2 (add, line 3)")
 
 
-def test_a_deadlock_of_some_is_found_while_others_go_on():
+def test_partial_deadlock_is_found_while_other_goroutines_run():
     text = """
     func main() {
         var a, b sync.Mutex
@@ -93,7 +93,7 @@ def test_a_deadlock_of_some_is_found_while_others_go_on():
         run.raise_if_bad()
 
 
-def test_locks_in_both_orders_are_harmless_behind_a_third_one():
+def test_lock_order_inversion_is_harmless_under_a_gate_lock():
     text = """
     func main() {
         var gate, a, b sync.Mutex
@@ -109,7 +109,7 @@ def test_locks_in_both_orders_are_harmless_behind_a_third_one():
     assert sorted(dl.Goroutines(without).run().lock_order[0].locks) == ["a", "b"]
 
 
-def test_a_reader_who_reads_again_may_wait_for_the_writer_who_waits_for_him():
+def test_recursive_read_lock_can_deadlock_with_a_writer():
     text = """
     func main() {
         var mu sync.RWMutex
@@ -122,14 +122,14 @@ def test_a_reader_who_reads_again_may_wait_for_the_writer_who_waits_for_him():
     assert {ended for _, ended in dl.Goroutines(text).explore(threads=1).outcomes} == {"exit", "deadlock"}
 
 
-# -- who runs when --------------------------------------------------------------------------------------------
+# -- scheduling -----------------------------------------------------------------------------------------------
 
 
 def times(run):
     return {text.strip(): round(time * 1e6, 3) for time, _, text in run.printed}
 
 
-def test_who_computes_for_10_ms_lets_others_go_first():
+def test_goroutine_is_preempted_after_10_ms():
     text = """
     func work(name string) { lab.Work(15 * time.Millisecond); fmt.Println(name) }
     func main() { go work("a"); go work("b"); time.Sleep(time.Second) }"""
@@ -138,7 +138,7 @@ def test_who_computes_for_10_ms_lets_others_go_first():
     assert (run.timeline.why == "preempted").sum() == 2
 
 
-def test_a_system_call_loses_its_processor_sooner_if_somebody_waits():
+def test_system_call_loses_its_processor_if_a_goroutine_is_runnable():
     call = "func main() { go fmt.Println(1); lab.IO(time.Millisecond); fmt.Println(2) }"
     assert times(dl.Goroutines(call).run()) == {"1": 20, "2": 1_000}
     several = dl.Goroutines(call, processors=2).run()
@@ -146,18 +146,20 @@ def test_a_system_call_loses_its_processor_sooner_if_somebody_waits():
     assert len(set(dl.Goroutines(call).run().timeline.thread.tolist())) == 2
 
 
-def test_switches_cost_what_is_said():
+def test_context_switches_take_their_configured_cost():
     text = "func main() { go func() { for range 10 { runtime.Gosched() } }(); for range 10 { runtime.Gosched() } }"
     assert dl.Goroutines(text).run().now == 0.0
     turns = len(dl.Goroutines(text).run().timeline)
     assert dl.Goroutines(text, costs={"goroutine": "200ns"}).run().now == pytest.approx(turns * 200e-9)
     alone = "func main() { lab.Work(100 * time.Millisecond) }"
-    assert dl.Goroutines(alone, cores=1, others=1).run().now == pytest.approx(0.2)  # in turn with another program
+    assert dl.Goroutines(alone, cores=1, others=1).run().now == pytest.approx(
+        0.2
+    )  # shares the core with another program
     shared = dl.Goroutines(alone, cores=1, others=1, costs={"thread": "4us"}).run().now
     assert 0.2 + 15 * 4e-6 < shared < 0.2 + 25 * 4e-6
 
 
-# -- numbers that must come out -------------------------------------------------------------------------------
+# -- known answers --------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("goroutines", "rounds"), [(2, 1), (3, 1), (2, 2), (2, 3), (3, 2)])
@@ -177,7 +179,7 @@ def test_lost_updates_leave_any_number_between_one_or_two_and_all(goroutines, ro
     assert counts == list(range(min(rounds, 2), goroutines * rounds + 1))
 
 
-def test_a_lock_around_each_access_alone_prevents_the_race_and_not_the_loss():
+def test_locking_each_access_prevents_the_race_but_not_the_lost_update():
     text = """
     func main() {
         x := 0
@@ -217,7 +219,7 @@ def test_a_pipeline_takes_its_stages_once_and_the_slowest_again_for_each_further
 
 
 @pytest.mark.parametrize(
-    "look",
+    "spin",
     [
         "for !a {}",
         "for !a || !b {}",
@@ -227,7 +229,7 @@ def test_a_pipeline_takes_its_stages_once_and_the_slowest_again_for_each_further
         "for x := true; x; { select { case <-c: x = false; default: } }",
     ],
 )
-def test_who_looks_for_ever_at_what_nobody_changes_hangs(look):
+def test_spinning_on_state_that_never_changes_is_a_livelock(spin):
     text = """
     func main() {
         a, b, c, done := false, false, make(chan int), make(chan bool)
@@ -238,7 +240,7 @@ def test_who_looks_for_ever_at_what_nobody_changes_hangs(look):
         END
         <-done
         _, _, _, _ = a, b, c, &flag
-    }""".replace("LOOK", look)
+    }""".replace("LOOK", spin)
     with pytest.raises(dl.ConcurrencyError, match="livelock"):
         dl.concurrency.must_not_hang(text.replace("END", ""))
     ends = "a = true; b = true; flag.Store(1); mu.Unlock(); go func() { c <- 1; done <- true }()"
@@ -247,7 +249,7 @@ def test_who_looks_for_ever_at_what_nobody_changes_hangs(look):
     }
 
 
-def test_a_program_that_goes_on_for_ever_and_changes_something_does_not_hang():
+def test_endless_program_that_makes_progress_is_not_a_livelock():
     text = """
     func main() {
         var mu sync.Mutex
@@ -259,7 +261,7 @@ def test_a_program_that_goes_on_for_ever_and_changes_something_does_not_hang():
     assert dl.Goroutines(text).explore(threads=1).outcomes == {}
 
 
-def test_a_function_in_python_that_looks_again_and_again_is_named():
+def test_busy_wait_in_python_is_reported_with_its_line():
     def main(go):
         ready = go.var("ready", False)
 
@@ -273,7 +275,7 @@ def test_a_function_in_python_that_looks_again_and_again_is_named():
 
     program = dl.Goroutines(main)
     assert program.run().output == "ready\n"
-    with pytest.raises(dl.LivelockError, match=r"main, line \d+: it looks again") as raised:
+    with pytest.raises(dl.LivelockError, match=r"main, line \d+: the goroutine busy-waits") as raised:
         dl.Goroutines(main).explore()
     assert raised.value.line > 0 and "set_it" not in str(raised.value)
     assert ("ready\n", "exit") in dl.Goroutines(main).sample(50).outcomes
@@ -293,5 +295,5 @@ def test_a_function_in_python_that_looks_again_and_again_is_named():
         ),
     ],
 )
-def test_slices_are_put_together(lines, printed):
+def test_append_concatenates_slices(lines, printed):
     assert dl.Goroutines(f"func main() {{ {lines} }}").run().output == f"{printed}\n"

@@ -1,10 +1,10 @@
-//! Texts that are none: nothing that can be typed may do harm, and each problem has a place in the text.
+//! Fuzz tests: no input may crash the compiler or the runtime.
 use distlab_sim::{Purpose, Rng};
 
 use super::{Options, cases, compile};
-use crate::runtime::{Nobody, Run, Settings};
+use crate::runtime::{NoHost, Run, Settings};
 
-/// Pieces from which texts are made.
+/// The fragments from which random source texts are assembled.
 const PIECES: [&str; 62] = [
     "func ",
     "main",
@@ -70,19 +70,19 @@ const PIECES: [&str; 62] = [
     "é",
 ];
 
-/// Whatever a text is: it is refused, or what it means runs.
-fn try_text(text: &str, what: &str) {
+/// Asserts that `text` is either rejected or runs without a Rust panic.
+fn try_text(text: &str, label: &str) {
     let found = std::panic::catch_unwind(|| {
-        let Ok(made) = compile(text, &Options::default()) else { return };
+        let Ok(compiled) = compile(text, &Options::default()) else { return };
         let settings = Settings { instant: 20_000, ..Settings::default() };
-        let mut run = Run::new(std::sync::Arc::new(made.program), settings).unwrap();
-        let _ = run.go_on(&mut Nobody, Some(1_000_000_000), None, &mut || false);
+        let mut run = Run::new(std::sync::Arc::new(compiled.program), settings).unwrap();
+        let _ = run.run(&mut NoHost, Some(1_000_000_000), None, &mut || false);
     });
-    assert!(found.is_ok(), "{what}\n{text}");
+    assert!(found.is_ok(), "{label}\n{text}");
 }
 
 #[test]
-fn any_text_is_refused_or_runs() {
+fn mutated_programs_are_rejected_or_run() {
     let cases = cases();
     let texts: Vec<&str> = ["runs", "ends", "times", "explore"]
         .iter()
@@ -113,13 +113,13 @@ fn any_text_is_refused_or_runs() {
     }
 }
 
-/// The first place from there on where a character begins.
+/// Returns the first character boundary at or after `from`.
 fn next_char(text: &str, from: usize) -> usize {
     (from.min(text.len())..text.len()).find(|it| text.is_char_boundary(*it)).unwrap_or(text.len())
 }
 
 #[test]
-fn random_pieces_are_refused_or_run() {
+fn random_fragments_are_rejected_or_run() {
     for seed in 0..2_000 {
         let rng = &mut Rng::stream(seed, Purpose::Node, 2, 0);
         let mut text = if rng.below(2) == 0 { "func main() {\n" } else { "" }.to_owned();
@@ -131,7 +131,7 @@ fn random_pieces_are_refused_or_run() {
 }
 
 #[test]
-fn what_is_too_long_or_too_deep_is_refused_quickly() {
+fn oversized_or_deeply_nested_source_is_rejected() {
     let nested = |open: &str, close: &str, count: usize| {
         format!("func main() {{ x := {}1{} }}", open.repeat(count), close.repeat(count))
     };
@@ -148,7 +148,7 @@ fn what_is_too_long_or_too_deep_is_refused_quickly() {
         format!("type T {}int", "[]".repeat(100_000)),
         format!("type T [{}]int\nfunc main() {{ var t T }}", 1_u64 << 40),
         "type T [4000000][4000000]int\nfunc main() { var t T; fmt.Println(len(t)) }".to_owned(),
-        "x".repeat(super::super::LONGEST + 1),
+        "x".repeat(super::super::MAX_SOURCE_BYTES + 1),
         "type T struct { t T }\nfunc main() { var t T }".to_owned(),
     ] {
         assert!(compile(&text, &Options::default()).is_err(), "{}", &text[..80]);

@@ -1,14 +1,15 @@
-//! Random programs: the scheduler prints what the slow one does, and stays the same however it is driven.
+//! Random programs: the scheduler must agree with the reference scheduler, and must not depend on how a run
+//! is stepped or saved.
 use std::fmt::Write;
 
 use distlab_sim::{Purpose, Rng};
 
-use super::slow::{Body, Op, prints};
+use super::reference::{Body, Op, prints};
 use super::{Options, run_with};
-use crate::runtime::{Nobody, Settings};
+use crate::runtime::{NoHost, Settings};
 
-/// Some operations that belong together.
-fn some_ops(rng: &mut Rng, name: &str, depth: u32) -> Vec<Op> {
+/// Returns a random list of operations in which every lock is released again.
+fn random_ops(rng: &mut Rng, name: &str, depth: u32) -> Vec<Op> {
     let number = |rng: &mut Rng| rng.below(100) as u32;
     let mut ops = Vec::new();
     for _ in 0..1 + rng.below(4) {
@@ -31,7 +32,7 @@ fn some_ops(rng: &mut Rng, name: &str, depth: u32) -> Vec<Op> {
             8 => around(Op::Enter, Op::Leave),
             _ if depth > 0 => {
                 let name = format!("{name}x");
-                vec![Op::Go(Body { ops: some_ops(rng, &name, depth - 1), name })]
+                vec![Op::Go(Body { ops: random_ops(rng, &name, depth - 1), name })]
             }
             _ => vec![print, Op::Yield],
         });
@@ -51,7 +52,7 @@ fn write_ops(body: &Body, text: &mut String) {
             Op::ReadUnlock => writeln!(text, "rw.RUnlock()"),
             Op::WriteLock => writeln!(text, "rw.Lock()"),
             Op::WriteUnlock => writeln!(text, "rw.Unlock()"),
-            Op::Announce => unreachable!("no program says that"),
+            Op::Announce => unreachable!("only the reference scheduler creates this operation"),
             Op::Send(channel, value) => writeln!(text, "c{channel} <- {value}"),
             Op::Receive(channel) => writeln!(text, "fmt.Println({name:?}, <-c{channel})"),
             Op::TryReceive(channel, otherwise) => writeln!(
@@ -69,7 +70,7 @@ fn write_ops(body: &Body, text: &mut String) {
     }
 }
 
-/// A random program, as data and as text.
+/// Returns a random program: its goroutines, its channel capacities and its Go source.
 fn program(seed: u64) -> (Vec<Body>, [usize; 2], String) {
     let rng = &mut Rng::stream(seed, Purpose::Node, 0, 0);
     let capacities = [0, 1].map(|_| rng.below(3) as usize);
@@ -77,7 +78,7 @@ fn program(seed: u64) -> (Vec<Body>, [usize; 2], String) {
     let count = 2 + rng.below(6) as usize;
     let bodies: Vec<Body> = names[..count]
         .iter()
-        .map(|name| Body { name: (*name).into(), ops: some_ops(rng, name, 2) })
+        .map(|name| Body { name: (*name).into(), ops: random_ops(rng, name, 2) })
         .collect();
     let mut text = "package main\nfunc main() {\nvar m0, m1 sync.Mutex\nvar rw sync.RWMutex\n".to_owned();
     let _ = writeln!(
@@ -95,7 +96,7 @@ fn program(seed: u64) -> (Vec<Body>, [usize; 2], String) {
 }
 
 #[test]
-fn random_programs_print_what_a_slow_scheduler_does() {
+fn random_programs_match_the_reference_scheduler() {
     for seed in 0..1_000 {
         let (bodies, capacities, text) = program(seed);
         let found = run_with(&text, Settings::default(), &Options::default());
@@ -104,7 +105,7 @@ fn random_programs_print_what_a_slow_scheduler_does() {
 }
 
 #[test]
-fn a_run_is_the_same_however_it_is_driven() {
+fn stepping_and_saving_do_not_change_a_run() {
     for seed in 0..60 {
         let (_, _, text) = program(seed);
         for processors in [1, 3] {
@@ -113,7 +114,7 @@ fn a_run_is_the_same_however_it_is_driven() {
             let program = super::compile(&text, &Options::default()).unwrap().program;
             let mut run = crate::runtime::Run::new(std::sync::Arc::new(program), settings()).unwrap();
             while run.end().is_none() {
-                run.go_on(&mut Nobody, None, Some(1 + seed % 5), &mut || true).unwrap();
+                run.run(&mut NoHost, None, Some(1 + seed % 5), &mut || true).unwrap();
                 let saved = distlab_data::write(&run).unwrap();
                 run = distlab_data::read(&saved).unwrap();
             }

@@ -1,12 +1,12 @@
-//! Goroutines, and tasks on cores, as Python sees them.
-mod asks;
-mod found;
+//! Python bindings for goroutines and for the scheduling of tasks on cores.
+mod captures;
+mod explore;
+mod generators;
 mod host;
 mod log;
-mod perform;
+mod requests;
 mod run;
 mod steps;
-mod surroundings;
 mod values;
 
 use distlab_go::runtime::threads::Work;
@@ -18,21 +18,21 @@ use pyo3::prelude::*;
 import_exception!(distlab.errors, DistlabError);
 import_exception!(distlab.errors, ProgramError);
 
-/// Adds what is here to the native module.
+/// Adds this module's classes and functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<asks::PyGo>()?;
-    m.add_class::<asks::PyRequest>()?;
-    m.add_class::<asks::PyThing>()?;
-    m.add_class::<asks::PyVariable>()?;
-    m.add_class::<asks::PyMutex>()?;
-    m.add_class::<asks::PyRwMutex>()?;
-    m.add_class::<asks::PyWaitGroup>()?;
-    m.add_class::<asks::PyChannel>()?;
+    m.add_class::<requests::PyGo>()?;
+    m.add_class::<requests::PyRequest>()?;
+    m.add_class::<requests::PyShared>()?;
+    m.add_class::<requests::PyVariable>()?;
+    m.add_class::<requests::PyMutex>()?;
+    m.add_class::<requests::PyRwMutex>()?;
+    m.add_class::<requests::PyWaitGroup>()?;
+    m.add_class::<requests::PyChannel>()?;
     m.add_class::<run::PyRun>()?;
     m.add_function(wrap_pyfunction!(schedule_tasks, m)?)
 }
 
-/// Lets tasks run on cores.
+/// Schedules tasks on cores, and returns the schedule.
 #[pyfunction]
 fn schedule_tasks<'py>(py: Python<'py>, work: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let work: Work = from_python(work, None, "tasks")?;

@@ -1,9 +1,11 @@
-//! A run of goroutines as Python has it.
+//! The Python class for a run of goroutines.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_go::compiler as golang;
-use distlab_go::runtime::{Astray, End, Error, Nobody, Program, Run, Settings, Slice, Turn, outside};
+use distlab_go::runtime::{
+    End, Error, NoHost, Program, ReplayError, Run, Settings, Slice, Turn, foreign_program,
+};
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::class::{
     BudgetExceeded, ClusterBusy, ClusterHalted, LivelockError, StepImpossible,
@@ -18,76 +20,78 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict};
 
 use super::ProgramError;
-use super::host::Running;
+use super::generators::MAIN;
+use super::host::RunHost;
 use super::log::Log;
-use super::perform::MAIN;
 use super::steps::{packed, unpacked};
 
-/// What a saved run is called.
+/// The kind tag of a saved run.
 const KIND: &str = "goroutines";
-/// The most rounds at one instant that functions written in Python may make: a second or two.
-const ROUNDS_OF_PYTHON: u64 = 2_000_000;
+/// Maximum number of requests that a Python program may make while simulated time stands still. They take one
+/// or two seconds.
+const MAX_PYTHON_ROUNDS: u64 = 2_000_000;
 
-/// What is saved of a run.
+/// The contents of a saved run.
 #[derive(Serialize, Deserialize)]
 struct Saved {
     run: Run,
-    /// What functions written in Python were told.
+    /// The responses that goroutines written in Python have received; `None` for Go source.
     #[serde(default)]
     log: Option<Log>,
 }
 
-/// A run, and who performs its functions if they are written in Python.
+/// A run, and its main function and host if it is written in Python.
 pub(super) struct Inner {
     pub(super) run: Run,
-    pub(super) python: Option<(Py<PyAny>, Running)>,
-    /// Why it cannot go on.
+    pub(super) python: Option<(Py<PyAny>, RunHost)>,
+    /// The reason why the run cannot continue, if it was halted.
     halted: Option<String>,
 }
 
-/// Goroutines that run.
+/// A run of goroutines.
 #[pyclass(module = "distlab._core", name = "GoRun", frozen)]
 pub struct PyRun(Mutex<Inner>);
 
-/// What Go would say, with line and column.
+/// A compiler warning: line, column and message.
 type Warning = (u32, u32, String);
 
 /// A column of numbers for Python.
 type Column<'py, T> = Bound<'py, PyArray1<T>>;
 
 impl PyRun {
-    fn new(run: Run, python: Option<(Py<PyAny>, Running)>) -> Self {
+    fn new(run: Run, python: Option<(Py<PyAny>, RunHost)>) -> Self {
         Self(Mutex::new(Inner { run, python, halted: None }))
     }
 
-    /// Nobody waits for a run that goes on: whoever asks may be one of its goroutines.
+    /// Calls `body` with exclusive access. Fails instead of blocking if the run is in progress, because the
+    /// caller may be one of its own goroutines.
     pub(super) fn with<R>(&self, body: impl FnOnce(&mut Inner) -> PyResult<R>) -> PyResult<R> {
         let Some(mut inner) = self.0.try_lock() else {
             return Err(ClusterBusy::new_err(
-                "the program is running, in another thread or further up in this one's calls",
+                "the program is already running, in another thread or further up this thread's call stack",
             ));
         };
         body(&mut inner)
     }
 
-    fn look<R>(&self, body: impl FnOnce(&Run) -> R) -> PyResult<R> {
+    fn read<R>(&self, body: impl FnOnce(&Run) -> R) -> PyResult<R> {
         self.with(|it| Ok(body(&it.run)))
     }
 
-    fn show<'py, T: Serialize>(
+    fn read_to_python<'py, T: Serialize>(
         &self,
         py: Python<'py>,
         body: impl FnOnce(&Run) -> T,
     ) -> PyResult<Bound<'py, PyAny>> {
-        to_python(py, None, &self.look(body)?)
+        to_python(py, None, &self.read(body)?)
     }
 }
 
 impl Inner {
-    fn go_on(&mut self, py: Python<'_>, until: Option<u64>, steps: Option<u64>) -> PyResult<()> {
+    fn advance(&mut self, py: Python<'_>, until: Option<u64>, steps: Option<u64>) -> PyResult<()> {
         if let Some(why) = &self.halted {
             return Err(ClusterHalted::new_err(format!(
-                "{why}, and cannot go on; a fork or a save from before can"
+                "{why} and cannot continue; use a fork or a save from before the failure"
             )));
         }
         let mut interrupted = None;
@@ -95,8 +99,8 @@ impl Inner {
             || Python::attach(|py| py.check_signals()).map_err(|it| interrupted = Some(it)).is_ok();
         let (run, seed) = (&mut self.run, None);
         let result = match &mut self.python {
-            None => py.detach(|| guarded(seed, || run.go_on(&mut Nobody, until, steps, &mut watch))),
-            Some((_, host)) => guarded(seed, || run.go_on(host, until, steps, &mut watch)),
+            None => py.detach(|| guarded(seed, || run.run(&mut NoHost, until, steps, &mut watch))),
+            Some((_, host)) => guarded(seed, || run.run(host, until, steps, &mut watch)),
         };
         let raised = self.python.as_mut().and_then(|it| it.1.raised.take());
         let result = result
@@ -112,18 +116,18 @@ impl Inner {
             error.value(py).call_method1(intern!(py, "add_note"), (note,))?;
             return Err(error);
         }
-        result.map(drop).map_err(|it| stopped(&it))
+        result.map(drop).map_err(|it| to_exception(&it))
     }
 }
 
-/// Why a program cannot go on, as an exception.
-pub(super) fn stopped(error: &Error) -> PyErr {
+/// Converts a runtime error to a Python exception.
+pub(super) fn to_exception(error: &Error) -> PyErr {
     let text = error.to_string();
     match error {
         Error::Livelock { function, line, .. } => LivelockError::new_err((function.clone(), "", text, *line)),
         Error::Limit { what, .. } => BudgetExceeded::new_err((*what, text)),
         Error::Endless { .. } => {
-            BudgetExceeded::new_err(("instants", format!("{text}: say until when it is to run")))
+            BudgetExceeded::new_err(("instants", format!("{text}: pass `until` to limit the run")))
         }
         Error::Outside => ClusterHalted::new_err(text),
     }
@@ -131,7 +135,7 @@ pub(super) fn stopped(error: &Error) -> PyErr {
 
 #[pymethods]
 impl PyRun {
-    /// A program as Go text, and what Go would say of it.
+    /// Compiles Go source, and returns the run and the compiler's warnings.
     #[staticmethod]
     fn of_text(
         py: Python<'_>,
@@ -141,41 +145,43 @@ impl PyRun {
     ) -> PyResult<(Self, Vec<Warning>)> {
         let settings: Settings = from_python(settings, None, "")?;
         let options = golang::Options { shared_loops };
-        let made = py.detach(|| guarded(None, || golang::compile(text, &options)))?;
-        let made = made.map_err(|it| ProgramError::new_err((it.message, it.line, it.column)))?;
-        let run = Run::new(Arc::new(made.program), settings).map_err(|it| from_invalid(py, &it))?;
+        let compiled = py.detach(|| guarded(None, || golang::compile(text, &options)))?;
+        let compiled = compiled.map_err(|it| ProgramError::new_err((it.message, it.line, it.column)))?;
+        let run = Run::new(Arc::new(compiled.program), settings).map_err(|it| from_invalid(py, &it))?;
         Ok((
             Self::new(run, None),
-            made.warnings.into_iter().map(|it| (it.line, it.column, it.message)).collect(),
+            compiled.warnings.into_iter().map(|it| (it.line, it.column, it.message)).collect(),
         ))
     }
 
-    /// A program that begins with a function written in Python.
+    /// Returns a run of a program whose main function is written in Python.
     #[staticmethod]
     fn of_function(py: Python<'_>, main: &Bound<'_, PyAny>, settings: &Bound<'_, PyAny>) -> PyResult<Self> {
         let mut settings: Settings = from_python(settings, None, "")?;
-        settings.instant = settings.instant.min(ROUNDS_OF_PYTHON);
+        settings.instant = settings.instant.min(MAX_PYTHON_ROUNDS);
         let program: Program =
-            outside(&main.getattr("__name__").map_or("main".to_owned(), |it| it.to_string()));
+            foreign_program(&main.getattr("__name__").map_or("main".to_owned(), |it| it.to_string()));
         let mut run = Run::new(Arc::new(program), settings).map_err(|it| from_invalid(py, &it))?;
-        run.hand_out(MAIN);
-        Ok(Self::new(run, Some((main.clone().unbind(), Running::new(py, main)?))))
+        run.set_foreign_main(MAIN);
+        Ok(Self::new(run, Some((main.clone().unbind(), RunHost::new(py, main)?))))
     }
 
-    /// A run as `save` has it; one of a function written in Python needs that again.
+    /// Loads a saved run. A Python program needs its main function again.
     #[staticmethod]
     #[pyo3(signature = (bytes, main = None))]
     fn load(py: Python<'_>, bytes: &[u8], main: Option<&Bound<'_, PyAny>>) -> PyResult<Self> {
         let Saved { run, log } = saved::load_new(KIND, bytes)?;
         let python = match (log, main) {
             (None, None) => None,
-            (Some(log), Some(main)) => Some((main.clone().unbind(), Running::again(py, main, &log)?)),
+            (Some(log), Some(main)) => Some((main.clone().unbind(), RunHost::replayed(py, main, &log)?)),
             (Some(_), None) => {
-                let text = "it was saved from a function written in Python, which must be given again";
+                let text = "the run was saved from a Python function, which must be passed again to load it";
                 return Err(ProgramError::new_err(text));
             }
             (None, Some(_)) => {
-                return Err(ProgramError::new_err("it was saved from Go text, which needs no function"));
+                return Err(ProgramError::new_err(
+                    "the run was saved from Go source, so no function may be passed",
+                ));
             }
         };
         Ok(Self::new(run, python))
@@ -188,92 +194,93 @@ impl PyRun {
         })
     }
 
-    /// A copy with the same past; with the same future too, unless there is another seed.
+    /// Returns an independent copy. Its future is identical too, unless `seed` is given.
     #[pyo3(signature = (seed = None))]
     fn fork(&self, py: Python<'_>, seed: Option<u64>) -> PyResult<Self> {
         self.with(|it| {
             let mut run = it.run.clone();
             seed.into_iter().for_each(|seed| run.reseed(seed));
-            let again = |(main, host): &(Py<PyAny>, Running)| -> PyResult<_> {
-                Ok((main.clone_ref(py), Running::again(py, main.bind(py), &host.log)?))
+            let again = |(main, host): &(Py<PyAny>, RunHost)| -> PyResult<_> {
+                Ok((main.clone_ref(py), RunHost::replayed(py, main.bind(py), &host.log)?))
             };
             let python = it.python.as_ref().map(again).transpose()?;
             Ok(Self(Mutex::new(Inner { run, python, halted: it.halted.clone() })))
         })
     }
 
-    /// Goes on until a time in nanoseconds, for so many steps, or to the end.
+    /// Runs until the time `until` in nanoseconds, for `steps` steps, or to the end.
     #[pyo3(signature = (until = None, steps = None))]
     fn go_on(&self, py: Python<'_>, until: Option<u64>, steps: Option<u64>) -> PyResult<()> {
-        self.with(|it| it.go_on(py, until, steps))
+        self.with(|it| it.advance(py, until, steps))
     }
 
-    // --- what there is to see -------------------------------------------------------------------------
+    // --- accessors ------------------------------------------------------------------------------------
 
     #[getter]
     fn now(&self) -> PyResult<u64> {
-        self.look(Run::now)
+        self.read(Run::now)
     }
 
     #[getter]
     fn fingerprint(&self) -> PyResult<u64> {
-        self.look(Run::fingerprint)
+        self.read(Run::fingerprint)
     }
 
     #[getter]
     fn output(&self) -> PyResult<String> {
-        self.look(|it| it.output().text.clone())
+        self.read(|it| it.output().text.clone())
     }
 
-    /// How it has ended, and what Go would say.
+    /// How the program ended: the kind, and the message that Go would print. `None` while it is running.
     #[getter]
     fn end(&self) -> PyResult<Option<(&'static str, String)>> {
-        self.look(|it| it.end().map(|it| (End::kind(it), it.message())))
+        self.read(|it| it.end().map(|it| (End::kind(it), it.message())))
     }
 
-    /// When each part of the output was printed, by whom, and where it ends, in bytes.
+    /// Returns the time, the goroutine and the end offset in bytes of each part of the output.
     fn printed(&self) -> PyResult<Vec<(u64, u32, u64)>> {
-        self.look(|it| it.output().parts.iter().map(|it| (it.time, it.goroutine, it.end)).collect())
+        self.read(|it| it.output().parts.iter().map(|it| (it.time, it.goroutine, it.end)).collect())
     }
 
     fn races<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.show(py, |it| it.races().to_vec())
+        self.read_to_python(py, |it| it.races().to_vec())
     }
 
-    /// Whether there were too many goroutines to look for races among all.
+    /// Whether there were too many goroutines for the race detector to track all of them.
     #[getter]
     fn blind(&self) -> PyResult<bool> {
-        self.look(Run::is_blind)
+        self.read(Run::race_detector_overflowed)
     }
 
     fn deadlocks<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.show(py, |it| it.deadlocks().to_vec())
+        self.read_to_python(py, |it| it.deadlocks().to_vec())
     }
 
     fn lock_order<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.show(py, Run::lock_order)
+        self.read_to_python(py, Run::lock_order)
     }
 
     fn leaks<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.show(py, Run::leaks)
+        self.read_to_python(py, Run::leaks)
     }
 
     fn goroutines<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.show(py, Run::goroutines)
+        self.read_to_python(py, Run::goroutines)
     }
 
-    /// Of each goroutine there was, who started it, and what it runs.
+    /// Returns the parent's number and the entry function of every goroutine that was started.
     fn births(&self) -> PyResult<Vec<(u32, String)>> {
-        self.look(|it| it.births().into_iter().map(|(birth, name)| (birth.parent, name)).collect())
+        self.read(|it| it.births().into_iter().map(|(birth, name)| (birth.parent, name)).collect())
     }
 
-    /// All turns as columns: whole numbers, times, and why each ended.
+    /// Returns all turns as columns: processor, thread, goroutine and line; begin, end, first and last; and
+    /// the stop reason.
     #[allow(clippy::type_complexity)]
     fn turns<'py>(
         &self,
         py: Python<'py>,
     ) -> PyResult<(Vec<Column<'py, u32>>, Vec<Column<'py, u64>>, Vec<String>)> {
-        let turns = self.look(Run::turns)?;
+        let turns = self.read(Run::turns)?;
         let small = |of: fn(&Turn) -> u32| PyArray1::from_iter(py, turns.iter().map(of));
         let large = |of: fn(&Turn) -> u64| PyArray1::from_iter(py, turns.iter().map(of));
         let numbers = vec![
@@ -286,13 +293,13 @@ impl PyRun {
         Ok((numbers, times, turns.iter().map(|it| format!("{:?}", it.why).to_lowercase()).collect()))
     }
 
-    /// Which thread was on which core, as columns; thread -1: another process.
+    /// Returns the time slices as columns: core, thread, begin and end. Thread -1 belongs to another process.
     #[allow(clippy::type_complexity)]
     fn slices<'py>(
         &self,
         py: Python<'py>,
     ) -> PyResult<(Column<'py, i64>, Column<'py, i64>, Column<'py, u64>, Column<'py, u64>)> {
-        let slices = self.look(Run::slices)?;
+        let slices = self.read(Run::slices)?;
         let thread = |it: &Slice| it.thread.map_or(-1, i64::from);
         Ok((
             PyArray1::from_iter(py, slices.iter().map(|it| i64::from(it.core))),
@@ -302,9 +309,9 @@ impl PyRun {
         ))
     }
 
-    // --- other orders ---------------------------------------------------------------------------------
+    // --- other schedules ------------------------------------------------------------------------------
 
-    /// Everything the program can do from here.
+    /// Explores all schedules from the current state.
     #[pyo3(signature = (options, progress = None))]
     fn explore<'py>(
         &self,
@@ -316,13 +323,13 @@ impl PyRun {
         self.with(|it| it.explore(py, &options, progress))
     }
 
-    /// What it does in some orders by lot.
+    /// Runs randomly chosen schedules from the current state.
     fn sample<'py>(&self, py: Python<'py>, options: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyDict>> {
         let options = from_python(options, None, "")?;
         self.with(|it| it.sample(py, &options))
     }
 
-    /// An order that comes to the same and interrupts nobody without need.
+    /// Returns a schedule with the same outcome as `steps` and without needless preemptions.
     fn simplify<'py>(
         &self,
         py: Python<'py>,
@@ -333,7 +340,8 @@ impl PyRun {
         self.with(|it| Ok(packed(py, &it.simplify(py, &steps, synchronous)?)))
     }
 
-    /// A run that has made these steps, or the first of them, and what they were.
+    /// Replays `steps`, or only the `first` of them. Returns the resulting run and a description of each
+    /// step.
     #[pyo3(signature = (steps, synchronous, first = None))]
     fn after<'py>(
         &self,
@@ -345,41 +353,43 @@ impl PyRun {
         let mut steps = unpacked(steps)?;
         steps.truncate(first.unwrap_or(usize::MAX));
         self.with(|it| {
-            let (inner, told) = it.after(py, &steps, synchronous)?;
-            Ok((Self(Mutex::new(inner)), to_python(py, None, &told)?))
+            let (inner, descriptions) = it.replay(py, &steps, synchronous)?;
+            Ok((Self(Mutex::new(inner)), to_python(py, None, &descriptions)?))
         })
     }
 }
 
 impl Inner {
-    /// A run that has made these steps, and what they were.
-    pub(super) fn after(
+    /// Replays `steps`, and returns the resulting run and a description of each step.
+    pub(super) fn replay(
         &self,
         py: Python<'_>,
         steps: &[distlab_go::runtime::Step],
         synchronous: bool,
-    ) -> PyResult<(Self, Vec<distlab_go::runtime::Told>)> {
+    ) -> PyResult<(Self, Vec<distlab_go::runtime::StepDescription>)> {
         let mut python = match &self.python {
-            Some((main, host)) => Some((main.clone_ref(py), Running::again(py, main.bind(py), &host.log)?)),
+            Some((main, host)) => {
+                Some((main.clone_ref(py), RunHost::replayed(py, main.bind(py), &host.log)?))
+            }
             None => None,
         };
         let result = match &mut python {
-            None => py.detach(|| guarded(None, || self.run.after(&mut Nobody, synchronous, steps))),
-            Some((_, host)) => guarded(None, || self.run.after(host, synchronous, steps)),
+            None => py.detach(|| guarded(None, || self.run.replay(&mut NoHost, synchronous, steps))),
+            Some((_, host)) => guarded(None, || self.run.replay(host, synchronous, steps)),
         };
         let raised = python.as_mut().and_then(|it| it.1.raised.take());
-        let (run, told) = result?.map_err(|it| match it {
-            Astray::Fails(Error::Outside) => raised.unwrap_or_else(|| stopped(&Error::Outside)),
-            Astray::Fails(error) => stopped(&error),
-            Astray::Impossible(index, possible) => {
+        let (run, descriptions) = result?.map_err(|it| match it {
+            ReplayError::Fails(Error::Outside) => raised.unwrap_or_else(|| to_exception(&Error::Outside)),
+            ReplayError::Fails(error) => to_exception(&error),
+            ReplayError::Impossible(index, possible) => {
                 let shown = |it: &distlab_go::runtime::Step| match *it {
                     distlab_go::runtime::Step::Go(number, way) => (u64::from(number), u64::from(way)),
                     distlab_go::runtime::Step::Timer(number) => (0, number),
                 };
-                let could: Vec<(u64, u64)> = possible.iter().map(shown).collect();
-                StepImpossible::new_err((index, shown(&steps[index]), could))
+                let enabled: Vec<(u64, u64)> = possible.iter().map(shown).collect();
+                StepImpossible::new_err((index, shown(&steps[index]), enabled))
             }
         })?;
-        Ok((Self { run, python, halted: None }, told))
+        Ok((Self { run, python, halted: None }, descriptions))
     }
 }

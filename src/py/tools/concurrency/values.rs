@@ -1,44 +1,44 @@
-//! Values that goroutines written in Python give each other: data, and what `go` has made.
+//! Serialization of the values that Python goroutines exchange: plain data, and objects that `go` created.
 use std::sync::Arc;
 
-use distlab_go::runtime::{Given, MOST_SMALL};
+use distlab_go::runtime::{HostValue, MAX_SMALL_INT};
 use distlab_py_convert::errors::class::SerializationError;
 use distlab_py_convert::plain::Plain;
 use pyo3::prelude::*;
 use pyo3::types::{PyInt, PyTuple};
 
-use super::asks::{Maker, PyThing};
+use super::requests::{PyShared, Registry};
 
-/// What the first byte says of the others.
+/// Tags in the first byte of a serialized value.
 const DATA: u8 = 0;
-const THING: u8 = 1;
+const SHARED_OBJECT: u8 = 1;
 const TUPLE: u8 = 2;
 
-/// How deep tuples may be nested that hold what `go` has made.
-const DEEPEST: u32 = 20;
+/// Maximum nesting depth of tuples that contain objects created by `go`.
+const MAX_TUPLE_DEPTH: u32 = 20;
 
-/// A value as the core keeps it.
-pub fn given(value: &Bound<'_, PyAny>) -> PyResult<Given> {
+/// Converts a Python value to the runtime's representation.
+pub fn to_host_value(value: &Bound<'_, PyAny>) -> PyResult<HostValue> {
     if value.is_none() {
-        return Ok(Given::Nothing);
+        return Ok(HostValue::Nothing);
     }
     if value.is_exact_instance_of::<PyInt>()
         && let Ok(number) = value.extract::<i64>()
-        && (-MOST_SMALL..=MOST_SMALL).contains(&number)
+        && (-MAX_SMALL_INT..=MAX_SMALL_INT).contains(&number)
     {
-        return Ok(Given::Int(number));
+        return Ok(HostValue::Int(number));
     }
     let mut bytes = Vec::new();
     pack(value, &mut bytes, 0)?;
-    Ok(Given::Data(bytes.into()))
+    Ok(HostValue::Data(bytes.into()))
 }
 
 fn pack(value: &Bound<'_, PyAny>, bytes: &mut Vec<u8>, depth: u32) -> PyResult<()> {
-    if let Ok(thing) = value.cast::<PyThing>() {
-        bytes.push(THING);
-        bytes.extend(thing.get().handle.to_le_bytes());
+    if let Ok(shared) = value.cast::<PyShared>() {
+        bytes.push(SHARED_OBJECT);
+        bytes.extend(shared.get().handle.to_le_bytes());
     } else if let Ok(tuple) = value.cast_exact::<PyTuple>()
-        && holds_things(tuple, depth)
+        && contains_shared_objects(tuple, depth)
     {
         bytes.push(TUPLE);
         for item in tuple.iter() {
@@ -55,37 +55,42 @@ fn pack(value: &Bound<'_, PyAny>, bytes: &mut Vec<u8>, depth: u32) -> PyResult<(
     Ok(())
 }
 
-fn holds_things(tuple: &Bound<'_, PyTuple>, depth: u32) -> bool {
+fn contains_shared_objects(tuple: &Bound<'_, PyTuple>, depth: u32) -> bool {
     let holds = |it: Bound<'_, PyAny>| {
-        it.cast::<PyThing>().is_ok() || it.cast_exact::<PyTuple>().is_ok_and(|it| holds_things(it, depth + 1))
+        it.cast::<PyShared>().is_ok()
+            || it.cast_exact::<PyTuple>().is_ok_and(|it| contains_shared_objects(it, depth + 1))
     };
-    depth < DEEPEST && tuple.iter().any(holds)
+    depth < MAX_TUPLE_DEPTH && tuple.iter().any(holds)
 }
 
-/// The value as Python has it.
-pub fn object<'py>(py: Python<'py>, value: &Given, maker: &Arc<Maker>) -> PyResult<Bound<'py, PyAny>> {
+/// Converts a value from the runtime's representation to Python.
+pub fn object<'py>(
+    py: Python<'py>,
+    value: &HostValue,
+    registry: &Arc<Registry>,
+) -> PyResult<Bound<'py, PyAny>> {
     match value {
-        Given::Nothing => Ok(py.None().into_bound(py)),
-        Given::Int(number) => Ok(number.into_pyobject(py)?.into_any()),
-        Given::Data(bytes) => unpack(py, bytes, maker),
+        HostValue::Nothing => Ok(py.None().into_bound(py)),
+        HostValue::Int(number) => Ok(number.into_pyobject(py)?.into_any()),
+        HostValue::Data(bytes) => unpack(py, bytes, registry),
     }
 }
 
-fn unpack<'py>(py: Python<'py>, bytes: &[u8], maker: &Arc<Maker>) -> PyResult<Bound<'py, PyAny>> {
+fn unpack<'py>(py: Python<'py>, bytes: &[u8], registry: &Arc<Registry>) -> PyResult<Bound<'py, PyAny>> {
     let damaged = || SerializationError::new_err(("value", None::<()>, "", "a damaged value"));
     let (tag, rest) = bytes.split_first().ok_or_else(damaged)?;
     match *tag {
         DATA => Plain::decode_bytes(rest, py),
-        THING => {
+        SHARED_OBJECT => {
             let handle = u64::from_le_bytes(rest.try_into().map_err(|_| damaged())?);
-            maker.thing(py, handle).ok_or_else(damaged)
+            registry.get(py, handle).ok_or_else(damaged)
         }
         _ => {
             let (mut items, mut rest) = (Vec::new(), rest);
             while let Some((length, others)) = rest.split_first_chunk::<4>() {
                 let length = u32::from_le_bytes(*length) as usize;
                 let item = others.get(..length).ok_or_else(damaged)?;
-                items.push(unpack(py, item, maker)?);
+                items.push(unpack(py, item, registry)?);
                 rest = &others[length..];
             }
             Ok(PyTuple::new(py, items)?.into_any())

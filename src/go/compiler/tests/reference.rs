@@ -1,8 +1,8 @@
-//! A scheduler as slow and as plain as can be, for programs that are lists of operations: what the real one is compared
-//! with. It shares nothing with it. Locks are numbers with bits and semaphores, as in Go's own text.
+//! A deliberately simple reference scheduler for programs that are lists of operations. It shares no code
+//! with the real scheduler. As in Go's source, locks are bit fields with semaphores.
 use std::collections::VecDeque;
 
-/// What a goroutine does.
+/// An operation of a goroutine.
 #[derive(Clone, Debug)]
 pub enum Op {
     Print(u32),
@@ -12,20 +12,21 @@ pub enum Op {
     ReadLock,
     ReadUnlock,
     WriteLock,
-    /// What a writer does when the others are behind it; only here.
+    /// The second half of `WriteLock`, after the other writers have been excluded. It occurs only inside this
+    /// scheduler.
     Announce,
     WriteUnlock,
     Send(usize, u32),
     /// Receives and prints.
     Receive(usize),
-    /// Receives and prints; if nothing is there, prints this.
+    /// Receives and prints, or prints the given number if the channel is empty.
     TryReceive(usize, u32),
     Enter,
     Leave,
     Go(Body),
 }
 
-/// A goroutine: its name, and what it does.
+/// A goroutine's name and operations.
 #[derive(Clone, Debug)]
 pub struct Body {
     pub name: String,
@@ -36,7 +37,7 @@ const LOCKED: u32 = 1;
 const WOKEN: u32 = 2;
 const WAITER: u32 = 4;
 
-/// Semaphores: those of the mutexes have their numbers, then comes that of the writers, and two of readers and writers.
+/// Semaphore indices. 0 and 1 belong to the two mutexes, and the next three to the `RWMutex`.
 const WRITERS: usize = 2;
 const WRITER: usize = 3;
 const READER: usize = 4;
@@ -46,12 +47,12 @@ struct Semaphore {
     count: u32,
 }
 
-/// What a goroutine does when it gets a permit.
+/// The action of a goroutine after it has acquired a permit.
 #[derive(Clone, Copy, PartialEq)]
 enum After {
-    /// It tries to lock the mutex of this number again.
+    /// Retry locking the mutex with this index.
     Lock(usize),
-    GoesOn,
+    Continues,
 }
 
 #[derive(Default)]
@@ -65,58 +66,58 @@ struct Channel {
 struct Goroutine {
     name: String,
     left: VecDeque<Op>,
-    /// The semaphore that it waits for, whether it goes first there, and what comes then.
+    /// The semaphore that it waits for, whether it queues at the front, and its action afterwards.
     waits: Option<(usize, bool, After)>,
     /// Whether it has waited for the mutex before.
     waited: bool,
 }
 
 #[derive(Default)]
-pub struct Slow {
+pub struct Reference {
     goroutines: Vec<Goroutine>,
     next: Option<usize>,
     local: Vec<usize>,
     global: Vec<usize>,
     tick: u64,
-    /// Two mutexes, and the one that keeps writers apart.
+    /// The two mutexes, and the mutex that excludes other writers of the `RWMutex`.
     mutexes: [u32; 3],
     semaphores: [Semaphore; 5],
-    lines: [VecDeque<usize>; 5],
-    /// Readers; less a thousand while a writer is there.
+    queues: [VecDeque<usize>; 5],
+    /// Number of readers, minus 1000 while a writer holds or waits for the lock.
     readers: i32,
     leaving: i32,
     channels: Vec<Channel>,
     printed: String,
 }
 
-/// What becomes of an operation.
-enum Then {
-    GoesOn,
+/// The outcome of an operation.
+enum Outcome {
+    Continues,
     Waits,
     Yields,
 }
 
-/// What a program prints: `main` starts the goroutines, and then lets the others go first so many times.
+/// Returns the output of a program whose `main` starts the goroutines and then yields `yields` times.
 pub fn prints(bodies: &[Body], capacities: [usize; 2], yields: usize) -> String {
-    let mut slow = Slow::default();
+    let mut scheduler = Reference::default();
     for capacity in [capacities[0], capacities[1], 2] {
-        slow.channels.push(Channel { capacity, ..Channel::default() });
+        scheduler.channels.push(Channel { capacity, ..Channel::default() });
     }
     let mut main: VecDeque<Op> = bodies.iter().cloned().map(Op::Go).collect();
     main.extend(std::iter::repeat_n(Op::Yield, yields));
-    slow.goroutines.push(Goroutine { name: "main".into(), left: main, waits: None, waited: false });
-    slow.tick = 1;
+    scheduler.goroutines.push(Goroutine { name: "main".into(), left: main, waits: None, waited: false });
+    scheduler.tick = 1;
     let mut now = Some(0);
     while let Some(me) = now {
-        now = if slow.step(me) { Some(me) } else { slow.pick() };
-        if me == 0 && slow.goroutines[0].left.is_empty() {
+        now = if scheduler.step(me) { Some(me) } else { scheduler.pick() };
+        if me == 0 && scheduler.goroutines[0].left.is_empty() {
             break;
         }
     }
-    slow.printed
+    scheduler.printed
 }
 
-impl Slow {
+impl Reference {
     fn ready(&mut self, it: usize) {
         if let Some(before) = self.next.replace(it) {
             self.local.push(before);
@@ -139,48 +140,48 @@ impl Slow {
         if self.local.is_empty() { None } else { Some(self.local.remove(0)) }
     }
 
-    /// Makes one operation; false: somebody else is next.
+    /// Executes one operation. Returns `false` if another goroutine must be scheduled.
     fn step(&mut self, me: usize) -> bool {
-        let then = match self.goroutines[me].waits.take() {
+        let outcome = match self.goroutines[me].waits.take() {
             Some((semaphore, first, after)) => self.acquire(me, semaphore, first, after),
             None => match self.goroutines[me].left.pop_front() {
-                Some(op) => self.does(me, &op),
+                Some(op) => self.execute(me, &op),
                 None => return false,
             },
         };
-        if let Then::Yields = then {
+        if let Outcome::Yields = outcome {
             self.global.push(me);
         }
-        matches!(then, Then::GoesOn)
+        matches!(outcome, Outcome::Continues)
     }
 
-    /// Takes a permit, or gets in line.
-    fn acquire(&mut self, me: usize, semaphore: usize, first: bool, after: After) -> Then {
+    /// Takes a permit, or joins the semaphore's queue.
+    fn acquire(&mut self, me: usize, semaphore: usize, first: bool, after: After) -> Outcome {
         if self.semaphores[semaphore].count > 0 {
             self.semaphores[semaphore].count -= 1;
             return match after {
-                After::GoesOn => Then::GoesOn,
+                After::Continues => Outcome::Continues,
                 After::Lock(mutex) => self.lock(me, mutex, true),
             };
         }
-        let line = &mut self.lines[semaphore];
+        let queue = &mut self.queues[semaphore];
         if first {
-            line.push_front(me)
+            queue.push_front(me)
         } else {
-            line.push_back(me)
+            queue.push_back(me)
         }
         self.goroutines[me].waits = Some((semaphore, first, after));
-        Then::Waits
+        Outcome::Waits
     }
 
     fn release(&mut self, semaphore: usize) {
         self.semaphores[semaphore].count += 1;
-        if let Some(it) = self.lines[semaphore].pop_front() {
+        if let Some(it) = self.queues[semaphore].pop_front() {
             self.ready(it);
         }
     }
 
-    fn lock(&mut self, me: usize, mutex: usize, woken: bool) -> Then {
+    fn lock(&mut self, me: usize, mutex: usize, woken: bool) -> Outcome {
         let old = self.mutexes[mutex];
         let mut new = old | LOCKED;
         if old & LOCKED != 0 {
@@ -191,7 +192,11 @@ impl Slow {
         }
         self.mutexes[mutex] = new;
         let first = std::mem::replace(&mut self.goroutines[me].waited, old & LOCKED != 0);
-        if old & LOCKED == 0 { Then::GoesOn } else { self.acquire(me, mutex, first, After::Lock(mutex)) }
+        if old & LOCKED == 0 {
+            Outcome::Continues
+        } else {
+            self.acquire(me, mutex, first, After::Lock(mutex))
+        }
     }
 
     fn unlock(&mut self, mutex: usize) {
@@ -207,10 +212,10 @@ impl Slow {
         self.printed += &format!("{} {number}\n", self.goroutines[me].name);
     }
 
-    fn does(&mut self, me: usize, op: &Op) -> Then {
+    fn execute(&mut self, me: usize, op: &Op) -> Outcome {
         match op {
             Op::Print(number) => self.print(me, *number),
-            Op::Yield => return Then::Yields,
+            Op::Yield => return Outcome::Yields,
             Op::Go(body) => {
                 let left = body.ops.iter().cloned().collect();
                 self.goroutines.push(Goroutine { name: body.name.clone(), left, waits: None, waited: false });
@@ -221,7 +226,7 @@ impl Slow {
             Op::ReadLock => {
                 self.readers += 1;
                 if self.readers < 0 {
-                    return self.acquire(me, READER, false, After::GoesOn);
+                    return self.acquire(me, READER, false, After::Continues);
                 }
             }
             Op::ReadUnlock => {
@@ -241,7 +246,7 @@ impl Slow {
                 self.leaving += self.readers;
                 self.readers -= 1_000;
                 if self.leaving > 0 {
-                    return self.acquire(me, WRITER, false, After::GoesOn);
+                    return self.acquire(me, WRITER, false, After::Continues);
                 }
             }
             Op::WriteUnlock => {
@@ -262,25 +267,25 @@ impl Slow {
             Op::Enter => return self.send(me, 2, 0),
             Op::Leave => return self.receive(me, 2, false),
         }
-        Then::GoesOn
+        Outcome::Continues
     }
 
-    fn send(&mut self, me: usize, channel: usize, value: u32) -> Then {
+    fn send(&mut self, me: usize, channel: usize, value: u32) -> Outcome {
         let it = &mut self.channels[channel];
         if let Some(receiver) = it.receivers.pop_front() {
-            // It prints when it goes on.
+            // The receiver prints the value when it resumes.
             self.goroutines[receiver].left.push_front(Op::Print(value));
             self.ready(receiver);
         } else if it.buffer.len() < it.capacity {
             it.buffer.push_back(value);
         } else {
             it.senders.push_back((me, value));
-            return Then::Waits;
+            return Outcome::Waits;
         }
-        Then::GoesOn
+        Outcome::Continues
     }
 
-    fn receive(&mut self, me: usize, channel: usize, prints: bool) -> Then {
+    fn receive(&mut self, me: usize, channel: usize, prints: bool) -> Outcome {
         let it = &mut self.channels[channel];
         let sender = it.senders.pop_front();
         let value = match it.buffer.pop_front() {
@@ -291,9 +296,9 @@ impl Slow {
             None => sender.map(|it| it.1),
         };
         let Some(value) = value else {
-            assert!(prints, "who leaves has entered");
+            assert!(prints, "`Leave` follows `Enter`, so it never blocks");
             it.receivers.push_back(me);
-            return Then::Waits;
+            return Outcome::Waits;
         };
         if let Some((sender, _)) = sender {
             self.ready(sender);
@@ -301,6 +306,6 @@ impl Slow {
         if prints {
             self.print(me, value);
         }
-        Then::GoesOn
+        Outcome::Continues
     }
 }

@@ -1,4 +1,4 @@
-//! What a step does, for people, and a run that has made steps found elsewhere.
+//! Replay of a schedule found by the model checker, with a readable description of each step.
 use distlab_data::{Deserialize, Serialize};
 
 use super::foreign::Host;
@@ -6,64 +6,65 @@ use super::instr::{Instr, Reg};
 use super::program::Program;
 use super::run::{Error, Run};
 use super::state::{State, Step};
-use super::timeline::{Turn, Why};
+use super::timeline::{StopReason, Turn};
 use super::timer::Timer;
 use super::word::{object, reference};
 
-/// A step, in words.
+/// A readable description of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Told {
-    /// The number of the goroutine; 0: a timer goes off.
+#[serde(rename = "Told")]
+pub struct StepDescription {
+    /// The number of the goroutine; 0 if the step fires a timer.
     pub goroutine: u32,
-    /// In which function.
+    /// The function that takes the step.
     pub function: String,
-    /// In which line.
+    /// The source line of the step.
     pub line: u32,
-    /// What it does, as `locks mu`.
+    /// The action, such as `locks mu`.
     pub what: String,
 }
 
-/// An order that the program cannot follow.
+/// The reason why a schedule cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Astray {
-    /// This step cannot be made where it should be; what could be instead.
+pub enum ReplayError {
+    /// The step at this index is not enabled. The vector lists the steps that are.
     Impossible(usize, Vec<Step>),
-    /// The program cannot go on.
+    /// The simulation stopped with an error.
     Fails(Error),
 }
 
-impl From<Error> for Astray {
+impl From<Error> for ReplayError {
     fn from(error: Error) -> Self {
         Self::Fails(error)
     }
 }
 
 impl State {
-    /// What a step will do.
-    pub fn tell(&self, program: &Program, step: Step) -> Told {
+    /// Describes `step`, which has not been taken yet.
+    pub fn describe(&self, program: &Program, step: Step) -> StepDescription {
         match step {
             Step::Go(goroutine, _) => {
-                let (function, line) = self.place_of(program, goroutine);
-                Told { goroutine, function, line, what: self.deed(program, goroutine) }
+                let (function, line) = self.source_location(program, goroutine);
+                StepDescription { goroutine, function, line, what: self.describe_action(program, goroutine) }
             }
             Step::Timer(number) => {
                 let timer = self.machine.timers.set.iter().find(|it| it.0.1 == number).map(|it| it.1);
                 let what = match timer {
                     Some(Timer::Wake(it)) => {
-                        format!("goroutine {} has slept", self.machine.goroutines[*it as usize].number)
+                        format!("goroutine {} wakes up", self.machine.goroutines[*it as usize].number)
                     }
                     Some(Timer::Send { channel, .. }) => {
-                        format!("the time comes to {}", self.machine.name_of(program, *channel))
+                        format!("a timer sends on {}", self.machine.name_of(program, *channel))
                     }
-                    _ => "a function is called when its time comes".to_owned(),
+                    _ => "a timer calls its function".to_owned(),
                 };
-                Told { goroutine: 0, function: String::new(), line: 0, what }
+                StepDescription { goroutine: 0, function: String::new(), line: 0, what }
             }
         }
     }
 
-    fn deed(&self, program: &Program, number: u32) -> String {
-        let goroutine = self.machine.living().find(|(_, it)| it.number == number).map(|it| it.1);
+    fn describe_action(&self, program: &Program, number: u32) -> String {
+        let goroutine = self.machine.live_goroutines().find(|(_, it)| it.number == number).map(|it| it.1);
         let Some((instr, regs)) = goroutine.and_then(|it| self.machine.next_instr(program, it)) else {
             return String::new();
         };
@@ -84,29 +85,29 @@ impl State {
                 format!("writes {}", at(into, 0))
             }
             Instr::MapSet { map, .. } | Instr::MapDelete { map, .. } => format!("writes {}", at(map, 0)),
-            Instr::Atomic { at: it, .. } => format!("accesses {} indivisibly", at(it, 0)),
+            Instr::Atomic { at: it, .. } => format!("accesses {} atomically", at(it, 0)),
             Instr::Lock { mutex: it } | Instr::WriteLock { lock: it } => format!("locks {}", at(it, 0)),
             Instr::Unlock { mutex: it } | Instr::WriteUnlock { lock: it } => format!("unlocks {}", at(it, 0)),
             Instr::TryLock { mutex: it, .. }
             | Instr::TryReadLock { lock: it, .. }
             | Instr::TryWriteLock { lock: it, .. } => format!("tries to lock {}", at(it, 0)),
-            Instr::ReadLock { lock } => format!("locks {} to read", at(lock, 0)),
-            Instr::ReadUnlock { lock } => format!("unlocks {} to read", at(lock, 0)),
-            Instr::OnceBegin { once, .. } => format!("comes to {}", at(once, 0)),
-            Instr::OnceEnd { once } => format!("is done with {}", at(once, 0)),
+            Instr::ReadLock { lock } => format!("read-locks {}", at(lock, 0)),
+            Instr::ReadUnlock { lock } => format!("read-unlocks {}", at(lock, 0)),
+            Instr::OnceBegin { once, .. } => format!("enters {}", at(once, 0)),
+            Instr::OnceEnd { once } => format!("completes {}", at(once, 0)),
             Instr::GroupAdd { group, by } => format!("adds {} to {}", regs[usize::from(by)], at(group, 0)),
             Instr::GroupWait { group } => format!("waits for {}", at(group, 0)),
             Instr::Send { channel, .. } => format!("sends to {}", at(channel, 0)),
             Instr::Receive { channel, .. } => format!("receives from {}", at(channel, 0)),
             Instr::Close { channel } => format!("closes {}", at(channel, 0)),
-            Instr::ChannelLength { channel, .. } => format!("looks at {}", at(channel, 0)),
+            Instr::ChannelLength { channel, .. } => format!("reads the length of {}", at(channel, 0)),
             Instr::Select { .. } => "selects".to_owned(),
             Instr::Print { .. } => "prints".to_owned(),
-            Instr::Random { .. } => "draws a number".to_owned(),
+            Instr::Random { .. } => "draws a random number".to_owned(),
             Instr::Return => "returns".to_owned(),
             Instr::Exit { .. } => "exits".to_owned(),
             Instr::Panic { .. } => "panics".to_owned(),
-            _ => "goes on".to_owned(),
+            _ => "continues".to_owned(),
         }
     }
 
@@ -117,28 +118,29 @@ impl State {
 }
 
 impl Run {
-    /// A run that has made these steps from here, and what each of them was; its turns are those of the steps, which
-    /// count as moments. `synchronous`: sleeps are longer than any work.
+    /// Replays `steps` from the current state. Returns the resulting run and a description of each step. The
+    /// run's timeline holds only these steps, and counts each as one moment. If `synchronous`, time advances
+    /// only when no goroutine can run.
     ///
     /// # Errors
-    /// If a step is not possible, or the program cannot go on.
-    pub fn after(
+    /// If a step is not enabled, or the simulation stops with an error.
+    pub fn replay(
         &self,
         host: &mut dyn Host,
         synchronous: bool,
         steps: &[Step],
-    ) -> Result<(Self, Vec<Told>), Astray> {
+    ) -> Result<(Self, Vec<StepDescription>), ReplayError> {
         let mut state = State::of(self, host, synchronous)?;
-        let (mut told, mut turns) = (Vec::new(), Vec::<Turn>::new());
+        let (mut descriptions, mut turns) = (Vec::new(), Vec::<Turn>::new());
         let (mut races, mut deadlocks) = (self.machine.races.found.clone(), self.machine.deadlocks.clone());
         for (index, step) in steps.iter().enumerate() {
             let possible = state.steps(&self.program)?;
             if !possible.contains(step) {
-                return Err(Astray::Impossible(index, possible));
+                return Err(ReplayError::Impossible(index, possible));
             }
-            let before = state.tell(&self.program, *step);
+            let before = state.describe(&self.program, *step);
             let begin = state.machine.now;
-            let found = state.go(&self.program, host, *step)?;
+            let found = state.apply(&self.program, host, *step)?;
             races.extend(found.races);
             deadlocks.extend(found.deadlocks);
             let (at, end, line) = (index as u64, state.machine.now, before.line);
@@ -148,7 +150,7 @@ impl Run {
                 }
                 _ if before.goroutine > 0 => {
                     let goroutine = before.goroutine;
-                    let (first, last, why) = (at, at + 1, Why::Stepped);
+                    let (first, last, why) = (at, at + 1, StopReason::Stepped);
                     turns.push(Turn {
                         processor: 0,
                         thread: 0,
@@ -163,7 +165,7 @@ impl Run {
                 }
                 _ => {}
             }
-            told.push(before);
+            descriptions.push(before);
         }
         let mut run = state.into_run(self);
         run.machine.races.found = races;
@@ -171,6 +173,6 @@ impl Run {
         run.moments = steps.len() as u64;
         run.timeline.turns = turns;
         run.processors.iter_mut().for_each(|it| it.began = (run.machine.now, run.moments));
-        Ok((run, told))
+        Ok((run, descriptions))
     }
 }

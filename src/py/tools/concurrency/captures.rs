@@ -1,7 +1,8 @@
-//! What a function sees of its surroundings: the variables of functions around it, and its arguments.
+//! Snapshots of the captured variables and arguments of a goroutine's function, to detect untracked shared
+//! state.
 //!
-//! An exploration performs a function many times, in an order that has nothing to do with the program's. That is right as
-//! long as goroutines share only what `go` has made; what else they share must not change.
+//! An exploration executes a function many times, in an order unrelated to the program's. That is sound only
+//! if goroutines communicate through objects that `go` created. Any other shared state must not change.
 use std::hash::{Hash, Hasher};
 
 use distlab_py_convert::plain::Plain;
@@ -10,30 +11,30 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple};
 
-use super::asks::{PyThing, Starts};
+use super::requests::{EntryPoint, PyShared};
 
-/// How deep functions that refer to functions are looked into.
-const DEEPEST: u32 = 4;
+/// Maximum depth to which the closures of captured functions are inspected.
+const MAX_CLOSURE_DEPTH: u32 = 4;
 
-/// All that a function sees, with a hash of each value.
-pub struct Surroundings(Vec<(String, u64)>);
+/// The names of a function's captured variables and arguments, each with a hash of its value.
+pub struct Captures(Vec<(String, u64)>);
 
-impl Surroundings {
-    /// As they are now.
-    pub fn of(py: Python<'_>, starts: &Starts) -> Self {
-        let (function, args, kwargs) = starts;
+impl Captures {
+    /// Takes a snapshot of the current values.
+    pub fn of(py: Python<'_>, entry_point: &EntryPoint) -> Self {
+        let (function, args, kwargs) = entry_point;
         let mut found = variables(function.bind(py), 0);
         let named = |it: usize| format!("argument {}", it + 1);
-        found.extend(args.bind(py).iter().enumerate().map(|(at, it)| (named(at), state(&it, 0))));
+        found.extend(args.bind(py).iter().enumerate().map(|(at, it)| (named(at), value_hash(&it, 0))));
         for (name, it) in kwargs.iter().flat_map(|it| it.bind(py).iter()) {
-            found.push((name.to_string(), state(&it, 0)));
+            found.push((name.to_string(), value_hash(&it, 0)));
         }
         Self(found)
     }
 
-    /// The name of something that is not what it was.
-    pub fn changed(&self, py: Python<'_>, starts: &Starts) -> Option<String> {
-        let now = Self::of(py, starts);
+    /// Returns the name of a variable or argument that has changed since the snapshot.
+    pub fn changed(&self, py: Python<'_>, entry_point: &EntryPoint) -> Option<String> {
+        let now = Self::of(py, entry_point);
         self.0.iter().zip(now.0).find(|(before, now)| **before != *now).map(|(before, _)| before.0.clone())
     }
 }
@@ -47,19 +48,20 @@ fn variables(function: &Bound<'_, PyAny>, depth: u32) -> Vec<(String, u64)> {
     let (Ok(names), Ok(cells)) = (names.extract::<Vec<String>>(), cells.cast_into::<PyTuple>()) else {
         return vec![];
     };
-    let content =
-        |cell: Bound<'_, PyAny>| cell.getattr(intern!(py, "cell_contents")).map_or(0, |it| state(&it, depth));
+    let content = |cell: Bound<'_, PyAny>| {
+        cell.getattr(intern!(py, "cell_contents")).map_or(0, |it| value_hash(&it, depth))
+    };
     names.into_iter().zip(cells.iter().map(content)).collect()
 }
 
-/// A hash of a value that is data, or of which object it is.
-fn state(value: &Bound<'_, PyAny>, depth: u32) -> u64 {
-    if let Ok(thing) = value.cast::<PyThing>() {
-        return thing.get().handle;
+/// Returns a hash of a value's contents if it is plain data, and otherwise of its identity.
+fn value_hash(value: &Bound<'_, PyAny>, depth: u32) -> u64 {
+    if let Ok(shared) = value.cast::<PyShared>() {
+        return shared.get().handle;
     }
     let mut hash = Fingerprint::new(depth.into());
     if value.hasattr(intern!(value.py(), "__code__")).unwrap_or(false) {
-        if depth < DEEPEST {
+        if depth < MAX_CLOSURE_DEPTH {
             variables(value, depth + 1).hash(&mut hash);
         }
     } else if let Ok(data) = Plain::encode(value, "") {
@@ -70,7 +72,8 @@ fn state(value: &Bound<'_, PyAny>, depth: u32) -> u64 {
     hash.finish()
 }
 
-/// The same function with variables of its own, which nobody else sets anew.
+/// Returns a copy of a function with its own closure cells, so that rebinding the original variables does not
+/// affect it.
 pub fn detached<'py>(function: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let py = function.py();
     let types = py.import(intern!(py, "types"))?;
@@ -83,19 +86,19 @@ pub fn detached<'py>(function: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>
     let cell = types.getattr(intern!(py, "CellType"))?;
     let copy = |it: Bound<'py, PyAny>| match it.getattr(intern!(py, "cell_contents")) {
         Ok(value) => cell.call1((value,)),
-        Err(_) => Ok(it), // nothing is in it yet
+        Err(_) => Ok(it), // the cell is still empty
     };
     let cells = PyTuple::new(py, cells.iter().map(copy).collect::<PyResult<Vec<_>>>()?)?;
     let arguments =
         (part("__code__")?, part("__globals__")?, part("__name__")?, part("__defaults__")?, cells);
-    let made = kind.call1(arguments)?;
-    made.setattr(intern!(py, "__kwdefaults__"), part("__kwdefaults__")?)?;
-    Ok(made)
+    let copy_of_function = kind.call1(arguments)?;
+    copy_of_function.setattr(intern!(py, "__kwdefaults__"), part("__kwdefaults__")?)?;
+    Ok(copy_of_function)
 }
 
-/// A copy of what a goroutine is to do, detached from what else goes on.
-pub fn own(py: Python<'_>, starts: &Starts) -> PyResult<Starts> {
-    let (function, args, kwargs) = starts;
+/// Returns a copy of a goroutine's entry point whose function has its own closure cells.
+pub fn detach_entry_point(py: Python<'_>, entry_point: &EntryPoint) -> PyResult<EntryPoint> {
+    let (function, args, kwargs) = entry_point;
     let kwargs: Option<Py<PyDict>> = kwargs.as_ref().map(|it| it.clone_ref(py));
     Ok((detached(function.bind(py))?.unbind(), args.clone_ref(py), kwargs))
 }

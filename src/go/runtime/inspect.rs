@@ -1,4 +1,4 @@
-//! What there is to see of a run.
+//! Read-only accessors of a [`Run`]: output, goroutines, races, deadlocks and leaks.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
@@ -10,27 +10,28 @@ use super::program::Program;
 use super::races::Race;
 use super::run::{End, Run};
 
-/// A goroutine as it is.
+/// The current status of a goroutine, as in a goroutine dump.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Waiting {
-    /// Its number.
+#[serde(rename = "Waiting")]
+pub struct GoroutineInfo {
+    /// The goroutine's number.
     pub goroutine: u32,
-    /// The function that it began with.
+    /// The name of its entry function.
     pub began: String,
-    /// What it does: `running`, `runnable`, or what it waits for, in Go's words.
+    /// Its status: `running`, `runnable`, or Go's wait reason, such as `chan send`.
     pub what: String,
-    /// At what it waits: the names of channels or of a lock.
+    /// The names of the channels, or of the lock, that it blocks on.
     pub at: Vec<String>,
-    /// In which function it is.
+    /// The function that it is executing.
     pub function: String,
-    /// In which line.
+    /// The source line that it is executing.
     pub line: u32,
-    /// Since when it waits.
+    /// The time at which it last blocked, in nanoseconds.
     pub since: Time,
 }
 
 impl End {
-    /// What Go prints at the end, its first line; nothing, if the main function has returned.
+    /// Returns the first line that Go prints when a program ends this way; empty for exit status 0.
     pub fn message(&self) -> String {
         match self {
             Self::Exit(0) => String::new(),
@@ -44,7 +45,7 @@ impl End {
         }
     }
 
-    /// In one word.
+    /// Returns `"exit"`, `"deadlock"`, `"panic"` or `"fatal"`.
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Exit(_) => "exit",
@@ -56,32 +57,33 @@ impl End {
 }
 
 impl Run {
-    /// The program.
+    /// Returns the program.
     pub fn program(&self) -> &Program {
         &self.program
     }
 
-    /// Simulated time, in nanoseconds.
+    /// Returns the simulated time, in nanoseconds.
     pub fn now(&self) -> Time {
         self.machine.now
     }
 
-    /// How the program has ended, if it has.
+    /// Returns how the program ended, or `None` if it is still running.
     pub fn end(&self) -> Option<&End> {
         self.end.as_ref()
     }
 
-    /// What was printed.
+    /// Returns everything that the program has printed.
     pub fn output(&self) -> &Output {
         &self.machine.output
     }
 
-    /// How many steps and turns there were.
+    /// Returns the number of steps and turns so far: a logical clock that orders events with equal
+    /// timestamps.
     pub fn moments(&self) -> u64 {
         self.moments
     }
 
-    /// A hash of who ran when and in which order: runs with equal ones are the same.
+    /// Returns a hash of the schedule and the output. Runs with equal fingerprints are identical.
     pub fn fingerprint(&self) -> u64 {
         use std::hash::Hasher;
         let mut trail = self.trail;
@@ -89,44 +91,45 @@ impl Run {
         trail.finish()
     }
 
-    /// Accesses that nothing puts in order.
+    /// Returns the data races detected so far.
     pub fn races(&self) -> &[Race] {
         &self.machine.races.found
     }
 
-    /// Whether there were more goroutines than races were looked for among.
-    pub fn is_blind(&self) -> bool {
+    /// Returns `true` if the race detector ran out of vector clock slots and did not track some goroutines.
+    pub fn race_detector_overflowed(&self) -> bool {
         self.machine.races.overflowed
     }
 
-    /// Goroutines that wait for each other's locks.
+    /// Returns the cycles of goroutines that wait for each other's locks.
     pub fn deadlocks(&self) -> &[Deadlock] {
         &self.machine.deadlocks
     }
 
-    /// Locks that were taken in orders which could end in a deadlock.
+    /// Returns the lock order inversions: cycles of lock acquisitions that could deadlock in another
+    /// schedule.
     pub fn lock_order(&self) -> Vec<Vec<Member>> {
         self.machine.lock_order()
     }
 
-    /// Goroutines that can never go on.
+    /// Returns the goroutines that are blocked forever.
     pub fn leaks(&self) -> Vec<Leak> {
         self.machine.leaks(&self.program)
     }
 
-    /// All goroutines that there are, by number.
-    pub fn goroutines(&self) -> Vec<Waiting> {
+    /// Returns all live goroutines, sorted by number.
+    pub fn goroutines(&self) -> Vec<GoroutineInfo> {
         let running = self.running();
-        let mut found: Vec<Waiting> = self
+        let mut found: Vec<GoroutineInfo> = self
             .machine
-            .living()
-            .map(|(index, it)| self.machine.waiting(&self.program, it, running.contains(&index)))
+            .live_goroutines()
+            .map(|(index, it)| self.machine.goroutine_info(&self.program, it, running.contains(&index)))
             .collect();
         found.sort_by_key(|it| it.goroutine);
         found
     }
 
-    /// Of each goroutine that there was, where it started, and what it runs.
+    /// Returns the creation site and the entry function's name of every goroutine that was ever started.
     pub fn births(&self) -> Vec<(Birth, String)> {
         let name = |number: usize| self.machine.function_name(&self.program, number as u32 + 1);
         self.machine.births.iter().enumerate().map(|(number, it)| (*it, name(number))).collect()
@@ -134,18 +137,26 @@ impl Run {
 }
 
 impl super::machine::Machine {
-    fn waiting(&self, program: &Program, it: &Goroutine, runs: bool) -> Waiting {
-        let (function, line) = self.place_of(program, it);
+    fn goroutine_info(&self, program: &Program, it: &Goroutine, runs: bool) -> GoroutineInfo {
+        let (function, line) = self.source_location(program, it);
         let (what, at) = match it.status {
             Status::Ready if runs => ("running", Vec::new()),
             Status::Ready => ("runnable", Vec::new()),
-            Status::Waits(what) => (what.words(), self.names_at(program, it, what)),
+            Status::Waits(what) => (what.description(), self.awaited_names(program, it, what)),
         };
         let began = self.function_name(program, it.number);
-        Waiting { goroutine: it.number, began, what: what.to_owned(), at, function, line, since: it.since }
+        GoroutineInfo {
+            goroutine: it.number,
+            began,
+            what: what.to_owned(),
+            at,
+            function,
+            line,
+            since: it.since,
+        }
     }
 
-    pub(super) fn names_at(&self, program: &Program, it: &Goroutine, what: Waits) -> Vec<String> {
-        self.waits_at(it, what).iter().map(|it| self.name_of(program, *it)).collect()
+    pub(super) fn awaited_names(&self, program: &Program, it: &Goroutine, what: Waits) -> Vec<String> {
+        self.awaited_objects(it, what).iter().map(|it| self.name_of(program, *it)).collect()
     }
 }

@@ -1,12 +1,12 @@
-//! From tokens to a tree: expressions.
+//! The parser for expressions.
+use super::diagnostic::{CompileResult, error};
 use super::parser::Parser;
-use super::problem::{Sense, wrong};
 use super::syntax::{Call, Expr, Kind};
 use super::token::Token;
 
-/// How strongly a sign binds what stands on both sides of it.
-fn strength(sign: &str) -> u8 {
-    match sign {
+/// Returns the precedence of a binary operator, or 0 for any other token.
+fn precedence(operator: &str) -> u8 {
+    match operator {
         "||" => 1,
         "&&" => 2,
         "==" | "!=" | "<" | "<=" | ">" | ">=" => 3,
@@ -17,86 +17,88 @@ fn strength(sign: &str) -> u8 {
 }
 
 impl Parser {
-    pub(super) fn expressions(&mut self) -> Sense<Vec<Expr>> {
+    pub(super) fn expressions(&mut self) -> CompileResult<Vec<Expr>> {
         let mut found = vec![self.expression()?];
-        while self.takes(",") {
+        while self.eat(",") {
             found.push(self.expression()?);
         }
         Ok(found)
     }
 
-    pub(super) fn expression(&mut self) -> Sense<Expr> {
-        self.deeper(|it| it.binary(1))
+    pub(super) fn expression(&mut self) -> CompileResult<Expr> {
+        self.nested(|it| it.binary(1))
     }
 
-    fn binary(&mut self, least: u8) -> Sense<Expr> {
+    fn binary(&mut self, min_precedence: u8) -> CompileResult<Expr> {
         let mut left = self.unary()?;
-        while let Token::Sign(sign) = *self.peek()
-            && strength(sign) >= least
+        while let Token::Operator(operator) = *self.peek()
+            && precedence(operator) >= min_precedence
         {
             let at = self.at();
             self.next();
-            let right = self.binary(strength(sign) + 1)?;
-            left = Expr::new(at, Kind::Binary(sign, Box::new(left), Box::new(right)))?;
+            let right = self.binary(precedence(operator) + 1)?;
+            left = Expr::new(at, Kind::Binary(operator, Box::new(left), Box::new(right)))?;
         }
         Ok(left)
     }
 
-    fn unary(&mut self) -> Sense<Expr> {
+    fn unary(&mut self) -> CompileResult<Expr> {
         let at = self.at();
         let kind = match *self.peek() {
-            Token::Sign("<-") if *self.peek_second() == Token::Keyword("chan") => return self.type_expr(),
-            Token::Sign(sign @ ("+" | "-" | "!" | "^" | "&" | "<-")) => {
-                self.next();
-                Kind::Unary(sign, Box::new(self.deeper(Self::unary)?))
+            Token::Operator("<-") if *self.peek_second() == Token::Keyword("chan") => {
+                return self.type_expr();
             }
-            Token::Sign("*") => {
+            Token::Operator(operator @ ("+" | "-" | "!" | "^" | "&" | "<-")) => {
                 self.next();
-                Kind::Star(Box::new(self.deeper(Self::unary)?))
+                Kind::Unary(operator, Box::new(self.nested(Self::unary)?))
+            }
+            Token::Operator("*") => {
+                self.next();
+                Kind::Star(Box::new(self.nested(Self::unary)?))
             }
             _ => return self.primary(),
         };
         Expr::new(at, kind)
     }
 
-    fn primary(&mut self) -> Sense<Expr> {
+    fn primary(&mut self) -> CompileResult<Expr> {
         let mut found = self.operand()?;
         loop {
             let at = self.at();
             let inner = |it: Expr| Box::new(it);
             let kind = match self.peek() {
-                Token::Sign(".") => {
+                Token::Operator(".") => {
                     self.next();
-                    if self.takes("(") {
-                        // `x.(type)` is told by a type that stands nowhere.
+                    if self.eat("(") {
+                        // `x.(type)` is represented by a placeholder type at source offset 0.
                         let of =
-                            if self.takes("type") { Expr::new(0, Kind::AnyType)? } else { self.type_expr()? };
+                            if self.eat("type") { Expr::new(0, Kind::AnyType)? } else { self.type_expr()? };
                         self.expect(")", "")?;
                         Kind::Assert(inner(found), inner(of))
                     } else {
                         Kind::Select(inner(found), self.name()?)
                     }
                 }
-                Token::Sign("[") => {
+                Token::Operator("[") => {
                     self.next();
                     self.index(found)?
                 }
-                Token::Sign("(") => {
+                Token::Operator("(") => {
                     self.next();
                     self.call(found)?
                 }
-                Token::Sign("{") if !self.in_head && names_type(&found) => {
+                Token::Operator("{") if !self.in_head && names_type(&found) => {
                     self.next();
                     Kind::Composite(Some(inner(found)), self.values()?)
                 }
                 _ => return Ok(found),
             };
-            let at = found_at(&kind, at);
+            let at = start_offset(&kind, at);
             found = Expr::new(at, kind)?;
         }
     }
 
-    fn operand(&mut self) -> Sense<Expr> {
+    fn operand(&mut self) -> CompileResult<Expr> {
         let at = self.at();
         let kind = match self.peek().clone() {
             Token::Int(it) => Kind::Int(it),
@@ -104,7 +106,7 @@ impl Parser {
             Token::Rune(it) => Kind::Rune(it),
             Token::Text(it) => Kind::Text(it),
             Token::Name(it) => Kind::Name(it),
-            Token::Sign("(") => {
+            Token::Operator("(") => {
                 self.next();
                 let outer = std::mem::take(&mut self.in_head);
                 let inner = self.expression()?;
@@ -118,12 +120,12 @@ impl Parser {
                 if !self.is("{") {
                     return Expr::new(at, Kind::FunctionType(Box::new(signature)));
                 }
-                let body = self.deeper(Self::block)?;
+                let body = self.nested(Self::block)?;
                 return Expr::new(at, Kind::Function(Box::new((signature, body))));
             }
-            Token::Sign("[") | Token::Keyword("chan" | "map" | "struct" | "interface") => {
+            Token::Operator("[") | Token::Keyword("chan" | "map" | "struct" | "interface") => {
                 let of = self.type_expr()?;
-                if self.takes("{") {
+                if self.eat("{") {
                     return Expr::new(at, Kind::Composite(Some(Box::new(of)), self.values()?));
                 }
                 return Ok(of);
@@ -134,8 +136,8 @@ impl Parser {
         Expr::new(at, kind)
     }
 
-    /// Behind `[`.
-    fn index(&mut self, of: Expr) -> Sense<Kind> {
+    /// Parses an index or slice expression, after the `[`.
+    fn index(&mut self, of: Expr) -> CompileResult<Kind> {
         let outer = std::mem::take(&mut self.in_head);
         let mut bounds: [Option<Expr>; 3] = [None, None, None];
         let mut colons = 0;
@@ -143,7 +145,7 @@ impl Parser {
             if !self.is(":") && !self.is("]") {
                 bounds[colons] = Some(self.expression()?);
             }
-            if colons == 2 || !self.takes(":") {
+            if colons == 2 || !self.eat(":") {
                 break;
             }
             colons += 1;
@@ -152,21 +154,21 @@ impl Parser {
         self.in_head = outer;
         match (colons, bounds) {
             (0, [Some(index), ..]) => Ok(Kind::Index(Box::new(of), Box::new(index))),
-            (0, _) => wrong(self.at(), "syntax error: expected operand"),
+            (0, _) => error(self.at(), "syntax error: expected operand"),
             (2, [_, None, _] | [_, _, None]) => {
-                wrong(self.at(), "middle and final index required in 3-index slice")
+                error(self.at(), "middle and final index required in 3-index slice")
             }
             (_, bounds) => Ok(Kind::Slice(Box::new(of), Box::new(bounds))),
         }
     }
 
-    /// Behind `(`.
-    fn call(&mut self, callee: Expr) -> Sense<Kind> {
+    /// Parses the arguments of a call, after the `(`.
+    fn call(&mut self, callee: Expr) -> CompileResult<Kind> {
         let outer = std::mem::take(&mut self.in_head);
         let mut spreads = false;
         let arguments = self.list(")", "argument list", |it| {
             let argument = it.expression()?;
-            spreads |= it.takes("...");
+            spreads |= it.eat("...");
             Ok(argument)
         })?;
         self.in_head = outer;
@@ -174,29 +176,30 @@ impl Parser {
         Ok(Kind::Call(Box::new(Call { callee, arguments, spreads, end })))
     }
 
-    /// Behind `{` of a value: what is in it, perhaps with keys.
-    fn values(&mut self) -> Sense<Vec<(Option<Expr>, Expr)>> {
+    /// Parses the elements of a composite literal and their optional keys, after the `{`.
+    fn values(&mut self) -> CompileResult<Vec<(Option<Expr>, Expr)>> {
         let outer = std::mem::take(&mut self.in_head);
-        let found = self.deeper(|it| {
+        let found = self.nested(|it| {
             it.list("}", "composite literal", |it| {
                 let first = it.value()?;
-                if it.takes(":") { Ok((Some(first), it.value()?)) } else { Ok((None, first)) }
+                if it.eat(":") { Ok((Some(first), it.value()?)) } else { Ok((None, first)) }
             })
         })?;
         self.in_head = outer;
         Ok(found)
     }
 
-    fn value(&mut self) -> Sense<Expr> {
+    fn value(&mut self) -> CompileResult<Expr> {
         let at = self.at();
-        if self.takes("{") {
+        if self.eat("{") {
             return Expr::new(at, Kind::Composite(None, self.values()?));
         }
         self.expression()
     }
 }
 
-/// Whether a brace behind it could begin a value of that type.
+/// Returns `true` if the expression could be a type name, so that a following `{` may begin a composite
+/// literal.
 fn names_type(it: &Expr) -> bool {
     match &it.kind {
         Kind::Name(_) => true,
@@ -205,8 +208,8 @@ fn names_type(it: &Expr) -> bool {
     }
 }
 
-/// A value begins where its type does.
-fn found_at(kind: &Kind, otherwise: u32) -> u32 {
+/// Returns the source offset of an expression. A composite literal begins at its type.
+fn start_offset(kind: &Kind, otherwise: u32) -> u32 {
     match kind {
         Kind::Composite(Some(of), _) => of.at,
         _ => otherwise,

@@ -1,19 +1,20 @@
-//! What the other instructions do: each goes to where it is described.
-use super::foreign::OUTSIDE;
+//! Dispatch of the instructions that the interpreter's hot loop does not handle.
+use super::foreign::FOREIGN;
 use super::goroutine::Waits;
-use super::guard::How;
 use super::heap::{Closure, Object};
-use super::instr::{Instr, NOWHERE, Reg, Texts};
+use super::instr::{Instr, NO_REG, Reg, Texts};
 use super::interpret::{Flow, Stop};
-use super::machine::{Done, Here, Machine, Registers, Trouble};
+use super::lock_ops::LockMode;
+use super::machine::{Context, ExecResult, Failure, Machine, Registers};
 use super::word::{NIL, Word};
 
-/// The most processors.
-pub const MOST_PROCESSORS: u32 = 256;
+/// The largest allowed value of `GOMAXPROCS`.
+pub const MAX_PROCESSORS: u32 = 256;
 
 impl Machine {
-    /// Whether others could notice the instruction, or it leaves something open: then it is a step.
-    pub(super) fn is_noticed(&self, regs: &Registers, instr: Instr) -> bool {
+    /// Returns `true` if the instruction counts as a step: other goroutines could observe it, or it is
+    /// nondeterministic.
+    pub(super) fn is_visible(&self, regs: &Registers, instr: Instr) -> bool {
         use Instr::*;
         let shared = |it: Reg| self.alive > 1 && self.is_shared(regs[it]);
         match instr {
@@ -59,100 +60,100 @@ impl Machine {
         }
     }
 
-    /// Makes an instruction that is not in the hot loop.
-    pub(super) fn operate(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done<Flow> {
-        let me = here.me;
+    /// Executes an instruction that is not in the hot loop.
+    pub(super) fn execute(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<Flow> {
+        let me = cx.me;
         match instr {
-            Instr::Send { channel, from } => return self.send(here, regs[channel], regs[from]),
+            Instr::Send { channel, from } => return self.send(cx, regs[channel], regs[from]),
             Instr::Receive { to, ok, channel } => {
-                return Ok(self.receive(here, regs, (to, ok), regs[channel]));
+                return Ok(self.receive(cx, regs, (to, ok), regs[channel]));
             }
-            Instr::Select { to, index } => return self.select(here, regs, to, index),
-            Instr::Close { channel } => self.close(here, regs[channel])?,
+            Instr::Select { to, index } => return self.select(cx, regs, to, index),
+            Instr::Close { channel } => self.close(cx, regs[channel])?,
             Instr::Gosched if !self.explores() => return Ok(Flow::Stop(Stop::Yields)),
             Instr::Gosched => {}
-            Instr::Lock { mutex } => return self.lock(here, regs[mutex], How::Mutex),
-            Instr::Unlock { mutex } => return self.unlock(here, regs[mutex], How::Mutex),
-            Instr::TryLock { to, mutex } => regs[to] = self.try_lock(here, regs[mutex], How::Mutex)?,
-            Instr::ReadLock { lock } => return self.lock(here, regs[lock], How::Reader),
-            Instr::ReadUnlock { lock } => return self.unlock(here, regs[lock], How::Reader),
-            Instr::TryReadLock { to, lock } => regs[to] = self.try_lock(here, regs[lock], How::Reader)?,
-            Instr::WriteLock { lock } => return self.lock(here, regs[lock], How::Writer),
-            Instr::WriteUnlock { lock } => return self.unlock(here, regs[lock], How::Writer),
-            Instr::TryWriteLock { to, lock } => regs[to] = self.try_lock(here, regs[lock], How::Writer)?,
-            Instr::GroupAdd { group, by } => return self.group_add(here, regs[group], regs[by]),
-            Instr::GroupWait { group } => return self.group_wait(here, regs[group]),
-            Instr::OnceBegin { to, once } => return self.once(here, regs, (to, regs[once])),
-            Instr::OnceEnd { once } => return self.leave_once(here, regs[once]),
-            Instr::Atomic { .. } => self.atomic(here, regs, instr)?,
+            Instr::Lock { mutex } => return self.lock(cx, regs[mutex], LockMode::Mutex),
+            Instr::Unlock { mutex } => return self.unlock(cx, regs[mutex], LockMode::Mutex),
+            Instr::TryLock { to, mutex } => regs[to] = self.try_lock(cx, regs[mutex], LockMode::Mutex)?,
+            Instr::ReadLock { lock } => return self.lock(cx, regs[lock], LockMode::Reader),
+            Instr::ReadUnlock { lock } => return self.unlock(cx, regs[lock], LockMode::Reader),
+            Instr::TryReadLock { to, lock } => regs[to] = self.try_lock(cx, regs[lock], LockMode::Reader)?,
+            Instr::WriteLock { lock } => return self.lock(cx, regs[lock], LockMode::Writer),
+            Instr::WriteUnlock { lock } => return self.unlock(cx, regs[lock], LockMode::Writer),
+            Instr::TryWriteLock { to, lock } => regs[to] = self.try_lock(cx, regs[lock], LockMode::Writer)?,
+            Instr::GroupAdd { group, by } => return self.group_add(cx, regs[group], regs[by]),
+            Instr::GroupWait { group } => return self.group_wait(cx, regs[group]),
+            Instr::OnceBegin { to, once } => return self.once(cx, regs, (to, regs[once])),
+            Instr::OnceEnd { once } => return self.finish_once(cx, regs[once]),
+            Instr::Atomic { .. } => self.atomic(cx, regs, instr)?,
             Instr::Sleep { duration } => return Ok(self.sleep(me, regs[duration], Waits::Sleep)),
             Instr::Network { duration } => return Ok(self.sleep(me, regs[duration], Waits::Network)),
             Instr::Work { duration } | Instr::Io { duration } if self.explores() || regs[duration] <= 0 => {}
             Instr::Work { duration } => return Ok(Flow::Stop(Stop::Works(regs[duration] as u64))),
-            Instr::Io { duration } => return Ok(Flow::Stop(Stop::Calls(regs[duration] as u64))),
-            Instr::Print { index } => self.print(here, regs, index)?,
+            Instr::Io { duration } => return Ok(Flow::Stop(Stop::Syscall(regs[duration] as u64))),
+            Instr::Print { index } => self.print(cx, regs, index)?,
             Instr::Exit { code } => return Ok(Flow::Stop(Stop::Exits(regs[code] as i32))),
             Instr::Also { to } => regs[to] = self.also,
-            _ => return self.call_or_make(here, regs, instr),
+            _ => return self.execute_call(cx, regs, instr),
         }
         Ok(Flow::Next)
     }
 
-    /// Functions, goroutines, and what is made of memory.
-    fn call_or_make(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done<Flow> {
-        let program = here.program;
+    /// Executes calls, `go`, `defer`, panics and allocations, and passes other instructions on.
+    fn execute_call(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<Flow> {
+        let program = cx.program;
         match instr {
             Instr::CallValue { function } => {
-                let (function, at) = self.hand_over(program, regs[function])?;
+                let (function, at) = self.prepare_closure_call(program, regs[function])?;
                 return Ok(Flow::Enter(function, at));
             }
-            Instr::RunDeferred => return Ok(self.next_deferred(here)),
-            Instr::Go { function: OUTSIDE } => return self.go_outside(here),
+            Instr::RunDeferred => return Ok(self.next_deferred(cx)),
+            Instr::Go { function: FOREIGN } => return self.go_foreign(cx),
             Instr::Go { function } => {
                 let words = program.functions[function as usize].words();
-                return self.go(here, function, &regs.0[here.own..][..words]);
+                return self.go(cx, function, &regs.0[cx.own..][..words]);
             }
             Instr::GoValue { function } => {
-                let (function, words) = self.bound(program, regs[function], &regs.0[here.own..])?;
-                return self.go(here, function, &words);
+                let (function, words) = self.bind_arguments(program, regs[function], &regs.0[cx.own..])?;
+                return self.go(cx, function, &words);
             }
             Instr::Defer { function } => {
                 let words = program.functions[function as usize].words();
-                self.defer(here, function, regs.0[here.own..][..words].into());
+                self.defer(cx, function, regs.0[cx.own..][..words].into());
             }
             Instr::DeferValue { function } => {
-                let (function, words) = self.bound(program, regs[function], &regs.0[here.own..])?;
-                self.defer(here, function, words);
+                let (function, words) = self.bind_arguments(program, regs[function], &regs.0[cx.own..])?;
+                self.defer(cx, function, words);
             }
             Instr::Closure { to, function } => {
                 let captures = usize::from(program.functions[function as usize].captures);
-                let captured = regs.0[here.own..here.own + captures].into();
+                let captured = regs.0[cx.own..cx.own + captures].into();
                 regs[to] = self.heap.add(Object::Closure(Closure { function, captured }));
             }
             Instr::Panic { value } => {
                 let text = self.panic_text(program, regs[value]);
-                return Err(self.fail(Trouble::Panic(text.into(), regs[value])));
+                return Err(self.fail(Failure::Panic(text.into(), regs[value])));
             }
-            Instr::Recover { to } => regs[to] = self.recover(here),
-            Instr::Goexit => return Err(self.fail(Trouble::Leaves)),
+            Instr::Recover { to } => regs[to] = self.recover(cx),
+            Instr::Goexit => return Err(self.fail(Failure::Goexit)),
             Instr::New { to, site } => regs[to] = self.make(program, site),
-            _ => return self.access(here, regs, instr),
+            _ => return self.execute_access(cx, regs, instr),
         }
         Ok(Flow::Next)
     }
 
-    /// Fields, elements, and whole structs and arrays.
-    fn access(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done<Flow> {
+    /// Executes accesses to fields, elements, structs and arrays, and passes other instructions on.
+    fn execute_access(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<Flow> {
         match instr {
             Instr::Inner { to, from, place } => regs[to] = self.inner(regs[from], place.into())?,
             Instr::Point { to, from, place } => regs[to] = self.point(regs[from], place.into())?,
             Instr::LoadAt { to, from, index } => {
                 let at = self.element(regs[from], regs[index])?;
-                regs[to] = self.load(here, regs[from], at)?;
+                regs[to] = self.load(cx, regs[from], at)?;
             }
             Instr::StoreAt { into, index, from } => {
                 let at = self.element(regs[into], regs[index])?;
-                self.store(here, regs[into], at, regs[from])?;
+                self.store(cx, regs[into], at, regs[from])?;
             }
             Instr::InnerAt { to, from, index } => {
                 let at = self.element(regs[from], regs[index])?;
@@ -163,62 +164,60 @@ impl Machine {
             }
             Instr::LoadItem { to, from, index } => {
                 let at = self.item(regs[from], regs[index])?;
-                regs[to] = self.load(here, at, 0)?;
+                regs[to] = self.load(cx, at, 0)?;
             }
             Instr::StoreItem { into, index, from } => {
                 let at = self.item(regs[into], regs[index])?;
-                self.store(here, at, 0, regs[from])?;
+                self.store(cx, at, 0, regs[from])?;
             }
             Instr::InnerItem { to, from, index } => {
                 let at = self.item(regs[from], regs[index])?;
                 regs[to] = self.inner(at, 0)?;
             }
             Instr::PointItem { to, from, index } => regs[to] = self.item(regs[from], regs[index])?,
-            Instr::Clone { to, from } => regs[to] = self.copy(here, regs[from])?,
-            Instr::Assign { into, from } => self.assign(here, regs[into], regs[from])?,
-            _ => return self.make_more(here, regs, instr),
+            Instr::Clone { to, from } => regs[to] = self.copy(cx, regs[from])?,
+            Instr::Assign { into, from } => self.assign(cx, regs[into], regs[from])?,
+            _ => return self.execute_container(cx, regs, instr),
         }
         Ok(Flow::Next)
     }
 
-    /// Slices, maps, channels.
-    fn make_more(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done<Flow> {
-        let program = here.program;
+    /// Executes operations on slices, maps, channel sizes and interfaces, and passes other instructions on.
+    fn execute_container(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<Flow> {
+        let program = cx.program;
         match instr {
-            Instr::Same { to, a, b } => regs[to] = self.same_boxes(here, regs[a], regs[b])?.into(),
-            Instr::MakeSlice { to, site } => regs[to] = self.make_slice(here, regs, site)?,
-            Instr::SliceOf { to, from } => regs[to] = self.part(here, regs, regs[from], true)?,
-            Instr::Reslice { to, from } => regs[to] = self.part(here, regs, regs[from], false)?,
+            Instr::Same { to, a, b } => regs[to] = self.same_boxes(cx, regs[a], regs[b])?.into(),
+            Instr::MakeSlice { to, site } => regs[to] = self.make_slice(cx, regs, site)?,
+            Instr::SliceOf { to, from } => regs[to] = self.part(cx, regs, regs[from], true)?,
+            Instr::Reslice { to, from } => regs[to] = self.part(cx, regs, regs[from], false)?,
             Instr::Length { to, of } => regs[to] = self.slice(regs[of]).length.into(),
             Instr::Capacity { to, of } => regs[to] = self.slice(regs[of]).capacity.into(),
             Instr::Grow { to, slice, growth } => {
-                regs[to] = self.grow(here, regs[slice], program.growths[usize::from(growth)])?;
+                regs[to] = self.grow(cx, regs[slice], program.growths[usize::from(growth)])?;
             }
             Instr::StoreLast { slice, back, from } => {
                 let slice = self.slice(regs[slice]);
-                self.store(here, slice.array, (slice.length - u32::from(back)) as usize, regs[from])?;
+                self.store(cx, slice.array, (slice.length - u32::from(back)) as usize, regs[from])?;
             }
             Instr::AssignLast { slice, back, from } => {
                 let slice = self.slice(regs[slice]);
                 let into = self.inner(slice.array, (slice.length - u32::from(back)) as usize)?;
-                self.assign(here, into, regs[from])?;
+                self.assign(cx, into, regs[from])?;
             }
             Instr::AppendAll { to, slice, other } => {
-                regs[to] = self.append_all(here, regs[slice], regs[other])?
+                regs[to] = self.append_all(cx, regs[slice], regs[other])?
             }
-            Instr::CopyItems { to, into, from } => {
-                regs[to] = self.copy_items(here, regs[into], regs[from])?
-            }
+            Instr::CopyItems { to, into, from } => regs[to] = self.copy_items(cx, regs[into], regs[from])?,
             Instr::MakeMap { to, site } => regs[to] = self.make_map(program, site),
             Instr::MapGet { to, map, key } => {
-                let found = self.map_get(here, regs[map], regs[key]);
+                let found = self.map_get(cx, regs[map], regs[key]);
                 self.also = found.is_some().into();
                 regs[to] = found.unwrap_or(NIL);
             }
-            Instr::MapSet { map, key, from } => self.map_set(here, regs[map], regs[key], Some(regs[from]))?,
-            Instr::MapDelete { map, key } => self.map_set(here, regs[map], regs[key], None)?,
-            Instr::MapKeys { to, map } => regs[to] = self.map_keys(here, regs[map]),
-            Instr::MapLength { to, map } => regs[to] = self.map_length(here, regs[map]),
+            Instr::MapSet { map, key, from } => self.map_set(cx, regs[map], regs[key], Some(regs[from]))?,
+            Instr::MapDelete { map, key } => self.map_set(cx, regs[map], regs[key], None)?,
+            Instr::MapKeys { to, map } => regs[to] = self.map_keys(cx, regs[map]),
+            Instr::MapLength { to, map } => regs[to] = self.map_length(cx, regs[map]),
             Instr::MakeChannel { to, capacity, site } => {
                 regs[to] = self.make_channel(program, site.into(), regs[capacity])?;
             }
@@ -232,30 +231,30 @@ impl Machine {
                 };
                 (regs[to], self.also) = (found.unwrap_or(NIL), found.is_some().into());
             }
-            _ => self.tell_time(here, regs, instr)?,
+            _ => self.execute_runtime(cx, regs, instr)?,
         }
         Ok(Flow::Next)
     }
 
-    /// Timers, chance, and what there is of the runtime.
-    fn tell_time(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done {
+    /// Executes timer operations, random numbers and runtime queries, and passes other instructions on.
+    fn execute_runtime(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult {
         match instr {
             Instr::SetTimer { timer, duration, every } => {
-                self.set_timer(here, regs[timer], regs[duration], every)?
+                self.set_timer(cx, regs[timer], regs[duration], every)?
             }
             Instr::AfterCall { timer, duration, function } => {
-                self.call_after(here, regs[timer], regs[duration], regs[function])?;
+                self.call_after(cx, regs[timer], regs[duration], regs[function])?;
             }
             Instr::StopTimer { to, timer } => regs[to] = self.stop_timer(regs[timer])?.is_some().into(),
             Instr::ResetTimer { to, timer, duration } => {
-                regs[to] = self.reset_timer(here, regs[timer], regs[duration])?.into();
+                regs[to] = self.reset_timer(cx, regs[timer], regs[duration])?.into();
             }
             Instr::Now { to } => regs[to] = self.now as Word,
             Instr::Goroutines { to } => regs[to] = self.alive.into(),
             Instr::Processors { to, count } => {
                 let before = self.processors.into();
                 if regs[count] > 0 {
-                    self.processors = regs[count].min(MOST_PROCESSORS.into()) as u32;
+                    self.processors = regs[count].min(MAX_PROCESSORS.into()) as u32;
                 }
                 regs[to] = before;
             }
@@ -263,23 +262,23 @@ impl Machine {
                 regs[to] = self.choose(regs[below] as u64) as Word
             }
             Instr::Random { .. } => return Err(self.panic("invalid argument to Intn")),
-            _ => self.make_text(here, regs, instr)?,
+            _ => self.execute_string(cx, regs, instr)?,
         }
         Ok(())
     }
 
-    /// Texts and errors.
-    fn make_text(&mut self, here: Here, regs: &mut Registers, instr: Instr) -> Done {
-        let program = here.program;
+    /// Executes operations on strings and errors.
+    fn execute_string(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult {
+        let program = cx.program;
         match instr {
             Instr::Format { to, index } => {
-                let text = self.format(here, regs, &program.prints[index as usize])?;
+                let text = self.format(cx, regs, &program.prints[index as usize])?;
                 regs[to] = self.new_text(text);
             }
             Instr::Join { to, a, b } if regs[a] == NIL || regs[b] == NIL => regs[to] = regs[a] | regs[b],
             Instr::Join { to, a, b } => {
                 let bytes = self.text(program, regs[a]).len() + self.text(program, regs[b]).len();
-                self.has_room(bytes as u64 / 8)?;
+                self.check_allocation(bytes as u64 / 8)?;
                 let joined = [self.text(program, regs[a]), self.text(program, regs[b])].concat();
                 regs[to] = self.new_text(joined);
             }
@@ -294,8 +293,8 @@ impl Machine {
                 self.heap.spend(a.len().min(b.len()) / 64);
             }
             Instr::TextLength { to, from } => regs[to] = self.text(program, regs[from]).len() as Word,
-            Instr::ByteAt { to, text, index } => regs[to] = self.byte_at(here, regs[text], regs[index])?,
-            Instr::TextPart { to, text } => regs[to] = self.text_part(here, regs, regs[text])?,
+            Instr::ByteAt { to, text, index } => regs[to] = self.byte_at(cx, regs[text], regs[index])?,
+            Instr::TextPart { to, text } => regs[to] = self.text_part(cx, regs, regs[text])?,
             Instr::Character { to, text, at } => {
                 let rest = self.text(program, regs[text]).get(regs[at] as usize..).unwrap_or_default();
                 let found = rest.chars().next();
@@ -303,7 +302,7 @@ impl Machine {
                 regs[to] = found.map_or(NIL, |it| u32::from(it).into());
             }
             Instr::Error { to, text, wraps } => {
-                let wrapped = if wraps == NOWHERE { NIL } else { regs[wraps] };
+                let wrapped = if wraps == NO_REG { NIL } else { regs[wraps] };
                 regs[to] = self.heap.add(Object::Error(regs[text], wrapped));
             }
             Instr::ErrorText { to, from } => match self.heap.get(regs[from]) {

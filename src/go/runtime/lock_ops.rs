@@ -1,0 +1,294 @@
+//! Execution of operations on locks, wait groups, `sync.Once` and atomics, including their happens-before
+//! edges.
+//!
+//! During model checking, locks have no wait queues: a goroutine that is about to acquire a lock can take its
+//! step whenever the lock is free. This loses no behavior, because the program cannot observe the order of
+//! arrival at a lock.
+use smallvec::SmallVec;
+
+use super::channel_ops::put;
+use super::goroutine::Waits;
+use super::heap::Object;
+use super::instr::{Atomic, Instr, Reg};
+use super::interpret::{Flow, Stop};
+use super::lock::{Misuse, Wakeup};
+use super::machine::{Context, ExecResult, Failure, Machine, Mode, Registers};
+use super::program::Kind;
+use super::races::{AccessKind, access};
+use super::word::{NIL, Word, is_reference};
+
+/// The mode in which a lock is acquired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LockMode {
+    Mutex,
+    Reader,
+    Writer,
+}
+
+impl Machine {
+    pub(super) fn explores(&self) -> bool {
+        self.mode != Mode::Runs
+    }
+
+    /// Acquires the lock `word` in the given mode, or blocks.
+    pub(super) fn lock(&mut self, cx: Context, word: Word, mode: LockMode) -> ExecResult<Flow> {
+        let (me, now, explores) = (cx.me, self.now, self.explores());
+        let goroutine = &mut self.goroutines[me as usize];
+        let attempt = &mut goroutine.attempt;
+        let (acquired, waits) = match (mode, self.heap.get_mut(word)) {
+            (LockMode::Mutex, Object::Mutex(it)) => {
+                let acquired = if explores { it.1.lock_unqueued(me) } else { it.1.lock(me, attempt, now) };
+                if acquired {
+                    goroutine.clock.join(&it.1.clock);
+                }
+                (acquired, Waits::Mutex(word))
+            }
+            (LockMode::Reader, Object::RwMutex(it)) => {
+                let acquired =
+                    if explores { it.1.read_lock_unqueued(me) } else { it.1.read_lock(me, attempt) };
+                if acquired {
+                    goroutine.clock.join(&it.1.written);
+                }
+                (acquired, Waits::Reader(word))
+            }
+            (LockMode::Writer, Object::RwMutex(it)) => {
+                let acquired = if explores {
+                    it.1.write_lock_unqueued(me, attempt)
+                } else {
+                    it.1.write_lock(me, attempt, now)
+                };
+                if acquired {
+                    goroutine.clock.join(&it.1.written);
+                    goroutine.clock.join(&it.1.read);
+                }
+                (acquired, Waits::Writer(word))
+            }
+            _ => return Err(self.nil_pointer()),
+        };
+        if acquired {
+            self.record_acquire(cx, word);
+            return Ok(Flow::Next);
+        }
+        // The model checker retries the step when the lock is free. A writer may have announced itself in
+        // this attempt.
+        if !explores {
+            self.wait(me, waits);
+            self.detect_deadlock(cx.program, me);
+        }
+        Ok(Flow::Again)
+    }
+
+    /// Acquires the lock if that does not block. Returns 1 on success and 0 otherwise.
+    pub(super) fn try_lock(&mut self, cx: Context, word: Word, mode: LockMode) -> ExecResult<Word> {
+        let free = match (mode, self.heap.get(word)) {
+            (LockMode::Mutex, Object::Mutex(it)) => it.1.is_free(),
+            (LockMode::Reader, Object::RwMutex(it)) => !it.1.announced,
+            (LockMode::Writer, Object::RwMutex(it)) => it.1.is_free(),
+            _ => return Err(self.nil_pointer()),
+        };
+        if free {
+            self.lock(cx, word, mode)?;
+        }
+        Ok(free.into())
+    }
+
+    pub(super) fn unlock(&mut self, cx: Context, word: Word, mode: LockMode) -> ExecResult<Flow> {
+        let (me, explores) = (cx.me, self.explores());
+        let clock = &self.goroutines[me as usize].clock;
+        let mut owner = me;
+        let woken: Result<SmallVec<[Wakeup; 2]>, Misuse> = match (mode, self.heap.get_mut(word)) {
+            (LockMode::Mutex, Object::Mutex(it)) => {
+                owner = it.1.owner.wrapping_sub(1);
+                it.1.clock.clone_from(clock);
+                it.1.unlock().map(|it| it.into_iter().collect())
+            }
+            (LockMode::Reader, Object::RwMutex(it)) => {
+                it.1.read.join(clock);
+                it.1.read_unlock(me).map(|it| it.into_iter().collect())
+            }
+            (LockMode::Writer, Object::RwMutex(it)) => {
+                owner = it.1.writers.owner.wrapping_sub(1);
+                it.1.written.clone_from(clock);
+                it.1.write_unlock()
+            }
+            _ => return Err(self.nil_pointer()),
+        };
+        let woken = woken.map_err(|text| self.fail(Failure::Fatal(text.into())))?;
+        self.tick(me);
+        self.record_release(owner, word);
+        debug_assert!(woken.is_empty() || !explores, "locks have no wait queues during model checking");
+        Ok(self.wake_all(&woken))
+    }
+
+    fn wake_all(&mut self, woken: &[Wakeup]) -> Flow {
+        let mut flow = Flow::Next;
+        for it in woken {
+            self.goroutines[it.goroutine as usize].attempt.handed = it.handed;
+            self.wake(it.goroutine);
+            if it.handed {
+                flow = Flow::Stop(Stop::HandsOff);
+            }
+        }
+        flow
+    }
+
+    fn record_acquire(&mut self, cx: Context, word: Word) {
+        let held = std::mem::take(&mut self.goroutines[cx.me as usize].holds);
+        if !held.is_empty() {
+            self.record_lock_order(cx, &held, word);
+        }
+        let holds = &mut self.goroutines[cx.me as usize].holds;
+        *holds = held;
+        holds.push(word);
+        // Recording the lock order costs time for each lock that is held.
+        self.heap.spend(holds.len());
+    }
+
+    fn record_release(&mut self, owner: u32, word: Word) {
+        if let Some(goroutine) = self.goroutines.get_mut(owner as usize)
+            && let Some(at) = goroutine.holds.iter().rposition(|it| *it == word)
+        {
+            goroutine.holds.remove(at);
+        }
+    }
+
+    // --- wait groups and once -------------------------------------------------------------------------
+
+    pub(super) fn group_add(&mut self, cx: Context, word: Word, by: Word) -> ExecResult<Flow> {
+        let by = by.clamp(i32::MIN.into(), i32::MAX.into()) as i32;
+        if self.group(word).is_some_and(|it| it.begins(by)) {
+            self.record_group_access(cx, word, AccessKind::Read);
+        }
+        let Object::WaitGroup(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
+        if by < 0 {
+            it.1.clock.join(&self.goroutines[cx.me as usize].clock);
+        }
+        let woken = it.1.add(by);
+        self.tick(cx.me);
+        let woken = woken.map_err(|text| self.panic(text))?;
+        Ok(self.wake_all(&woken))
+    }
+
+    pub(super) fn group_wait(&mut self, cx: Context, word: Word) -> ExecResult<Flow> {
+        let fresh = !self.goroutines[cx.me as usize].attempt.waits;
+        if fresh && self.group(word).is_some_and(|it| it.is_first_wait()) {
+            self.record_group_access(cx, word, AccessKind::Write);
+        }
+        let goroutine = &mut self.goroutines[cx.me as usize];
+        let Object::WaitGroup(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
+        let done = it.1.wait(cx.me, &mut goroutine.attempt);
+        match done {
+            Ok(true) => goroutine.clock.join(&it.1.clock),
+            Ok(false) => {
+                self.wait(cx.me, Waits::Group(word));
+                return Ok(Flow::Again);
+            }
+            Err(text) => return Err(self.panic(text)),
+        }
+        Ok(Flow::Next)
+    }
+
+    fn group(&self, word: Word) -> Option<&super::lock::WaitGroup> {
+        match self.heap.get(word) {
+            Object::WaitGroup(it) => Some(&it.1),
+            _ => None,
+        }
+    }
+
+    fn record_group_access(&mut self, cx: Context, word: Word, manner: AccessKind) {
+        let goroutine = &self.goroutines[cx.me as usize];
+        let (true, Some(place)) = (self.races.on, goroutine.place) else { return };
+        let Object::WaitGroup(it) = self.heap.get_mut(word) else { return };
+        let now = access(&goroutine.clock, place, goroutine.number, cx.location);
+        if let Some(earlier) = it.1.shadow.access(now, manner, &goroutine.clock) {
+            self.report_race(cx.program, word, earlier, (now, manner));
+        }
+    }
+
+    /// Begins `Once.Do`: sets `to` to whether this goroutine must call the function. Blocks while another
+    /// goroutine is calling it.
+    pub(super) fn once(
+        &mut self,
+        cx: Context,
+        regs: &mut Registers,
+        (to, word): (Reg, Word),
+    ) -> ExecResult<Flow> {
+        let (me, now, explores) = (cx.me, self.now, self.explores());
+        let goroutine = &mut self.goroutines[me as usize];
+        let Object::Once(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
+        let it = &mut it.1;
+        if !it.done {
+            let acquired = if explores {
+                it.mutex.lock_unqueued(me)
+            } else {
+                it.mutex.lock(me, &mut goroutine.attempt, now)
+            };
+            if !acquired {
+                if !explores {
+                    self.wait(me, Waits::Once(word));
+                    self.detect_deadlock(cx.program, me);
+                }
+                return Ok(Flow::Again);
+            }
+        }
+        goroutine.clock.join(&it.mutex.clock);
+        regs[to] = (!it.done).into();
+        if it.done && it.mutex.owner == me + 1 {
+            return self.finish_once(cx, word);
+        }
+        Ok(Flow::Next)
+    }
+
+    /// Marks a `sync.Once` as done, and wakes the next goroutine that is blocked on it.
+    pub(super) fn finish_once(&mut self, cx: Context, word: Word) -> ExecResult<Flow> {
+        let clock = &self.goroutines[cx.me as usize].clock;
+        let Object::Once(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
+        it.1.done = true;
+        it.1.mutex.clock.clone_from(clock);
+        let woken = it.1.mutex.unlock();
+        self.tick(cx.me);
+        let woken = woken.map_err(|text| self.fail(Failure::Fatal(text.into())))?;
+        Ok(self.wake_all(woken.as_slice()))
+    }
+
+    // --- atomics --------------------------------------------------------------------------------------
+
+    /// Executes an atomic operation. All earlier atomic operations on the same variable happen before it.
+    pub(super) fn atomic(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult {
+        let Instr::Atomic { op, to, at, with } = instr else {
+            unreachable!("expected an atomic instruction")
+        };
+        let (at, operand) = (regs[at], regs[with]);
+        if let (true, Some(clock)) = (self.races.on, self.atomics.get(&at)) {
+            self.goroutines[cx.me as usize].clock.join(clock);
+        }
+        let old = self.load(cx, at, 0)?;
+        let (new, result) = match op {
+            Atomic::Load => (None, old),
+            Atomic::Store => (Some(operand), NIL),
+            Atomic::Add => {
+                let tagged =
+                    matches!(self.heap.get(at), Object::Cells(it) if cx.program.kind(it.of) == Kind::Tagged);
+                if tagged && (is_reference(old) || old == NIL) {
+                    return Err(self.panic("add requires a variable that holds an integer"));
+                }
+                let sum = if tagged { old.checked_add(operand) } else { Some(old.wrapping_add(operand)) };
+                let Some(new) = sum else { return Err(self.panic("the sum does not fit in 63 bits")) };
+                (Some(new), new)
+            }
+            Atomic::Swap => (Some(operand), old),
+            Atomic::CompareAndSwap if old == operand => (Some(regs[with + 1]), 1),
+            Atomic::CompareAndSwap => (None, 0),
+        };
+        if let Some(new) = new {
+            self.store(cx, at, 0, new)?;
+        }
+        put(regs, to, result);
+        if self.races.on {
+            let clock = self.goroutines[cx.me as usize].clock.clone();
+            self.atomics.insert(at, clock);
+            self.tick(cx.me);
+        }
+        Ok(())
+    }
+}

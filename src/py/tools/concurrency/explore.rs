@@ -1,0 +1,286 @@
+//! Model checking and random sampling of goroutine schedules, and conversion of the findings to Python.
+#![expect(clippy::disallowed_types, reason = "a time limit refers to the wall clock")]
+use std::time::{Duration, Instant};
+
+use distlab_check::explore::{Limits, Options, Progress, Stopped, Strategy};
+use distlab_check::interleavings::{Lots, Outcome, Shown, explore, sample, simplify};
+use distlab_data::{Deserialize, Serialize};
+use distlab_go::runtime::{Error, Host, NoHost, State, Step};
+use distlab_py_convert::bridge::to_python;
+use distlab_py_convert::guard::guarded;
+use pyo3::prelude::*;
+use pyo3::types::{PyDict, PyList, PyTuple};
+
+use super::ProgramError;
+use super::host::ExploreHost;
+use super::run::{Inner, to_exception};
+use super::steps::packed;
+
+/// The interval between two checks for Ctrl-C.
+const SIGNAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// Number of states that a single thread explores before the search restarts with several threads.
+const SINGLE_THREAD_STATES: u64 = 2_000;
+/// Maximum number of outcomes of a Python program that are verified by a replay.
+const MAX_VERIFIED_OUTCOMES: usize = 20;
+
+/// The options of an exhaustive exploration.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExploreOptions {
+    synchronous: bool,
+    interruptions: Option<u32>,
+    depth: Option<u32>,
+    states: Option<u64>,
+    memory_bytes: u64,
+    seconds: Option<f64>,
+    threads: usize,
+}
+
+/// The options for sampling random schedules.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SampleOptions {
+    synchronous: bool,
+    orders: u64,
+    length: u64,
+    seed: u64,
+    /// The bug depth for priority-based scheduling (PCT). With `None`, every enabled step is equally likely.
+    depth: Option<u32>,
+}
+
+/// Enforces the time limit, checks for Ctrl-C and reports progress.
+struct Watchdog {
+    deadline: Option<Instant>,
+    last_check: Instant,
+    raised: Option<PyErr>,
+    timed_out: bool,
+    progress: Option<Py<PyAny>>,
+}
+
+impl Watchdog {
+    fn new(seconds: Option<f64>, progress: Option<Py<PyAny>>) -> Self {
+        let now = Instant::now();
+        let deadline =
+            seconds.and_then(|it| Duration::try_from_secs_f64(it).ok()).and_then(|it| now.checked_add(it));
+        Self { deadline, last_check: now, raised: None, timed_out: false, progress }
+    }
+
+    fn should_continue(&mut self, progress: Option<&Progress>) -> bool {
+        let now = Instant::now();
+        if self.deadline.is_some_and(|it| now >= it) {
+            self.timed_out = true;
+            return false;
+        }
+        if now - self.last_check < SIGNAL_CHECK_INTERVAL {
+            return true;
+        }
+        self.last_check = now;
+        let result = Python::attach(|py| {
+            py.check_signals()?;
+            let (Some(report), Some(it)) = (&self.progress, progress) else { return Ok(()) };
+            report.call1(py, (it.distinct, it.generated, it.depth, it.frontier, it.memory_bytes)).map(drop)
+        });
+        self.raised = result.err();
+        self.raised.is_none()
+    }
+}
+
+impl Inner {
+    /// Returns the host that executes a Python program during exploration, or `None` for Go source.
+    fn explorer(&self, py: Python<'_>) -> PyResult<Option<ExploreHost>> {
+        self.python.as_ref().map(|(main, host)| ExploreHost::new(py, main.bind(py), &host.log)).transpose()
+    }
+
+    /// Explores all schedules from the current state.
+    pub(super) fn explore<'py>(
+        &self,
+        py: Python<'py>,
+        request: &ExploreOptions,
+        progress: Option<Py<PyAny>>,
+    ) -> PyResult<Bound<'py, PyDict>> {
+        let limits =
+            Limits { depth: request.depth, states: request.states, memory_bytes: request.memory_bytes };
+        let threads = if self.python.is_some() { 1 } else { request.threads };
+        let options = Options { strategy: Strategy::BreadthFirst, limits, threads, ..Options::default() };
+        options.check().map_err(|it| distlab_py_convert::errors::from_invalid(py, &it))?;
+        let (program, interruptions) = (self.run.program(), request.interruptions);
+        let mut watchdog = Watchdog::new(request.seconds, progress);
+        let mut should_continue = |it: &Progress| watchdog.should_continue(Some(it));
+        let mut python = self.explorer(py)?;
+        if let Some(exploring) = &mut python {
+            exploring.all = true;
+        }
+        let result = match &mut python {
+            None => py.detach(|| {
+                guarded(None, || {
+                    let start =
+                        State::of(&self.run, &mut NoHost, request.synchronous).map_err(|it| (it, vec![]))?;
+                    let mut all = |options: &Options| {
+                        let explored = explore(
+                            program,
+                            start.clone(),
+                            None,
+                            options,
+                            interruptions,
+                            &mut should_continue,
+                        );
+                        explored.map_err(|it| (it.error, it.steps))
+                    };
+                    // Most programs have few states, and one thread finishes them faster than several threads
+                    // can start.
+                    if threads > 1 && limits.states.is_none_or(|it| it > SINGLE_THREAD_STATES) {
+                        let few = Limits { states: Some(SINGLE_THREAD_STATES), ..limits };
+                        let found = all(&Options { limits: few, threads: 1, ..options })?;
+                        if found.stopped != Some(Stopped::States) {
+                            return Ok(found);
+                        }
+                    }
+                    all(&options)
+                })
+            }),
+            Some(host) => guarded(None, || {
+                let start = State::of(&self.run, host, request.synchronous).map_err(|it| (it, vec![]))?;
+                let explored =
+                    explore(program, start, Some(host), &options, interruptions, &mut should_continue);
+                explored.map_err(|it| (it.error, it.steps))
+            }),
+        }?;
+        if let Some(error) = watchdog.raised {
+            return Err(error);
+        }
+        let explored = result.map_err(|it| self.failed(py, it, python, request.synchronous))?;
+        if self.python.is_some() {
+            self.verify_by_replay(py, &explored.shown, request.synchronous)?;
+        }
+        let found = shown(py, &explored.shown)?;
+        found.set_item("distinct", explored.distinct)?;
+        found.set_item("generated", explored.generated)?;
+        found.set_item("depth", explored.depth)?;
+        found.set_item("stopped", explored.stopped.map(|it| name(it, watchdog.timed_out)))?;
+        Ok(found)
+    }
+
+    /// Runs randomly chosen schedules from the current state.
+    pub(super) fn sample<'py>(
+        &self,
+        py: Python<'py>,
+        request: &SampleOptions,
+    ) -> PyResult<Bound<'py, PyDict>> {
+        let lots = request.depth.map_or(Lots::Plain, Lots::Priorities);
+        let mut watchdog = Watchdog::new(None, None);
+        let mut should_continue = |_| watchdog.should_continue(None);
+        let mut python = self.explorer(py)?;
+        let mut draw = |host: &mut dyn Host| {
+            let start = State::of(&self.run, host, request.synchronous).map_err(|it| (it, vec![]))?;
+            sample(
+                self.run.program(),
+                &start,
+                host,
+                lots,
+                request.seed,
+                request.orders,
+                request.length,
+                &mut should_continue,
+            )
+        };
+        let result = match &mut python {
+            None => py.detach(|| guarded(None, || draw(&mut NoHost))),
+            Some(host) => guarded(None, || draw(host)),
+        }?;
+        if let Some(error) = watchdog.raised {
+            return Err(error);
+        }
+        let sampled = result.map_err(|it| self.failed(py, it, python, request.synchronous))?;
+        let found = shown(py, &sampled.shown)?;
+        found.set_item("counts", sampled.counts)?;
+        found.set_item("orders", sampled.orders)?;
+        found.set_item("unfinished", sampled.unfinished)?;
+        found.set_item("longest", sampled.longest)?;
+        Ok(found)
+    }
+
+    /// Returns a schedule with the same outcome as `steps` and without needless preemptions.
+    pub(super) fn simplify(&self, py: Python<'_>, steps: &[Step], synchronous: bool) -> PyResult<Vec<Step>> {
+        let mut python = self.explorer(py)?;
+        let cut = |host: &mut dyn Host| {
+            let start = State::of(&self.run, host, synchronous)?;
+            simplify(self.run.program(), &start, host, steps)
+        };
+        let result = match &mut python {
+            None => py.detach(|| guarded(None, || cut(&mut NoHost))),
+            Some(host) => guarded(None, || cut(host)),
+        }?;
+        result.map_err(|it| self.failed(py, (it, vec![]), python, synchronous))
+    }
+
+    /// Converts the error that stopped an exploration to an exception, with a note that lists the last steps
+    /// before it.
+    fn failed(
+        &self,
+        py: Python<'_>,
+        (error, steps): (Error, Vec<Step>),
+        python: Option<ExploreHost>,
+        synchronous: bool,
+    ) -> PyErr {
+        let raised = python.and_then(|it| it.raised);
+        let error = raised.unwrap_or_else(|| to_exception(&error));
+        if let Ok((_, descriptions)) = self.replay(py, &steps, synchronous)
+            && !descriptions.is_empty()
+        {
+            let line = |it: &distlab_go::runtime::StepDescription| {
+                format!("goroutine {} {} (line {})", it.goroutine, it.what, it.line)
+            };
+            let last: Vec<String> = descriptions.iter().rev().take(20).rev().map(line).collect();
+            let _ = error
+                .value(py)
+                .call_method1("add_note", (format!("after these steps: {}", last.join("; ")),));
+        }
+        error
+    }
+
+    /// Replays some outcomes of a Python program from the start. The exploration ran its functions in
+    /// fragments, and a replay must give the same result.
+    fn verify_by_replay(&self, py: Python<'_>, shown: &Shown, synchronous: bool) -> PyResult<()> {
+        for (outcome, steps) in shown.outcomes.iter().take(MAX_VERIFIED_OUTCOMES) {
+            let (run, _) = self.replay(py, steps, synchronous)?;
+            let end = State::of(&run.run, &mut NoHost, synchronous).map_err(|it| to_exception(&it))?;
+            if Outcome::of(&end) != *outcome {
+                let problem = "the program behaves differently in a replay than in the exploration: goroutines share \
+                               state that go did not create, or capture a variable that changes";
+                return Err(ProgramError::new_err((problem, 0)));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn name(why: Stopped, timed_out: bool) -> &'static str {
+    match why {
+        Stopped::Depth => "depth",
+        Stopped::States => "states",
+        Stopped::Memory => "memory",
+        Stopped::Cancelled if timed_out => "time",
+        _ => "cancelled",
+    }
+}
+
+fn shown<'py>(py: Python<'py>, shown: &Shown) -> PyResult<Bound<'py, PyDict>> {
+    fn list<'py, T: Serialize>(py: Python<'py>, items: &[(T, Vec<Step>)]) -> PyResult<Bound<'py, PyList>> {
+        let found = PyList::empty(py);
+        for (it, steps) in items {
+            found.append((to_python(py, None, it)?, packed(py, steps)))?;
+        }
+        Ok(found)
+    }
+    let outcomes = PyList::empty(py);
+    for (it, steps) in &shown.outcomes {
+        let key = PyTuple::new(py, [&it.printed, &it.ended])?;
+        outcomes.append((key, packed(py, steps)))?;
+    }
+    let found = PyDict::new(py);
+    found.set_item("outcomes", outcomes)?;
+    found.set_item("races", list(py, &shown.races)?)?;
+    found.set_item("deadlocks", list(py, &shown.deadlocks)?)?;
+    found.set_item("leaks", list(py, &shown.leaks)?)?;
+    Ok(found)
+}
