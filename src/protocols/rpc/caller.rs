@@ -1,13 +1,16 @@
-//! Whoever asks: sends a request until it is answered, or for as long as that is wanted.
+//! The client side: sends a request, and retries it as the semantics and the retry policy allow.
 //!
 //! ```text
-//!           ask [ask]          first request [submit]
-//!   nothing ------> coming down -------------------> waiting <---------------.
-//!                                                     |   | no answer [fail]  |
-//!          reply [on_reply], deadline, cancel [end]   |   '-----> resting ----'  [submit]
-//!                        over <-----------------------'------------' no more tries [end]
+//!   new call [start_call]
+//!        |
+//!        v              first request [submit]
+//!   in the client stub ------------------------> waiting <---------------------.
+//!                                                 |   |                        | [submit]
+//!         reply [on_reply], deadline or cancel    |   '-- timeout [fail] --> backing off
+//!                                                 v                            |
+//!                                               ended <-- no retries left [end]'
 //! ```
-//! Servers whose methods ask other services are such askers, too.
+//! A server uses the same code for the nested calls of its methods.
 use std::sync::Arc;
 
 use distlab_components::json::Json;
@@ -16,91 +19,91 @@ use distlab_sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, SortedMap, Span, Ti
 
 use super::codec;
 use super::config::{Config, Mutant, Retry, Semantics, Transport};
-use super::message::{Head, Kind, Letter, Reply, Timer};
+use super::message::{Head, Kind, Packet, Reply, Timer};
 use super::shape::Shape;
-use super::{Node, lines::Lines};
+use super::{Node, transport::Lines};
 
-/// The calls of a node. All of it is volatile.
+/// The outgoing calls of a node. This state is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Caller {
     /// The number of the next call.
     pub next: u64,
-    /// Calls that are not over, by the number that they had first.
+    /// The calls in progress, keyed by their original call number.
     pub open: SortedMap<u64, Open>,
-    /// The latest known life of each server, where that is not the first.
+    /// The latest known incarnation of each server that has restarted.
     lives: SortedMap<NodeId, u32>,
-    /// What has been taken out of the budget.
+    /// The tokens missing from the retry budget, in thousandths.
     spent: u32,
-    /// How many requests were sent.
+    /// Number of requests sent, including retries.
     pub sent: u64,
-    /// How the calls ended that the last input has ended, for those who watch.
+    /// The calls that the last input ended, with their outcomes. Read by the invariant monitor.
     pub ended: Vec<(u64, Outcome)>,
-    /// Its connections.
+    /// The TCP connection to each server.
     pub lines: Lines,
 }
 
-/// A call that is not over.
+/// A call in progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Open {
-    /// Who wants to know.
+    /// The originator of the call, which receives its result.
     pub asker: Asker,
-    /// Whom it is for.
+    /// The server.
     pub to: NodeId,
-    /// What is sent.
+    /// The encoded request.
     body: Bytes,
-    /// The life of the server that was known when it was asked.
+    /// The server's incarnation as known when the call started.
     life: u32,
-    /// The number of the last request.
+    /// The call number in the latest request.
     number: u64,
-    /// How many requests were sent.
+    /// Number of requests sent so far.
     pub attempts: u32,
-    /// How long the next wait is.
+    /// The current backoff interval, in nanoseconds.
     wait: Time,
-    /// How long each request may take, if not as long as the next wait.
+    /// The timeout of each attempt. With `None`, the backoff interval serves as the timeout.
     attempt: Option<Time>,
-    /// When the call is over in any case, on this node's clock.
+    /// The deadline of the call, on this node's clock.
     until: Option<Reading>,
-    /// What its result is taken for.
+    /// The type that the result must have.
     #[serde(default)]
     shape: Option<Shape>,
     phase: Phase,
 }
 
-/// Who wants to know what comes of a call.
+/// The originator of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Asker {
-    /// Somebody outside.
+    /// An operation submitted by the application.
     Op(OpId),
-    /// A method that runs here.
+    /// A method running on this node, by its id.
     Work(u64),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Phase {
-    /// On its way down through the layers.
+    /// Passing down through the client's stack, which takes `Config::cost`.
     Down,
-    /// Somebody may answer.
+    /// Waiting for a reply.
     Waiting,
-    /// The last request has failed, and the next is not due yet.
+    /// Backing off: the last attempt has failed, and the next is not due yet.
     Resting,
-    /// On its way up again, with what came of it.
+    /// The result is passing up through the client's stack.
     Up(Answer),
 }
 
-/// What comes of a call.
+/// The result of a call.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// It returned this.
+    /// The method returned this value.
     Done(Json),
-    /// It returned this, and has changed nothing.
+    /// The method returned this value and changed no state.
     Read(Json),
-    /// It had no effect, and why.
+    /// The call had no effect. Holds the error message.
     Failed(Arc<str>),
-    /// Nobody knows, and why.
+    /// The call may or may not have taken effect. Holds the error message.
     Unknown(Arc<str>),
 }
 
@@ -122,48 +125,48 @@ impl Answer {
     }
 }
 
-/// What is asked, and how long that may take.
-pub struct Wanted<'a> {
+/// The method, arguments and timeouts of a new call.
+pub struct CallSpec<'a> {
     pub method: &'a Arc<str>,
     pub params: &'a Arc<[Json]>,
     pub deadline: Option<Time>,
     pub attempt: Option<Time>,
-    /// For which life of the server, if not the latest that is known.
+    /// The server incarnation to address; `None` for the latest known one.
     pub life: Option<u32>,
     pub shape: Option<Shape>,
 }
 
 impl Open {
-    /// Whether a request of it is on its way, or its answer.
+    /// Returns `true` if the call is waiting for the reply to a request.
     pub fn is_waiting(&self) -> bool {
         self.phase == Phase::Waiting
     }
 
-    /// How long a request waits for its answer.
-    fn patience(&self, config: &Config) -> Option<Span> {
+    /// Returns the timeout of the current attempt, or `None` if it has none.
+    fn timeout(&self, config: &Config) -> Option<Span> {
         match (self.attempt, config.transport) {
             (Some(attempt), _) => Some(Span::exactly(attempt)),
             (None, Transport::Datagrams) => Some(config.retry.spread(self.wait)),
-            (None, Transport::Tcp) => None, // a connection delivers, or breaks
+            (None, Transport::Tcp) => None, // TCP delivers, or reports a broken connection
         }
     }
 }
 
 impl Caller {
-    /// All calls below this one are over.
+    /// Returns the lowest call number that has not ended.
     fn below(&self) -> u64 {
         self.open.first_key_value().map_or(self.next, |(first, _)| *first)
     }
 
-    pub(super) fn life_of(&self, server: NodeId) -> u32 {
+    pub(super) fn incarnation_of(&self, server: NodeId) -> u32 {
         self.lives.get(&server).copied().unwrap_or(1)
     }
 
-    /// Whether a call that has failed may be sent again.
-    fn may_repeat(&self, config: &Config, open: &Open) -> bool {
+    /// Returns `true` if the semantics, the attempt limit and the retry budget allow another request.
+    fn may_retry(&self, config: &Config, open: &Open) -> bool {
         let Retry { tries, budget, .. } = config.retry;
         let affordable = budget.is_none_or(|it| it.full.saturating_sub(self.spent) > it.full / 2);
-        config.semantics != Semantics::Maybe && tries.is_none_or(|most| open.attempts < most) && affordable
+        config.semantics != Semantics::Maybe && tries.is_none_or(|max| open.attempts < max) && affordable
     }
 }
 
@@ -172,16 +175,22 @@ impl Node {
         self.session_of(cx.disk())
     }
 
-    /// Asks something, as the call with this number.
-    pub(super) fn ask(&mut self, cx: &mut Cx<'_, Self>, asker: Asker, first: u64, wanted: &Wanted<'_>) {
-        let to = self.config.server_of(wanted.method);
-        let body = codec::request(self.config.codec, first, wanted.method, wanted.params);
-        let until = wanted.deadline.map(|it| {
+    /// Starts a call with the number `first`.
+    pub(super) fn start_call(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        asker: Asker,
+        first: u64,
+        spec: &CallSpec<'_>,
+    ) {
+        let to = self.config.server_of(spec.method);
+        let body = codec::request(self.config.codec, first, spec.method, spec.params);
+        let until = spec.deadline.map(|it| {
             cx.arm(Timer::Deadline(first), Span::exactly(it));
             cx.now().saturating_add_unsigned(it)
         });
-        let life = wanted.life.unwrap_or_else(|| self.caller.life_of(to));
-        let (wait, attempt) = (self.config.retry.first, wanted.attempt);
+        let life = spec.life.unwrap_or_else(|| self.caller.incarnation_of(to));
+        let (wait, attempt) = (self.config.retry.first, spec.attempt);
         let open = Open {
             asker,
             to,
@@ -192,7 +201,7 @@ impl Node {
             wait,
             attempt,
             until,
-            shape: wanted.shape,
+            shape: spec.shape,
             phase: Phase::Down,
         };
         self.caller.open.insert(first, open);
@@ -202,7 +211,7 @@ impl Node {
         }
     }
 
-    /// A call has come down through the layers, or an answer up.
+    /// Continues a call after its request or result has passed through the client's stack.
     pub(super) fn on_layers(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         match self.caller.open.get(&first).map(|it| it.phase.clone()) {
             Some(Phase::Down) => self.submit(cx, first),
@@ -211,7 +220,7 @@ impl Node {
         }
     }
 
-    /// Sends a request, and waits for its answer.
+    /// Sends a request, and arms the timers for its timeout and for hedging.
     fn submit(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         if !self.send_request(cx, first) {
             return;
@@ -219,7 +228,7 @@ impl Node {
         let config = &self.config;
         let Some(open) = self.caller.open.get_mut(&first) else { return };
         open.phase = Phase::Waiting;
-        if let Some(span) = open.patience(config) {
+        if let Some(span) = open.timeout(config) {
             cx.arm(Timer::Again(first), span);
         }
         if let (Some(hedge), 1) = (config.retry.hedge, open.attempts) {
@@ -227,7 +236,7 @@ impl Node {
         }
     }
 
-    /// False: it could not be sent, and the call is over.
+    /// Sends one request of a call. Returns `false` if it could not be sent and the call has ended.
     fn send_request(&mut self, cx: &mut Cx<'_, Self>, first: u64) -> bool {
         let (session, below) = (self.session(cx), self.below(cx));
         let renumbered = self.config.breaks(Mutant::NewNumber).then_some(self.caller.next);
@@ -243,17 +252,18 @@ impl Node {
         let head = Head { kind: Kind::Request, number, below, first, chain, session, life, left };
         cx.remark("request leaves", head.name(cx.id));
         cx.remark("bytes", open.body.len() as u64);
-        let letter = head.over(open.body.clone());
-        self.post(cx, to, letter, first)
+        let packet = head.with_body(open.body.clone());
+        self.transmit(cx, to, packet, first)
     }
 
-    /// All calls below this one are over, and all questions of methods that may be run anew.
+    /// Returns the lowest call number that may still be retried, including the nested calls of unfinished
+    /// methods.
     fn below(&self, cx: &Cx<'_, Self>) -> u64 {
         let asked = cx.disk().asked.values().chain(self.desk.asked.values()).flat_map(|it| &it.asked);
         asked.map(|it| it.number).fold(self.caller.below(), u64::min)
     }
 
-    /// A request has not been answered in time, or has rested long enough.
+    /// Handles the timeout of an attempt, or the end of a backoff.
     pub(super) fn on_again(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         match self.caller.open.get(&first).map(|it| &it.phase) {
             Some(Phase::Resting) => self.submit(cx, first),
@@ -262,14 +272,14 @@ impl Node {
         }
     }
 
-    /// A request has failed: the next one follows, or the call is over.
+    /// Handles a failed attempt: schedules a retry, or ends the call if none is allowed.
     pub(super) fn fail(&mut self, cx: &mut Cx<'_, Self>, first: u64, why: &str) {
         let config = self.config.clone();
         if let Some(budget) = config.retry.budget {
             self.caller.spent = (self.caller.spent + 1_000).min(budget.full);
         }
         let Some(open) = self.caller.open.get(&first) else { return };
-        if !self.caller.may_repeat(&config, open) {
+        if !self.caller.may_retry(&config, open) {
             let answer = match config.mutant {
                 Some(Mutant::AssumeDone) => Answer::Done(Json::Null),
                 Some(Mutant::AssumeFailed) => Answer::Failed(why.into()),
@@ -277,11 +287,11 @@ impl Node {
             };
             return self.end(cx, first, answer);
         }
-        let rests = open.attempt.is_some() || config.transport == Transport::Tcp;
+        let backs_off = open.attempt.is_some() || config.transport == Transport::Tcp;
         let Some(open) = self.caller.open.get_mut(&first) else { return };
         let wait = open.wait;
         open.wait = config.retry.after(wait);
-        if rests {
+        if backs_off {
             open.phase = Phase::Resting;
             cx.arm(Timer::Again(first), config.retry.spread(wait));
         } else {
@@ -289,38 +299,38 @@ impl Node {
         }
     }
 
-    /// A second request goes out beside the first.
+    /// Sends a hedged request while the first is still outstanding.
     pub(super) fn on_hedge(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         let Some(open) = self.caller.open.get(&first) else { return };
-        if open.phase != Phase::Waiting || !self.caller.may_repeat(&self.config, open) {
+        if open.phase != Phase::Waiting || !self.caller.may_retry(&self.config, open) {
             return;
         }
         if !self.send_request(cx, first) {
             return;
         }
         let Some(open) = self.caller.open.get(&first) else { return };
-        let is_last = !self.caller.may_repeat(&self.config, open);
-        if let Some(span) = open.patience(&self.config).filter(|_| is_last) {
-            cx.arm(Timer::Again(first), span); // the last one is waited for as long as any other
+        let is_last = !self.caller.may_retry(&self.config, open);
+        if let Some(span) = open.timeout(&self.config).filter(|_| is_last) {
+            cx.arm(Timer::Again(first), span); // give the last attempt a full timeout
         }
     }
 
-    /// A call has waited as long as it may.
+    /// Ends a call whose deadline has passed.
     pub(super) fn on_deadline(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         self.end(cx, first, Answer::Unknown("deadline".into()));
     }
 
-    /// Somebody outside waits no more.
+    /// Cancels the call of an operation that the application has abandoned.
     pub(super) fn on_abandon(&mut self, cx: &mut Cx<'_, Self>, op: OpId) {
         let of = |(first, open): (&u64, &Open)| (open.asker == Asker::Op(op)).then_some(*first);
         let found = self.caller.open.iter().find_map(of);
         if let Some(first) = found {
-            self.give_up(cx, first, "cancelled");
+            self.cancel(cx, first, "cancelled");
         }
     }
 
-    /// Nobody waits for a call any more, and the server hears of it.
-    pub(super) fn give_up(&mut self, cx: &mut Cx<'_, Self>, first: u64, why: &str) {
+    /// Cancels a call, and notifies the server if a request may be outstanding.
+    pub(super) fn cancel(&mut self, cx: &mut Cx<'_, Self>, first: u64, why: &str) {
         let (session, below) = (self.session(cx), self.below(cx));
         let Some(open) = self.caller.open.get(&first) else { return };
         if open.attempts > 0 && !matches!(open.phase, Phase::Up(_)) {
@@ -328,18 +338,18 @@ impl Node {
             let kind = Kind::Cancel;
             let head = Head { kind, number, below, first, chain: 0, session, life, left: None };
             let body = codec::request(self.config.codec, number, "rpc.Cancel", &[]);
-            self.post(cx, to, head.over(body), first);
+            self.transmit(cx, to, head.with_body(body), first);
         }
         self.end(cx, first, Answer::Unknown(why.into()));
     }
 
-    /// An answer has come, perhaps to a call that is over, or to any of several requests.
-    pub(super) fn on_reply(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, letter: &Letter) {
-        let head = Head::of(letter);
+    /// Handles a reply. It may answer any of a call's requests, or a call that has already ended.
+    pub(super) fn on_reply(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, packet: &Packet) {
+        let head = Head::of(packet);
         if head.session != self.session(cx) {
             return;
         }
-        if head.life > self.caller.life_of(from) {
+        if head.life > self.caller.incarnation_of(from) {
             self.caller.lives.insert(from, head.life);
         }
         cx.remark("reply arrives", head.name(cx.id));
@@ -348,19 +358,19 @@ impl Node {
             return;
         }
         let (failed, shape) = (!matches!(head.kind, Kind::Done | Kind::Read), open.shape);
-        let answer = match codec::read_reply(self.config.codec, &letter.bytes, failed) {
-            Ok(Ok(result)) => match shape.map_or(Ok(()), |it| it.take(&result)) {
+        let answer = match codec::read_reply(self.config.codec, &packet.bytes, failed) {
+            Ok(Ok(result)) => match shape.map_or(Ok(()), |it| it.check(&result)) {
                 Ok(()) if head.kind == Kind::Read => Answer::Read(result),
                 Ok(()) => Answer::Done(result),
-                Err(error) => return self.misunderstood(cx, from, head.first, &error),
+                Err(error) => return self.on_type_mismatch(cx, from, head.first, &error),
             },
             Ok(Err(error)) if head.kind == Kind::Failed => Answer::Failed(error),
             Ok(Err(error)) => Answer::Unknown(error),
             Err(damaged) => Answer::Unknown(format!("reading body: {damaged}").into()),
         };
-        if head.kind == Kind::Again && self.caller.may_repeat(&self.config, open) {
-            let answers_the_wait = open.attempt.is_some() || self.config.transport == Transport::Tcp;
-            if answers_the_wait && open.phase == Phase::Waiting {
+        if head.kind == Kind::Again && self.caller.may_retry(&self.config, open) {
+            let ends_attempt = open.attempt.is_some() || self.config.transport == Transport::Tcp;
+            if ends_attempt && open.phase == Phase::Waiting {
                 self.fail(cx, head.first, "");
             }
             return;
@@ -372,14 +382,14 @@ impl Node {
         self.end_after_layers(cx, head.first, answer);
     }
 
-    /// A result does not fit where the caller wants it. As in Go, a client reads no further on a connection then, and who
-    /// else waits on it waits in vain.
-    fn misunderstood(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, first: u64, error: &Arc<str>) {
+    /// Handles a result that does not have the expected type. As in Go, the client stops reading from the
+    /// connection, so the other calls on it fail too.
+    fn on_type_mismatch(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, first: u64, error: &Arc<str>) {
         self.end_after_layers(cx, first, Answer::Unknown(format!("reading body {error}").into()));
         self.hang_up(cx, from, error);
     }
 
-    /// An answer goes up through the layers.
+    /// Ends a call after its result has passed up through the client's stack.
     pub(super) fn end_after_layers(&mut self, cx: &mut Cx<'_, Self>, first: u64, answer: Answer) {
         let cost = self.config.cost;
         let Some(open) = self.caller.open.get_mut(&first).filter(|_| cost > 0) else {
@@ -390,7 +400,7 @@ impl Node {
         cx.arm(Timer::Layers(first), Span::exactly(cost));
     }
 
-    /// A call is over.
+    /// Ends a call, and delivers the result to its originator.
     pub(super) fn end(&mut self, cx: &mut Cx<'_, Self>, first: u64, answer: Answer) {
         let Some(open) = self.caller.open.remove(&first) else { return };
         cx.disarm(Timer::Again(first));
@@ -403,11 +413,11 @@ impl Node {
         if self.config.cost > 0 {
             cx.disarm(Timer::Layers(first));
         }
-        self.calm(cx, open.to);
+        self.stop_keep_alive_if_idle(cx, open.to);
         self.caller.ended.push((first, answer.outcome()));
         match open.asker {
             Asker::Op(op) => cx.reply(op, answer.reply(open.attempts)),
-            Asker::Work(work) => self.on_told(cx, work, answer),
+            Asker::Work(work) => self.on_nested_result(cx, work, answer),
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use distlab_components::json::{
-    Damaged, Json, read_size, read_text, write_int, write_size, write_string, write_text,
+    DecodeError, Json, read_size, read_text, write_int, write_size, write_string, write_text,
 };
 use distlab_sim::Bytes;
 
@@ -57,7 +57,7 @@ fn without_number(codec: Codec, mut bytes: &[u8]) -> Option<&[u8]> {
     (is_number(number) && text.ends_with(b":")).then_some(text)
 }
 
-/// Whether some digits are a number, as JSON has it.
+/// Returns `true` if `digits` is a valid JSON integer of at most 18 digits.
 fn is_number(digits: &[u8]) -> bool {
     matches!(digits, [_]) || (2..=18).contains(&digits.len()) && digits[0] != b'0'
 }
@@ -71,7 +71,7 @@ pub struct Decoder(Option<Arc<(Codec, Bytes, Decoded)>>);
 
 impl Decoder {
     /// Returns the same as [`read_request`].
-    pub fn read(&mut self, codec: Codec, bytes: &Bytes) -> Result<Decoded, Damaged> {
+    pub fn read(&mut self, codec: Codec, bytes: &Bytes) -> Result<Decoded, DecodeError> {
         if let Some((last_codec, last_bytes, decoded)) = self.0.as_deref()
             && *last_codec == codec
             && without_number(codec, bytes).is_some_and(|it| Some(it) == without_number(codec, last_bytes))
@@ -87,10 +87,10 @@ impl Decoder {
 /// Decodes a [`request`].
 ///
 /// # Errors
-/// If the bytes are damaged.
-fn read_request(codec: Codec, bytes: &[u8]) -> Result<Decoded, Damaged> {
+/// If the bytes are not a valid request.
+fn read_request(codec: Codec, bytes: &[u8]) -> Result<Decoded, DecodeError> {
     let (mut left, all) = (bytes, bytes.len());
-    let expected = |expected, left: &[u8]| Damaged { at: all - left.len(), expected };
+    let expected = |expected, left: &[u8]| DecodeError { at: all - left.len(), expected };
     if codec == Codec::Compact {
         let mut read = || {
             read_size(&mut left)?;
@@ -100,7 +100,7 @@ fn read_request(codec: Codec, bytes: &[u8]) -> Result<Decoded, Damaged> {
         let params = (0..count).map(|_| Json::read_compact(&mut left)).collect::<Result<_, _>>()?;
         return if left.is_empty() { Ok((method, params)) } else { Err(expected("nothing more", left)) };
     }
-    // As it was written, a request needs no map to be made of it.
+    // Fast path: a request in the layout that `request` writes is read without building a map.
     if let Some(rest) = left.strip_prefix(b"{\"method\":") {
         left = rest;
         let method = Json::read_text(&mut left)?;
@@ -119,11 +119,11 @@ fn read_request(codec: Codec, bytes: &[u8]) -> Result<Decoded, Damaged> {
     let whole = Json::from_text(bytes)?;
     match (whole.get("method"), whole.get("params")) {
         (Some(Json::Text(method)), Some(Json::List(params))) => Ok((method.clone(), params.clone())),
-        _ => Err(Damaged { at: 0, expected: "a method and its params" }),
+        _ => Err(DecodeError { at: 0, expected: "a method and its params" }),
     }
 }
 
-/// What came of the call with a number.
+/// Encodes the reply to the call with number `id`.
 pub fn reply(codec: Codec, id: u64, result: &Result<Json, Arc<str>>) -> Bytes {
     written(|out| match (codec, result) {
         (Codec::Json, _) => {
@@ -148,8 +148,8 @@ pub fn reply(codec: Codec, id: u64, result: &Result<Json, Arc<str>>) -> Bytes {
     })
 }
 
-/// Takes the number of a call off the front of a text.
-fn skip_number(text: &mut &[u8]) -> Result<(), Damaged> {
+/// Skips the call number at the front of `text`.
+fn skip_number(text: &mut &[u8]) -> Result<(), DecodeError> {
     let digits = text.iter().take_while(|it| it.is_ascii_digit()).count();
     let (number, rest) = text.split_at(digits);
     if is_number(number) && rest.first() == Some(&b',') {
@@ -159,14 +159,14 @@ fn skip_number(text: &mut &[u8]) -> Result<(), Damaged> {
     Json::read_text(text).map(drop)
 }
 
-/// What [`reply`] wrote; `failed`: whether it was an error.
+/// Decodes a [`reply`]. `failed` tells whether it carries an error, which the compact form does not mark.
 ///
 /// # Errors
-/// If the bytes are damaged: what should have come.
-pub fn read_reply(codec: Codec, bytes: &[u8], failed: bool) -> Result<Result<Json, Arc<str>>, Damaged> {
+/// If the bytes are not a valid reply.
+pub fn read_reply(codec: Codec, bytes: &[u8], failed: bool) -> Result<Result<Json, Arc<str>>, DecodeError> {
     let (mut left, all) = (bytes, bytes.len());
     if codec == Codec::Compact {
-        let damaged = |expected| Damaged { at: 0, expected };
+        let damaged = |expected| DecodeError { at: 0, expected };
         read_size(&mut left).map_err(damaged)?;
         return match failed {
             true => read_text(&mut left).map(Err).map_err(damaged),
@@ -188,7 +188,7 @@ pub fn read_reply(codec: Codec, bytes: &[u8], failed: bool) -> Result<Result<Jso
     match (whole.get("result"), whole.get("error")) {
         (Some(result), Some(Json::Null)) => Ok(Ok(result.clone())),
         (_, Some(Json::Text(error))) => Ok(Err(error.clone())),
-        _ => Err(Damaged { at: all, expected: "a result and an error" }),
+        _ => Err(DecodeError { at: all, expected: "a result and an error" }),
     }
 }
 

@@ -1,4 +1,4 @@
-//! What nodes are told when they are set up, and the ways to set them up wrong on purpose.
+//! The configuration of RPC nodes, and the mutants that break it on purpose.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -7,88 +7,91 @@ use distlab_sim::{NodeId, SortedMap, Span, Time};
 use super::service::split;
 use crate::tcp;
 
-/// What is promised about a call.
+/// The delivery semantics of a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Semantics {
-    /// Nothing: it is sent once, and carried out as often as it arrives.
+    /// No guarantee: the request is sent once, and executed as often as it arrives.
     Maybe,
-    /// It is sent until it is answered, and carried out as often as it arrives.
+    /// The request is retried until a reply arrives, and executed as often as it arrives.
     AtLeastOnce,
-    /// It is sent a few times; the server remembers what it has answered, and after a restart refuses what is older.
+    /// The request is retried a few times. The server caches replies in memory, and rejects older requests
+    /// after a restart.
     AtMostOnce,
-    /// It is sent until it is answered; the server remembers what it has answered, also after a restart.
+    /// The request is retried until a reply arrives. The server caches replies on disk, so they survive a
+    /// restart.
     #[default]
     ExactlyOnce,
 }
 
 impl Semantics {
-    /// Whether the server keeps its replies.
-    pub const fn remembers(self) -> bool {
+    /// Returns `true` if the server caches its replies to detect duplicates.
+    pub const fn caches_replies(self) -> bool {
         matches!(self, Self::AtMostOnce | Self::ExactlyOnce)
     }
 
-    /// Whether a call is sent until it is answered.
-    pub const fn insists(self) -> bool {
+    /// Returns `true` if a call is retried until a reply arrives.
+    pub const fn retries_forever(self) -> bool {
         matches!(self, Self::AtLeastOnce | Self::ExactlyOnce)
     }
 }
 
-/// How messages are written.
+/// The encoding of requests and replies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Codec {
-    /// As Go's `net/rpc/jsonrpc` does.
+    /// JSON, as in Go's `net/rpc/jsonrpc`.
     #[default]
     Json,
-    /// In fewer bytes.
+    /// A compact binary encoding.
     Compact,
 }
 
-/// What carries them.
+/// The transport that carries requests and replies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Transport {
-    /// Each travels alone, and may be lost.
+    /// One datagram per message, which may be lost.
     #[default]
     Datagrams,
-    /// Connections.
+    /// TCP connections.
     Tcp,
 }
 
-/// When a request is sent again. Fractions are in thousandths.
+/// The retry policy, with exponential backoff. Ratios are in thousandths, and times in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Retry {
-    /// How long the first request waits for an answer; over connections, how long the second one waits after a failure.
+    /// The initial backoff. Over datagrams it is the timeout of the first request; over TCP it is the pause
+    /// after the first failure.
     pub first: Time,
-    /// How many times as long each further one waits.
+    /// The factor by which the backoff grows after each attempt.
     pub factor: u32,
-    /// The longest wait.
+    /// The maximum backoff.
     pub most: Option<Time>,
-    /// How many requests there are at most; none: no limit.
+    /// The maximum number of requests per call; `None` for no limit.
     pub tries: Option<u32>,
-    /// By how much of itself a wait is shorter or longer at random.
+    /// The largest fraction by which a backoff is randomly shortened or lengthened.
     pub jitter: u32,
-    /// After this long without an answer a second request goes out beside the first.
+    /// The delay after which a second, hedged request is sent if no reply has arrived.
     pub hedge: Option<Time>,
-    /// What keeps many repetitions from making things worse.
+    /// The retry budget, which prevents retry storms.
     pub budget: Option<Budget>,
 }
 
-/// Every request that fails takes 1000 out of it, and every answer gives a little back; while it is half empty, nothing
-/// is sent again.
+/// A token bucket that throttles retries. Each failed request removes 1000, and each reply adds `gain`. No
+/// request is retried while the bucket is half full or less.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Budget {
-    /// What is in it when it is full.
+    /// The capacity of the bucket.
     pub full: u32,
-    /// What an answer gives back.
+    /// The amount that each reply adds.
     pub gain: u32,
 }
 
 impl Default for Retry {
-    /// 100 ms, doubled each time.
+    /// Starts at 100 ms and doubles after each attempt.
     fn default() -> Self {
         let (most, tries, hedge, budget) = (None, None, None, None);
         Self { first: 100_000_000, factor: 2_000, most, tries, jitter: 0, hedge, budget }
@@ -96,53 +99,54 @@ impl Default for Retry {
 }
 
 impl Retry {
-    /// How long the next request waits, after one that waited `wait`.
+    /// Returns the backoff that follows a backoff of `wait`.
     pub fn after(&self, wait: Time) -> Time {
         let next = u128::from(wait) * u128::from(self.factor) / 1_000;
         Time::try_from(next).unwrap_or(Time::MAX).min(self.most.unwrap_or(Time::MAX))
     }
 
-    /// A wait, as long as chance has it.
+    /// Returns the range from which a backoff of `wait` is drawn, with jitter applied.
     pub fn spread(&self, wait: Time) -> Span {
         let part = (u128::from(wait) * u128::from(self.jitter) / 1_000) as Time;
         Span { min: wait - part.min(wait), max: wait.saturating_add(part) }
     }
 }
 
-/// How a node is set up; the same for all.
+/// The configuration, which all nodes share.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// What is promised.
+    /// The delivery semantics.
     pub semantics: Semantics,
-    /// When requests are sent again.
+    /// The retry policy.
     pub retry: Retry,
-    /// How messages are written.
+    /// The encoding of messages.
     pub codec: Codec,
-    /// What carries them.
+    /// The transport.
     pub transport: Transport,
-    /// Who offers which service.
+    /// The node that provides each service, by service name.
     pub services: SortedMap<Arc<str>, NodeId>,
-    /// Who is asked for a service that nobody offers.
+    /// The node that receives calls to services not listed in `services`.
     pub server: NodeId,
-    /// How long methods take, by their names; that of `""` holds for all others.
+    /// The execution time of each method, by name. The entry `""` is the default.
     pub compute: SortedMap<Arc<str>, Span>,
-    /// What the layers below a program take, on each side and each way.
+    /// The time that a message spends in the stack (stub, codec and transport), on each side and in each
+    /// direction.
     pub cost: Time,
-    /// How connections are set up.
+    /// The TCP configuration.
     pub tcp: Arc<tcp::Config>,
-    /// The rule that nodes break: for testing the tests.
+    /// A deliberate bug, used to test the invariant monitor.
     pub mutant: Option<Mutant>,
 }
 
 impl Config {
-    /// Who is asked for a method, `Service.Method`.
+    /// Returns the node that serves `method`, given as `Service.Method`.
     pub fn server_of(&self, method: &str) -> NodeId {
         let service = split(method).map_or("", |(service, _)| service);
         self.services.get(service).copied().unwrap_or(self.server)
     }
 
-    /// How long a method takes.
+    /// Returns the range of execution times of `method`.
     pub fn time_of(&self, method: &str) -> Span {
         let found = self.compute.get(method).or_else(|| self.compute.get(""));
         found.copied().unwrap_or(Span::exactly(0))
@@ -153,22 +157,22 @@ impl Config {
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. The code checks for each mutant next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// A server that comes up again has forgotten its replies.
+    /// A server loses its cached replies when it restarts.
     ForgetReplies,
-    /// What a method does is written down first, and its reply after it.
+    /// A server persists a method's effect and its reply in two separate writes.
     TwoWrites,
-    /// A request that is sent again has a new number.
+    /// A retry gets a new call number.
     NewNumber,
-    /// A server forgets the replies to all calls but the last.
+    /// A server caches only the latest reply of each client.
     ForgetEarly,
-    /// A server takes requests of its earlier lives.
+    /// A server accepts requests addressed to its earlier incarnations.
     IgnoreLives,
-    /// A client takes a call for carried out when nobody has answered.
+    /// A client reports success when no reply has arrived.
     AssumeDone,
-    /// A client takes a call for failed when nobody has answered.
+    /// A client reports a definite failure when no reply has arrived.
     AssumeFailed,
 }

@@ -1,127 +1,131 @@
-//! What survives a crash: a service's state in every semantics, and its replies where calls are carried out exactly once.
+//! Durable state: the service's state under every semantics, and the reply cache under exactly-once
+//! semantics.
 use std::sync::Arc;
 
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, SortedMap, Storage};
 
-use super::memory::{Amendment, Known, Memory, Reply};
 use super::message::Head;
+use super::reply_cache::{Amendment, ClientRecord, Reply, ReplyCache};
 use super::service::Service;
 
-/// A call, as a server knows it.
+/// Identifies a call at the server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Key {
-    /// Who asks.
+    /// The calling node.
     pub client: NodeId,
-    /// In which of its lives.
+    /// The caller's session; see `Node::session_of`.
     pub session: u32,
-    /// The number that the call had first.
+    /// The original call number.
     pub number: u64,
 }
 
 impl Key {
-    /// The call that a letter is about.
+    /// Returns the key of the call that a message from `client` belongs to.
     pub const fn of(client: NodeId, head: &Head) -> Self {
         Self { client, session: head.session, number: head.first }
     }
 }
 
-/// A node's disk.
+/// The durable state of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Disk {
-    /// How often it has come up.
+    /// The incarnation number: how often the node has started.
     pub life: u32,
-    /// What it offers, if it is a server.
+    /// The state of its service, if it is a server.
     pub service: Option<Service>,
-    /// How many methods have run to their end.
+    /// Number of completed method executions.
     pub runs: u64,
-    /// Its replies, where they are to survive.
-    pub replies: Memory,
-    /// The number of its next question to another service, where that is to survive.
+    /// The reply cache, under exactly-once semantics.
+    pub replies: ReplyCache,
+    /// The number of the next nested call, under exactly-once semantics.
     pub next: u64,
-    /// The unfinished methods that have asked others: whoever runs them anew asks by the same numbers.
-    pub asked: SortedMap<Key, Box<Begun>>,
-    /// The calls that have failed, where nothing else is remembered: a late copy of one must not be carried out.
+    /// The unfinished methods that have made nested calls. A re-execution reuses the recorded call numbers.
+    pub asked: SortedMap<Key, Box<UnfinishedMethod>>,
+    /// The replies to failed calls, under semantics without a reply cache. A late duplicate of such a call
+    /// must not be executed.
     pub failed: SortedMap<Key, Reply>,
-    /// Of connections, nothing is kept.
+    /// The disk of the embedded TCP host, which stores nothing.
     #[serde(skip)]
     pub none: (),
 }
 
-/// A change of a disk.
+/// An atomic update of the durable state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// The node comes up.
+    /// The node starts with this incarnation number.
     Life(u32),
-    /// A method has run to its end: what it did, and what was answered, at once.
+    /// A method has ended. Its effect and its reply are written atomically.
     Run(Run),
-    /// A method asks another service.
-    Asks(Box<(Key, u64, Option<Box<Begun>>)>),
-    /// A call has failed, and this was answered.
+    /// Sets the next call number, and stores or removes the record of a method's nested calls.
+    Asks(Box<(Key, u64, Option<Box<UnfinishedMethod>>)>),
+    /// Stores or removes the reply to a failed call.
     Fails(Key, Option<Reply>),
 }
 
-/// A method that has asked other services, and has not ended.
+/// An unfinished method that has made nested calls.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Begun {
-    /// The numbers that came with the request.
+#[serde(rename = "Begun")]
+pub struct UnfinishedMethod {
+    /// The packed header of its request.
     pub head: [u64; 4],
-    /// What is carried out.
+    /// The method's name.
     pub method: Arc<str>,
-    /// What it was given.
+    /// The method's arguments.
     pub params: Arc<[Json]>,
-    /// When the client stops waiting, on this node's clock.
+    /// The client's deadline, on this node's clock.
     pub until: Option<Reading>,
-    /// Whether it keeps the service's state until it ends.
+    /// Whether it holds the lock on the service's state.
     pub keeps: bool,
-    /// Its questions so far.
-    pub asked: Vec<Asked>,
+    /// Its nested calls so far, in order.
+    pub asked: Vec<NestedCallId>,
 }
 
-/// A question of a method to another service.
+/// The identity of a nested call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Asked {
-    /// Its number.
+#[serde(rename = "Asked")]
+pub struct NestedCallId {
+    /// The call number.
     pub number: u64,
-    /// A hash of what was asked.
+    /// A hash of the method's name and arguments.
     pub hash: u64,
-    /// The life of the other server that was known when it was first asked.
+    /// The incarnation of the called server, as known when the call was first made.
     pub life: u32,
 }
 
-/// What a method has done.
+/// The record of a method's execution.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Saved", into = "Saved")]
 pub struct Run {
-    /// For whom.
+    /// The call.
     pub key: Key,
-    /// Whether it has run: otherwise only its reply is written.
+    /// Whether the method was executed. If not, the record only updates the reply cache.
     pub ran: bool,
-    /// Whether it has returned, and not raised an error.
+    /// Whether the method returned normally, and did not raise an error.
     pub returned: bool,
-    /// How many have run.
+    /// The new value of [`Disk::runs`].
     pub runs: u64,
-    /// What has changed besides; most methods only answer.
+    /// The other changes to the disk; `None` if there are none.
     pub changed: Option<Box<Changed>>,
 }
 
-/// What a method may change.
+/// The changes that a method's execution makes to the disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Changed {
-    /// The service's new state, if that has changed.
+    /// The service's new state, if it has changed.
     pub service: Option<Service>,
-    /// What is known of the client from now on, where that is to survive.
-    pub known: Option<Option<Known>>,
-    /// What changes of that, where something is known already.
+    /// Replaces the client's entry in the reply cache. `Some(None)` removes it.
+    pub known: Option<Option<ClientRecord>>,
+    /// An incremental update of the client's existing entry in the reply cache.
     pub amended: Option<Amendment>,
-    /// Its questions, of which none are needed any more.
-    pub asked: Option<Box<Begun>>,
+    /// Replaces the record of the method's nested calls. It is `None`, except in an undo record.
+    pub asked: Option<Box<UnfinishedMethod>>,
 }
 
-/// A [`Run`] as it is written down.
+/// The serialized form of a [`Run`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Run")]
 struct Saved {
@@ -130,10 +134,10 @@ struct Saved {
     returned: bool,
     runs: u64,
     service: Option<Service>,
-    known: Option<Option<Known>>,
+    known: Option<Option<ClientRecord>>,
     #[serde(default)]
     amended: Option<Amendment>,
-    asked: Option<Box<Begun>>,
+    asked: Option<Box<UnfinishedMethod>>,
 }
 
 impl From<Run> for Saved {
@@ -185,13 +189,13 @@ impl Storage for Disk {
         }
     }
 
-    /// Each write is there or not: so a crash may come between it and what was written after it.
+    /// A write is atomic: a crash keeps all of it or none. So a crash can separate two consecutive writes.
     fn torn(write: &Write, below: &mut dyn FnMut(u32) -> u32) -> Option<Write> {
         Some(write.clone()).filter(|_| below(2) == 1)
     }
 }
 
-/// Puts a value where another one was, or none; returns what was there.
+/// Inserts `value`, or removes the entry if it is `None`. Returns the previous value.
 fn swap<K: Ord, V>(map: &mut SortedMap<K, V>, key: K, value: Option<V>) -> Option<V> {
     match value {
         Some(value) => map.insert(key, value),

@@ -1,13 +1,14 @@
-//! What must hold after every step: how often methods run, and what clients are told of it.
+//! The invariants that are checked after every step: how often methods execute, and which outcomes clients
+//! report.
 //!
-//! | invariant | notes, definitions 2.5 and 2.8; Birrell and Nelson (1984) |
+//! | invariant | meaning (Birrell and Nelson 1984; lecture notes, definitions 2.5 and 2.8) |
 //! |---|---|
-//! | RunsOnce | at most once: of one call's requests, the server carries out one |
-//! | DoneHasRun | at least once: a call that was answered has been carried out |
-//! | FailedHasNotRun | a call that failed has changed nothing, and never will |
+//! | RunsOnce | at most once: the server executes at most one request of a call |
+//! | DoneHasRun | at least once: a call that succeeded has been executed |
+//! | FailedHasNotRun | a call that failed has had no effect, and never will |
 //!
-//! A run that a crash takes back, with everything that hung on it, does not count. Of calls that were open when somebody
-//! began to look, nobody knows whether they had been carried out.
+//! An execution that a crash rolls back, along with everything that depended on it, does not count. For calls
+//! that were in progress when monitoring began, it is unknown whether they had been executed.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, NodeId, NodeView, Outcome, SortedMap, SortedSet, Step, StepKind, View};
@@ -18,15 +19,15 @@ use super::disk::{Key, Write};
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["RunsOnce", "DoneHasRun", "FailedHasNotRun"];
 
-/// The invariants of calls.
+/// Checks the RPC invariants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// How often the method of each call has returned.
+    /// Number of successful executions of each call.
     runs: SortedMap<Key, u32>,
-    /// The calls that were open when somebody began to look.
+    /// The calls that were in progress when monitoring began.
     #[serde(default)]
     earlier: SortedSet<Key>,
-    /// The calls that have failed.
+    /// The calls that were reported as failed.
     #[serde(default)]
     failed: SortedSet<Key>,
 }
@@ -42,16 +43,17 @@ impl distlab_sim::Monitor<Node> for Monitor {
                 && run.ran
                 && run.returned
             {
-                // A crash takes runs back, and of the first of them may leave the write: that comes last, as it was before.
+                // A crash undoes unsynced executions. The oldest may survive as a torn write, which is
+                // reported last with its previous count.
                 let lost = step.kind == StepKind::Crash && run.runs >= node.disk.runs;
                 changed.push((run.key, lost));
             }
         });
-        let remembers = node.state.is_some_and(|it| it.config.semantics.remembers());
+        let caches_replies = node.state.is_some_and(|it| it.config.semantics.caches_replies());
         for (key, lost) in changed {
             let runs = self.runs.entry(key).or_default();
             *runs = if lost { runs.saturating_sub(1) } else { *runs + 1 };
-            if *runs > 1 && remembers {
+            if *runs > 1 && caches_replies {
                 report.push(broken("RunsOnce", key, "was executed twice"));
             }
             if !lost && self.failed.contains(&key) {
@@ -66,7 +68,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
 }
 
 impl Monitor {
-    /// Looks at how the calls have ended that this step has ended.
+    /// Checks the outcomes of the calls that ended in this step.
     fn check_ends(&mut self, id: NodeId, node: &NodeView<'_, Node>, report: &mut Vec<Broken>) {
         let Some(state) = node.state else { return };
         for (number, outcome) in &state.caller.ended {
@@ -88,22 +90,23 @@ impl Monitor {
     }
 }
 
-/// The calls of a node that may still be answered: methods may be run anew, and ask the same again.
+/// Returns the node's calls that may still get a reply, including nested calls that a re-executed method
+/// would repeat.
 fn open<'a>(client: NodeId, node: &NodeView<'a, Node>) -> impl Iterator<Item = Key> + use<'a> {
     let disk = node.disk;
-    let questions = disk.asked.values().flat_map(|it| &it.asked).map(|it| (0, it.number));
+    let nested_calls = disk.asked.values().flat_map(|it| &it.asked).map(|it| (0, it.number));
     let calls = node.state.into_iter().flat_map(move |state| {
         let session = state.session_of(disk);
         let asked = state.desk.asked.values().flat_map(|it| &it.asked).map(|it| it.number);
         state.caller.open.iter().map(|(number, _)| *number).chain(asked).map(move |it| (session, it))
     });
-    questions.chain(calls).map(move |(session, number)| Key { client, session, number })
+    nested_calls.chain(calls).map(move |(session, number)| Key { client, session, number })
 }
 
-fn broken(invariant: &'static str, key: Key, what: &str) -> Broken {
+fn broken(invariant: &'static str, key: Key, problem: &str) -> Broken {
     let Key { client, session, number } = key;
     Broken {
         invariant: invariant.into(),
-        detail: format!("call {number} of {client:?} (incarnation {session}) {what}"),
+        detail: format!("call {number} of {client:?} (incarnation {session}) {problem}"),
     }
 }

@@ -1,4 +1,4 @@
-//! What nodes say, and what they can be asked.
+//! Messages, timers, and the operations that an application submits.
 use std::sync::Arc;
 
 use distlab_components::json::Json;
@@ -8,45 +8,46 @@ use distlab_sim::{Bytes, NodeId, OpId, Time};
 use super::shape::Shape;
 use crate::tcp::{self, Written};
 
-/// A message as it travels: bytes that the codec has written, and beside them a `Head`.
-pub type Letter = Arc<Written>;
+/// An encoded request or reply, together with its packed `Head`.
+pub type Packet = Arc<Written>;
 
 /// A message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// To carry out a method.
-    Request(#[serde(with = "distlab_data::shared")] Letter),
-    /// What came of it.
-    Reply(#[serde(with = "distlab_data::shared")] Letter),
-    /// Nobody waits for it any more.
-    Cancel(#[serde(with = "distlab_data::shared")] Letter),
-    /// From outside, to the client itself: to wait no more for an operation.
+    /// A request to execute a method.
+    Request(#[serde(with = "distlab_data::shared")] Packet),
+    /// The reply to a request.
+    Reply(#[serde(with = "distlab_data::shared")] Packet),
+    /// The client has cancelled a call.
+    Cancel(#[serde(with = "distlab_data::shared")] Packet),
+    /// Sent by the application to its own client node, to cancel an operation.
     Abandon(OpId),
-    /// What carries any of these over a connection.
+    /// A TCP segment, which carries requests, replies and cancellations.
     Segment(tcp::Msg),
 }
 
-/// What a letter is.
+/// The kind of a packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// To carry out a method.
+    /// A request to execute a method.
     #[default]
     Request,
-    /// Nobody waits for it any more.
+    /// The cancellation of a call.
     Cancel,
-    /// It was carried out, and this is the result.
+    /// A reply: the method was executed, and the body is its result.
     Done,
-    /// It had no effect, and will have none.
+    /// A reply: the call had no effect, and never will.
     Failed,
-    /// The server cannot tell whether it had an effect.
+    /// A reply: the server cannot tell whether the call had an effect.
     Unknown,
-    /// Neither can this one yet, since somebody else has not answered: it may be asked again.
+    /// A reply: the outcome is not known yet, for example because a nested call got no reply. The client may
+    /// retry.
     Again,
-    /// It was carried out and has changed nothing, and this is the result: only methods are told so.
+    /// A reply: the method was executed and changed no state. Sent only for nested calls.
     Read,
-    /// It has raised an error; whether that is certain, the server finds out before it answers.
+    /// The method raised an error. The server converts this to `Failed` or `Unknown` before it replies.
     Raised,
 }
 
@@ -61,56 +62,57 @@ const KINDS: [Kind; 8] = [
     Kind::Raised,
 ];
 
-/// Where the kind stands among the bits of the last number.
-const KIND: u32 = 60;
+/// The bit position of the kind in the last word of a packed header.
+const KIND_SHIFT: u32 = 60;
 
-/// What goes along with a message, and is no part of what is counted.
+/// The header of a packet. It does not count toward the packet's size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Head {
-    /// What it is.
+    /// The kind of the packet.
     pub kind: Kind,
-    /// The number of the call.
+    /// The call number.
     pub number: u64,
-    /// All calls below this one are over.
+    /// All of the client's calls with lower numbers have ended.
     pub below: u64,
-    /// The number that the call had first. Another one only where a rule is broken.
+    /// The original call number. It differs from `number` only with the mutant `NewNumber`.
     pub first: u64,
-    /// 0: a client asks; 1: a method does; 2 and more: so does a method, and of the services whose state is kept up the
-    /// chain of calls, the last one is on the node with this number less 2.
+    /// 0 for a call from a client, and 1 for a nested call. A nested call has `n + 2` if methods up its call
+    /// chain hold locks, where `n` is the highest node id among the locked services.
     pub chain: u16,
-    /// The life of the client whose numbers these are.
+    /// The client's session, which qualifies its call numbers.
     pub session: u32,
-    /// The life of the server: the latest that the client knew when it first asked, or the server's own.
+    /// The server's incarnation: in a request, the one that the client knew when the call started; in a
+    /// reply, the current one.
     pub life: u32,
-    /// How much longer the client waits, in nanoseconds; none: as long as it takes.
+    /// The time until the client's deadline, in nanoseconds; `None` if there is no deadline.
     pub left: Option<Time>,
 }
 
 impl Head {
-    /// As numbers.
+    /// Packs the header into four words.
     pub fn packed(&self) -> [u64; 4] {
-        let behind = |it: u64, most: u32| (self.number - it.min(self.number)).min(most.into());
-        let left = self.left.map_or(0, |it| it.clamp(1, (1 << KIND) - 1));
+        let behind = |it: u64, max: u32| (self.number - it.min(self.number)).min(max.into());
+        let left = self.left.map_or(0, |it| it.clamp(1, (1 << KIND_SHIFT) - 1));
         [
             self.number,
             behind(self.below, u32::MAX) << 32
                 | u64::from(self.chain) << 16
                 | behind(self.first, u16::MAX.into()),
             u64::from(self.session) << 32 | u64::from(self.life),
-            (self.kind as u64) << KIND | left,
+            (self.kind as u64) << KIND_SHIFT | left,
         ]
     }
 
-    /// The head of a letter.
-    pub fn of(letter: &Letter) -> Self {
-        Self::of_packed(letter.aside)
+    /// Returns the header of a packet.
+    pub fn of(packet: &Packet) -> Self {
+        Self::of_packed(packet.aside)
     }
 
-    /// Out of what [`packed`](Self::packed) gave.
+    /// Unpacks the result of [`packed`](Self::packed).
     pub fn of_packed([number, behind, lives, rest]: [u64; 4]) -> Self {
-        let left = rest & ((1 << KIND) - 1);
+        let left = rest & ((1 << KIND_SHIFT) - 1);
         Self {
-            kind: KINDS.get((rest >> KIND) as usize).copied().unwrap_or_default(),
+            kind: KINDS.get((rest >> KIND_SHIFT) as usize).copied().unwrap_or_default(),
             number,
             below: number.saturating_sub(behind >> 32),
             first: number.saturating_sub(behind & 0xFFFF),
@@ -121,13 +123,13 @@ impl Head {
         }
     }
 
-    /// A name for the call, for traces: of whom, in which of its lives, and which.
+    /// Returns the call's id in traces, which combines the client, its session and the call number.
     pub fn name(&self, client: NodeId) -> u64 {
         u64::from(client.0) << 48 | u64::from(self.session & 0xFF) << 40 | (self.first & 0xFF_FFFF_FFFF)
     }
 
-    /// A letter with this head.
-    pub fn over(&self, bytes: Bytes) -> Letter {
+    /// Returns a packet with this header and the body `bytes`.
+    pub fn with_body(&self, bytes: Bytes) -> Packet {
         Arc::new(Written { bytes, aside: self.packed() })
     }
 }
@@ -136,70 +138,71 @@ impl Head {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A call has not been answered in time, or may be sent again now.
+    /// An attempt of this call has timed out, or its backoff has ended.
     Again(u64),
-    /// A call has waited as long as it may.
+    /// The deadline of this call has passed.
     Deadline(u64),
-    /// A call gets a second request.
+    /// The hedged request of this call is due.
     Hedge(u64),
-    /// A call has come down through the layers, or its answer up.
+    /// The request or result of this call has passed through the client's stack.
     Layers(u64),
-    /// A method has computed.
+    /// The execution time of the method with this id has elapsed.
     Work(u64),
-    /// Of a connection.
+    /// A TCP timer.
     Tcp(tcp::Timer),
 }
 
-/// What a client can be asked.
+/// An operation that the application submits to a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// To have a method carried out.
+    /// Calls a remote method.
     Call {
-        /// `Service.Method`.
+        /// The method's name, as `Service.Method`.
         method: Arc<str>,
-        /// What it is given.
-        #[serde(default = "nothing")]
+        /// The arguments.
+        #[serde(default = "no_params")]
         params: Arc<[Json]>,
-        /// How long all of it may take.
+        /// The time limit for the whole call, including retries, in nanoseconds.
         #[serde(default)]
         deadline: Option<Time>,
-        /// How long each request waits for its answer, if not as long as the next one waits.
+        /// The timeout of each attempt, in nanoseconds. By default the backoff interval serves as the
+        /// timeout.
         #[serde(default)]
         attempt: Option<Time>,
-        /// What the client takes the result for, if it minds.
+        /// The type that the result must have; `None` accepts any type.
         #[serde(default)]
         wants: Option<Shape>,
     },
 }
 
-fn nothing() -> Arc<[Json]> {
+fn no_params() -> Arc<[Json]> {
     Arc::new([])
 }
 
-/// What the asker is told.
+/// The outcome of a call, as reported to the application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It was carried out.
+    /// The method was executed.
     Done {
-        /// What it returned.
+        /// The method's result.
         result: Json,
-        /// How many requests were sent.
+        /// Number of requests sent.
         attempts: u32,
     },
-    /// It had no effect, and will have none.
+    /// The call had no effect, and never will.
     Failed {
-        /// Why.
+        /// The error message.
         error: Arc<str>,
-        /// How many requests were sent.
+        /// Number of requests sent.
         attempts: u32,
     },
-    /// Nobody knows whether it was carried out, or will be.
+    /// The call may have been executed, or may still be.
     Unknown {
-        /// Why.
+        /// The error message.
         error: Arc<str>,
-        /// How many requests were sent.
+        /// Number of requests sent.
         attempts: u32,
     },
 }
@@ -209,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn heads_travel_as_numbers() {
+    fn headers_round_trip() {
         let head = Head {
             kind: Kind::Again,
             number: 1 << 40,
@@ -220,7 +223,7 @@ mod tests {
             life: 9,
             left: Some(5),
         };
-        assert_eq!(Head::of(&head.over(Bytes::default())), head);
-        assert_eq!(Head::of(&Head::default().over(Bytes::default())), Head::default());
+        assert_eq!(Head::of(&head.with_body(Bytes::default())), head);
+        assert_eq!(Head::of(&Head::default().with_body(Bytes::default())), Head::default());
     }
 }

@@ -1,58 +1,62 @@
-//! Remote procedure calls: one call, made visible, and four promises about repeated ones.
+//! Remote procedure calls with four delivery semantics: maybe, at least once, at most once and exactly once.
 //!
-//! Notes, sections 1.2.1 (definitions 2.2 to 2.8) and 1.4.2; Birrell and Nelson, *Implementing Remote Procedure Calls*
-//! (1984); Go's `net/rpc` and `net/rpc/jsonrpc`, for how things are written and called.
+//! Sources: Birrell and Nelson, *Implementing Remote Procedure Calls* (1984); Go's `net/rpc` and
+//! `net/rpc/jsonrpc` for the wire format and error messages; the lecture notes, sections 1.2.1 (definitions
+//! 2.2 to 2.8) and 1.4.2.
 //!
-//! | semantics | the client repeats | the server remembers | after a restart |
+//! | semantics | client retries | server caches | after a server restart |
 //! |---|---|---|---|
 //! | maybe | never | nothing | |
-//! | at least once | until it is answered | nothing | it runs again |
-//! | at most once | a few times | replies, in memory | it refuses older requests |
-//! | exactly once | until it is answered | replies, on disk, in one write with the effect | it answers from there |
+//! | at least once | until a reply arrives | nothing | a retry is executed again |
+//! | at most once | a few times | replies, in memory | older requests are rejected |
+//! | exactly once | until a reply arrives | replies, on disk, atomically with the effect | a retry gets the cached reply |
 //!
 //! # Invariants
-//! 1. *RunsOnce*: where replies are remembered, no call is carried out twice.
-//! 2. *DoneHasRun*: a call that was answered has been carried out.
-//! 3. *FailedHasNotRun*: a call that failed has changed nothing, and never will.
+//! 1. *RunsOnce*: if the server caches replies, no call is executed twice.
+//! 2. *DoneHasRun*: a call that succeeded has been executed.
+//! 3. *FailedHasNotRun*: a call that failed has had no effect, and never will.
 //!
 //! They hold because:
-//! - a request that is sent again has the same number                                     (1: `Node::send_request`)
-//! - a method that is run anew asks others by the same numbers, and the same               (1: `Node::number_of`)
-//! - replies are kept until the client says that all calls up to there are over           (1: `Known::remember`)
-//! - a server that has lost its replies refuses requests of an earlier life               (1: `Node::on_request`)
-//! - one that must not lose them writes each together with what the method did            (1: `Node::finish`)
-//! - a client takes a call for done when it has been answered, and never before           (2: `Node::fail`)
-//! - a method that raises an error has changed nothing                                    (3: `Node::carry_out`)
-//! - where that is not certain, nobody says so                                            (3: `Node::certain`)
-//! - late copies of a request that has failed are not carried out                         (3: `Node::on_request`)
+//! - A retransmitted request keeps its call number (1: `Node::send_request`).
+//! - A re-executed method makes the same nested calls with the same numbers (1: `Node::number_of`).
+//! - A reply stays cached until the client reports that all calls up to it have ended (1:
+//!   `ClientRecord::remember`).
+//! - A server that has lost its cache rejects requests addressed to an earlier incarnation (1:
+//!   `Node::on_request`).
+//! - An exactly-once server writes each reply atomically with the method's effect (1: `Node::finish`).
+//! - A client reports success only after it has received a reply (2: `Node::fail`).
+//! - The state changes of a method that raises an error are discarded (3: `Node::execute`).
+//! - A failure is reported only if the call certainly had no effect (3: `Node::reply_kind`).
+//! - Late duplicates of a failed request are not executed (3: `Node::on_request`).
 //!
-//! The states of a call stand in `caller.rs`, those of a request in `server.rs`.
+//! `caller.rs` shows the states of a call, and `server.rs` those of a request.
 //!
 //! # Deviations
-//! - Where a server remembers nothing, it does remember which calls have failed: otherwise none could be said to have had
-//!   no effect, since a copy of its request may always come late.
-//! - What goes along with a message besides what Go writes (the client's life, which calls are over, how long it waits)
-//!   takes no room.
-//! - Over connections, a silent one is tried only while somebody waits for an answer.
-mod asking;
+//! - A server without a reply cache still records which calls have failed. Otherwise it could never guarantee
+//!   that a call had no effect, because a duplicate of the request may always arrive later.
+//! - The header that accompanies Go's wire format (the client's incarnation, the calls that have ended, the
+//!   remaining deadline) does not count toward a message's size.
+//! - Over TCP, keep-alive probes are sent only while a call is waiting for its reply.
 mod caller;
 mod codec;
 mod config;
 mod disk;
 mod invariants;
-mod lines;
-mod memory;
 mod message;
+mod nested;
+mod old_names;
+mod reply_cache;
 mod server;
 mod service;
 mod shape;
 #[cfg(test)]
 mod tests;
+mod transport;
 
 use std::sync::{Arc, OnceLock};
 
 pub use caller::Caller;
-use caller::{Asker, Wanted};
+use caller::{Asker, CallSpec};
 pub use config::{Budget, Codec, Config, Mutant, Retry, Semantics, Transport};
 pub use disk::{Disk, Write};
 use distlab_components::json::Json;
@@ -61,26 +65,28 @@ use distlab_sim::{
     Access, Aside, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
 };
 pub use invariants::{INVARIANTS, Monitor};
-pub use message::{Call, Kind, Letter, Msg, Reply, Timer};
-pub use server::Desk;
+pub use message::{Call, Kind, Msg, Packet, Reply, Timer};
+#[doc(hidden)]
+pub use old_names::*;
+pub use server::ServerState;
 pub use service::Service;
 pub use shape::Shape;
 
 use crate::tcp::{self, Listens};
 
-/// A node: a client, or with a service a server, which may be a client of others.
+/// An RPC node. With a service it is a server, and otherwise a client. A server may also call other servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The configuration.
     pub config: Arc<Config>,
-    /// What it offers at first.
+    /// The initial state of its service; `None` for a client.
     pub service: Option<Service>,
-    /// What it asks.
+    /// The client side: its outgoing calls.
     pub caller: Caller,
-    /// What it is asked.
-    desk: Desk,
-    /// What carries that over connections.
+    /// The server side: the requests that it is executing.
+    desk: ServerState,
+    /// Its TCP connections.
     host: tcp::Host,
     /// Decodes the requests that it serves.
     #[serde(skip)]
@@ -92,13 +98,14 @@ pub struct Node {
 }
 
 impl Node {
-    /// A node before its first start.
+    /// Returns a node that has not started yet.
     pub fn new(config: Arc<Config>, service: Option<Service>) -> Self {
         Self { config, service, ..Self::default() }
     }
 
-    /// The life by which its calls are known: where methods may be run anew after a crash, their questions keep their
-    /// numbers, and so it is always the same.
+    /// Returns the session that qualifies the node's call numbers, normally its incarnation. An exactly-once
+    /// server always uses session 0, because the nested calls of a method that is re-executed after a crash
+    /// must keep their identity.
     pub fn session_of(&self, disk: &Disk) -> u32 {
         if self.service.is_some() && self.config.semantics == Semantics::ExactlyOnce { 0 } else { disk.life }
     }
@@ -121,16 +128,16 @@ impl Protocol for Node {
         self.host = tcp::Host::new(self.config.tcp.clone());
         if self.service.is_some() {
             self.host.listen(Listens::Always);
-            self.open_service(cx);
+            self.start_service(cx);
         }
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         self.caller.ended.clear();
         match msg {
-            Msg::Request(letter) => self.on_request(cx, from, None, &letter),
-            Msg::Reply(letter) => self.on_reply(cx, from, &letter),
-            Msg::Cancel(letter) => self.on_cancel(cx, from, &letter),
+            Msg::Request(packet) => self.on_request(cx, from, None, &packet),
+            Msg::Reply(packet) => self.on_reply(cx, from, &packet),
+            Msg::Cancel(packet) => self.on_cancel(cx, from, &packet),
             Msg::Segment(segment) => self.on_segment(cx, from, segment),
             Msg::Abandon(op) if from == cx.id => self.on_abandon(cx, op),
             Msg::Abandon(_) => {}
@@ -156,8 +163,8 @@ impl Protocol for Node {
         self.caller.next += 1;
         let session = self.session_of(cx.disk());
         cx.remark("call", message::Head { first, session, ..message::Head::default() }.name(cx.id));
-        let wanted = Wanted { method: &method, params: &params, deadline, attempt, life: None, shape: wants };
-        self.ask(cx, Asker::Op(op), first, &wanted);
+        let spec = CallSpec { method: &method, params: &params, deadline, attempt, life: None, shape: wants };
+        self.start_call(cx, Asker::Op(op), first, &spec);
     }
 
     fn status(&self, disk: &Disk) -> Status {
@@ -177,7 +184,8 @@ impl Protocol for Node {
         matches!(self.service, Some(Service::Custom { .. }))
     }
 
-    /// Of a workload's own command, its method and after that what it is given, as JSON.
+    /// Converts a workload command to a call. The command is the method's name followed by its arguments as
+    /// JSON.
     fn compose(&self, request: &Request) -> Option<Call> {
         match (request.kind, &request.value) {
             (Access::Only(Verb::Command), Value::List(command)) => {
@@ -192,21 +200,21 @@ impl Protocol for Node {
         let Call::Call { method, params, .. } = call;
         let argument = match &params[..] {
             [] => Value::Null,
-            [only] => plain(only),
-            several => several.iter().map(plain).collect(),
+            [only] => to_value(only),
+            several => several.iter().map(to_value).collect(),
         };
         let result = match reply {
-            Some(Reply::Done { result, .. }) => plain(result),
+            Some(Reply::Done { result, .. }) => to_value(result),
             _ => Value::Null,
         };
         Operation { kind: Label::Owned(method.to_string()), argument, result, ..Operation::default() }
     }
 
-    /// What the codec has written.
+    /// Returns the size of the encoded message in bytes.
     fn weight(msg: &Msg) -> Option<u64> {
         match msg {
-            Msg::Request(letter) | Msg::Reply(letter) | Msg::Cancel(letter) => {
-                Some(letter.bytes.len() as u64)
+            Msg::Request(packet) | Msg::Reply(packet) | Msg::Cancel(packet) => {
+                Some(packet.bytes.len() as u64)
             }
             Msg::Segment(segment) => tcp::Node::weight(segment),
             Msg::Abandon(_) => Some(0),
@@ -235,17 +243,17 @@ fn read_command(command: &[Value]) -> Option<Call> {
     Some(Call::Call { method: method.clone(), params, deadline: None, attempt: None, wants: None })
 }
 
-/// A value as histories have it: a map as its pairs, and a number with a fraction as text.
-fn plain(it: &Json) -> Value {
+/// Converts JSON to a history value. An object becomes a list of pairs, and a float becomes text.
+fn to_value(it: &Json) -> Value {
     match it {
         Json::Null => Value::Null,
         Json::Bool(it) => (*it).into(),
         Json::Int(it) => (*it).into(),
         Json::Float(_) => Value::Text(it.to_string().into()),
         Json::Text(it) => Value::Text(it.clone()),
-        Json::List(items) => items.iter().map(plain).collect(),
+        Json::List(items) => items.iter().map(to_value).collect(),
         Json::Map(entries) => {
-            entries.iter().map(|(name, it)| Value::from_iter([name.clone().into(), plain(it)])).collect()
+            entries.iter().map(|(name, it)| Value::from_iter([name.clone().into(), to_value(it)])).collect()
         }
     }
 }

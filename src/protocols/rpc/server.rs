@@ -1,16 +1,17 @@
-//! A server: carries out methods, side by side, and remembers what it has answered where that is promised.
+//! The server side: executes methods concurrently, and caches replies if the semantics require it.
 //!
 //! ```text
-//!                         .--> over: silence
-//!   request [on_request] -+--> answered: the same reply again
-//!                         +--> running: nothing
-//!                         '--> new: computing --[run]--> done: effect and reply in one write, then the reply
+//!                         .--> call has ended: drop the request
+//!   request [on_request] -+--> cached: resend the reply
+//!                         +--> running: wait for that execution
+//!                         '--> new: computing --[run]--> done: write effect and reply atomically, then reply
 //!                                    ^                |
-//!                                    |                '--> needs another service [question]
-//!                                    '------- its answer [on_told] ---------'
+//!                                    |                '--> nested call [start_nested_call]
+//!                                    '---- its result [on_nested_result] ----'
 //! ```
-//! A method that asks other services is run anew with each answer, until it ends, and only then what it does counts: so
-//! whatever it raises has changed nothing. More of that stands in `asking.rs`.
+//! A method that makes nested calls is re-executed from its start with each result, and its state changes
+//! take effect only when it returns. So a method that raises an error has not changed the service's state.
+//! See `nested.rs`.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -22,57 +23,57 @@ use distlab_sim::{Cx, NodeId, Reading, SortedMap, Time};
 use super::Node;
 use super::codec;
 use super::config::{Mutant, Semantics, Transport};
-use super::disk::{Begun, Changed, Key, Run, Write};
-use super::memory::{Known, Memory, Reply, Seen};
-use super::message::{Head, Kind, Letter, Timer};
-use super::service::{Question, Ran, Service, Told};
+use super::disk::{Changed, Key, Run, UnfinishedMethod, Write};
+use super::message::{Head, Kind, Packet, Timer};
+use super::reply_cache::{ClientRecord, Lookup, Reply, ReplyCache};
+use super::service::{MethodResult, NestedCall, NestedResult, Service};
 use crate::tcp::Socket;
 
-/// What a server has in hand. All of it is volatile.
+/// The volatile state of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Desk {
-    /// The methods that run.
+#[serde(rename = "Desk", default, deny_unknown_fields)]
+pub struct ServerState {
+    /// The running methods, by id. `count` is the next id.
     pub(super) works: SortedMap<u64, Work>,
     pub(super) count: u64,
-    /// Its replies, where they are lost in a crash.
-    replies: Memory,
-    /// The unfinished methods that have asked others, likewise.
-    pub(super) asked: SortedMap<Key, Box<Begun>>,
-    /// Those that keep the service's state until they end.
+    /// The reply cache, under semantics that do not persist it.
+    replies: ReplyCache,
+    /// The unfinished methods that have made nested calls, under semantics that do not persist them.
+    pub(super) asked: SortedMap<Key, Box<UnfinishedMethod>>,
+    /// The ids of the methods that hold the lock on the service's state.
     pub(super) keepers: Vec<u64>,
-    /// Those that wait for that, in their order.
+    /// The ids of the methods that wait for the lock, in FIFO order.
     pub(super) line: VecDeque<u64>,
-    /// The service itself, if it is one from outside: as it is on disk.
+    /// The state machine of a custom service, kept in the same state as the copy on disk.
     pub(super) machine: Option<Custom>,
 }
 
-/// A method that runs.
+/// A running method.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Work {
     pub(super) key: Key,
-    /// The numbers that came with the request.
+    /// The packed header of its request.
     pub(super) head: [u64; 4],
-    /// The connection on which it came last.
+    /// The TCP connection on which the request last arrived.
     pub(super) via: Option<Socket>,
     pub(super) method: Arc<str>,
     pub(super) params: Arc<[Json]>,
-    /// When the client stops waiting, on this node's clock.
+    /// The client's deadline, on this node's clock.
     pub(super) until: Option<Reading>,
-    /// What it has asked and been told.
-    pub(super) told: Vec<Told>,
-    /// What it waits for: the number of the call, and the question.
-    pub(super) asks: Option<(u64, Question)>,
-    /// Whether it keeps the service's state until it ends.
+    /// Its completed nested calls, with their results.
+    pub(super) told: Vec<NestedResult>,
+    /// The nested call that it is waiting for, with its call number.
+    pub(super) asks: Option<(u64, NestedCall)>,
+    /// Whether it holds the lock on the service's state.
     #[serde(default)]
     pub(super) keeps: bool,
-    /// Whether other services may have changed by what it has asked.
+    /// Whether one of its nested calls may have changed another service.
     #[serde(default)]
     pub(super) touched: bool,
 }
 
-impl Desk {
-    /// How many methods run.
+impl ServerState {
+    /// Returns the number of running methods.
     pub fn running(&self) -> usize {
         self.works.len()
     }
@@ -81,14 +82,14 @@ impl Desk {
         self.works.iter().find(|(_, work)| work.key == key).map(|(id, _)| *id)
     }
 
-    fn take(&mut self, key: Key) -> Option<(u64, Work)> {
+    fn remove(&mut self, key: Key) -> Option<(u64, Work)> {
         self.find(key).and_then(|id| Some((id, self.works.remove(&id)?)))
     }
 }
 
 impl Node {
-    /// The server comes up.
-    pub(super) fn open_service(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Starts the service from its durable state, and resumes unfinished methods.
+    pub(super) fn start_service(&mut self, cx: &mut Cx<'_, Self>) {
         self.desk.machine = cx.disk().service.as_ref().and_then(Service::machine);
         self.caller.next = cx.disk().next;
         if self.config.breaks(Mutant::ForgetReplies) {
@@ -109,15 +110,15 @@ impl Node {
         self.resume(cx);
     }
 
-    /// Somebody asks for a method.
+    /// Handles a request: answers a duplicate from the cache, or starts executing the method.
     pub(super) fn on_request(
         &mut self,
         cx: &mut Cx<'_, Self>,
         from: NodeId,
         via: Option<Socket>,
-        letter: &Letter,
+        packet: &Packet,
     ) {
-        let head = Head::of(letter);
+        let head = Head::of(packet);
         if cx.disk().service.is_none() {
             return cx.note("request to a client", 0);
         }
@@ -125,31 +126,31 @@ impl Node {
         let semantics = self.config.semantics;
         let older = head.life != cx.disk().life && !self.config.breaks(Mutant::IgnoreLives);
         if semantics == Semantics::AtMostOnce && older {
-            return self.answer(cx, from, via, &head, Kind::Unknown, &Err("restarted".into()));
+            return self.reject(cx, from, via, &head, Kind::Unknown, &Err("restarted".into()));
         }
         let key = Key::of(from, &head);
-        if semantics.remembers() {
-            let seen = self.replies(cx).get(&from).map_or(Seen::Never, |it| it.look(&head));
+        if semantics.caches_replies() {
+            let seen = self.replies(cx).get(&from).map_or(Lookup::Never, |it| it.lookup(&head));
             match seen {
-                Seen::Over => return,
-                Seen::Answered(reply) => return self.send_back(cx, from, via, reply),
-                Seen::Never => {}
+                Lookup::Ended => return,
+                Lookup::Answered(reply) => return self.send_reply(cx, from, via, reply),
+                Lookup::Never => {}
             }
             if let Some(id) = self.desk.find(key) {
                 if let Some(work) = self.desk.works.get_mut(&id) {
-                    work.via = via; // the connection on which it came first may have broken
+                    work.via = via; // the first connection may have broken
                 }
                 return;
             }
         } else if let Some(Reply(reply)) = cx.disk().failed.get(&key) {
-            return self.send_back(cx, from, via, reply.clone());
+            return self.send_reply(cx, from, via, reply.clone());
         }
-        let (method, params) = match self.decoder.read(self.config.codec, &letter.bytes) {
+        let (method, params) = match self.decoder.read(self.config.codec, &packet.bytes) {
             Ok(read) => read,
             Err(damaged) => {
                 let error = format!("rpc: server cannot decode request: {damaged}");
-                // Another request of the same call may be whole.
-                return self.answer(cx, from, via, &head, Kind::Again, &Err(error.into()));
+                // A retry of the same call may arrive intact.
+                return self.reject(cx, from, via, &head, Kind::Again, &Err(error.into()));
             }
         };
         let until = head.left.map(|left| cx.now().saturating_add_unsigned(left));
@@ -159,61 +160,63 @@ impl Node {
         let id = self.desk.count;
         self.desk.count += 1;
         cx.remark("method", id);
-        // Up through the layers, and down again with the reply: both are waited for at once.
-        let both = self.config.cost.saturating_mul(2);
-        match span.max.saturating_add(both) {
-            0 => self.carry_out(cx, id, work),
+        // One timer covers the stack's cost for both the request and the reply.
+        let stack_cost = self.config.cost.saturating_mul(2);
+        match span.max.saturating_add(stack_cost) {
+            0 => self.execute(cx, id, work),
             _ => {
                 self.desk.works.insert(id, work);
-                let later = |it: Time| it.saturating_add(both);
+                let later = |it: Time| it.saturating_add(stack_cost);
                 cx.arm(Timer::Work(id), distlab_sim::Span { min: later(span.min), max: later(span.max) });
             }
         }
     }
 
-    /// Nobody waits for a method any more: it stops, and so does what it waits for.
-    pub(super) fn on_cancel(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, letter: &Letter) {
-        let head = Head::of(letter);
+    /// Handles a cancellation: stops the call's methods and cancels their nested calls.
+    pub(super) fn on_cancel(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, packet: &Packet) {
+        let head = Head::of(packet);
         let key = Key::of(from, &head);
-        let mut stopped = Vec::new(); // where nothing is remembered, each of its requests runs
-        while let Some((id, work)) = self.desk.take(key) {
+        let mut stopped = Vec::new(); // without a reply cache, each request has its own execution
+        while let Some((id, work)) = self.desk.remove(key) {
             cx.disarm(Timer::Work(id));
             cx.note("stopped", id);
             if let Some((number, _)) = &work.asks {
-                self.give_up(cx, *number, "cancelled");
+                self.cancel(cx, *number, "cancelled");
             }
             stopped.push((id, work.keeps));
         }
         if self.asked(cx).contains_key(&key) {
-            // What it has asked may have had its effect: a late copy of the request must not ask again.
-            let reply = self.letter(cx, &head, Kind::Unknown, &Err("cancelled".into()));
+            // Its nested calls may have taken effect, so a late duplicate of the request must not repeat
+            // them.
+            let reply = self.reply_packet(cx, &head, Kind::Unknown, &Err("cancelled".into()));
             let run = Run { key, ran: false, returned: false, runs: cx.disk().runs, changed: None };
-            self.conclude(cx, run, &head, &reply, None);
+            self.persist(cx, run, &head, &reply, None);
         }
         for (id, keeps) in stopped {
-            self.leave(cx, id, keeps);
+            self.release_lock(cx, id, keeps);
         }
     }
 
-    /// Where its replies are.
-    pub(super) fn replies<'a>(&'a self, cx: &'a Cx<'_, Self>) -> &'a Memory {
+    /// Returns the reply cache: the durable one under exactly-once semantics, and otherwise the volatile one.
+    pub(super) fn replies<'a>(&'a self, cx: &'a Cx<'_, Self>) -> &'a ReplyCache {
         if self.config.semantics == Semantics::ExactlyOnce { &cx.disk().replies } else { &self.desk.replies }
     }
 
-    /// Where the questions of unfinished methods are.
-    pub(super) fn asked<'a>(&'a self, cx: &'a Cx<'_, Self>) -> &'a SortedMap<Key, Box<Begun>> {
+    /// Returns the records of unfinished methods: durable under exactly-once semantics, and otherwise
+    /// volatile.
+    pub(super) fn asked<'a>(&'a self, cx: &'a Cx<'_, Self>) -> &'a SortedMap<Key, Box<UnfinishedMethod>> {
         if self.config.semantics == Semantics::ExactlyOnce { &cx.disk().asked } else { &self.desk.asked }
     }
 
-    /// Goes on with a method that has waited.
+    /// Resumes the method with this id, if it is still running.
     pub(super) fn run(&mut self, cx: &mut Cx<'_, Self>, id: u64) {
         if let Some(work) = self.desk.works.remove(&id) {
-            self.carry_out(cx, id, work);
+            self.execute(cx, id, work);
         }
     }
 
-    /// Runs a method, as far as it comes with what it has been told.
-    fn carry_out(&mut self, cx: &mut Cx<'_, Self>, id: u64, work: Work) {
+    /// Executes a method until it ends or needs the result of a new nested call.
+    fn execute(&mut self, cx: &mut Cx<'_, Self>, id: u64, work: Work) {
         let Some(mut service) = cx.disk().service.clone() else { return };
         let ran = service.run(self.desk.machine.as_mut(), &work.method, &work.params, &work.told);
         if let (Some(machine), Service::Custom { state, .. }) = (&self.desk.machine, &mut service) {
@@ -221,33 +224,37 @@ impl Node {
         }
         let changed = Some(service).filter(|it| cx.disk().service.as_ref() != Some(it));
         let waits = match &ran {
-            Ran::Asks(_, uses) => (*uses || changed.is_some()) && self.is_kept(cx.id, &work),
-            Ran::Done(_) => {
-                changed.as_ref().is_some_and(|it| self.is_kept(cx.id, &work) && self.disturbs(it))
+            MethodResult::Asks(_, uses) => {
+                (*uses || changed.is_some()) && self.must_wait_for_lock(cx.id, &work)
             }
+            MethodResult::Done(_) => changed
+                .as_ref()
+                .is_some_and(|it| self.must_wait_for_lock(cx.id, &work) && self.changes_nested_calls(it)),
             _ => false,
         };
-        if changed.is_some() && (waits || !matches!(ran, Ran::Done(_))) {
-            // What it has changed on the way does not count.
+        if changed.is_some() && (waits || !matches!(ran, MethodResult::Done(_))) {
+            // Discard the changes of this incomplete execution.
             self.desk.machine = cx.disk().service.as_ref().and_then(Service::machine);
         }
         if waits {
             return self.wait(cx, id, work);
         }
         match ran {
-            Ran::Asks(question, uses) => self.question(cx, id, work, question, uses || changed.is_some()),
-            Ran::Done(result) => self.finish(cx, id, work, changed, Kind::Done, Ok(result)),
-            Ran::Raised(error) => self.finish(cx, id, work, None, Kind::Raised, Err(error)),
-            Ran::Refused(error) => self.finish(cx, id, work, None, Kind::Failed, Err(error)),
-            // Who asks until there is an answer would go on for ever.
-            Ran::Stuck(error) if self.config.semantics.insists() => {
+            MethodResult::Asks(nested_call, uses) => {
+                self.start_nested_call(cx, id, work, nested_call, uses || changed.is_some())
+            }
+            MethodResult::Done(result) => self.finish(cx, id, work, changed, Kind::Done, Ok(result)),
+            MethodResult::Raised(error) => self.finish(cx, id, work, None, Kind::Raised, Err(error)),
+            MethodResult::Refused(error) => self.finish(cx, id, work, None, Kind::Failed, Err(error)),
+            // A client that retries until it gets a reply would retry forever, so give it a final one.
+            MethodResult::Stuck(error) if self.config.semantics.retries_forever() => {
                 self.finish(cx, id, work, None, Kind::Unknown, Err(error));
             }
-            Ran::Stuck(error) => self.finish(cx, id, work, None, Kind::Again, Err(error)),
+            MethodResult::Stuck(error) => self.finish(cx, id, work, None, Kind::Again, Err(error)),
         }
     }
 
-    /// A method has ended: what it did and what it answers is written at once, and then the answer leaves.
+    /// Completes a method: writes its effect and its reply atomically, and then sends the reply.
     pub(super) fn finish(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -258,9 +265,9 @@ impl Node {
         result: Result<Json, Arc<str>>,
     ) {
         let (from, head) = (work.key.client, Head::of_packed(work.head));
-        let kind = self.certain(cx, &work, &head, end, service.is_some());
-        let reply = self.letter(cx, &head, kind, &result);
-        // Otherwise it may be run anew, and then asks by the same numbers.
+        let kind = self.reply_kind(cx, &work, &head, end, service.is_some());
+        let reply = self.reply_packet(cx, &head, kind, &result);
+        // After `Again` the method may be re-executed, and must then reuse the numbers of its nested calls.
         if kind != Kind::Again {
             let (ran, returned) = (end != Kind::Again, end == Kind::Done);
             if ran {
@@ -269,20 +276,21 @@ impl Node {
             }
             let runs = cx.disk().runs + u64::from(ran);
             let run = Run { key: work.key, ran, returned, runs, changed: None };
-            self.conclude(cx, run, &head, &reply, service);
+            self.persist(cx, run, &head, &reply, service);
         }
-        if (end, kind) == (Kind::Raised, Kind::Failed) && self.forgets() {
+        if (end, kind) == (Kind::Raised, Kind::Failed) && self.executes_duplicates() {
             cx.write(Write::Fails(work.key, Some(Reply(reply.clone()))));
         }
-        self.send_back(cx, from, work.via, reply);
-        self.leave(cx, id, work.keeps);
+        self.send_reply(cx, from, work.via, reply);
+        self.release_lock(cx, id, work.keeps);
     }
 
-    /// What may be said of a method that has ended so: that it had no effect only where that is certain.
-    fn certain(&self, cx: &Cx<'_, Self>, work: &Work, head: &Head, end: Kind, changes: bool) -> Kind {
-        let remembers = self.config.semantics.remembers();
+    /// Returns the kind of reply for a method that ended with `end`. It is `Failed` only if the call
+    /// certainly had no effect.
+    fn reply_kind(&self, cx: &Cx<'_, Self>, work: &Work, head: &Head, end: Kind, changes: bool) -> Kind {
+        let caches_replies = self.config.semantics.caches_replies();
         match end {
-            Kind::Done if head.chain > 0 && remembers && !changes && !work.touched => Kind::Read,
+            Kind::Done if head.chain > 0 && caches_replies && !changes && !work.touched => Kind::Read,
             Kind::Again if work.until.is_some_and(|it| it <= cx.now()) => Kind::Unknown,
             Kind::Raised if work.touched || self.may_have_run(cx, work, head) => Kind::Unknown,
             Kind::Raised => Kind::Failed,
@@ -290,36 +298,37 @@ impl Node {
         }
     }
 
-    /// Whether another request of the same call may have had an effect, here or on what the method asks.
+    /// Returns `true` if another request of the same call may have had an effect, here or through nested
+    /// calls.
     fn may_have_run(&self, cx: &Cx<'_, Self>, work: &Work, head: &Head) -> bool {
-        if self.config.semantics.remembers() {
-            // There may be questions that it has not come to again.
+        if self.config.semantics.caches_replies() {
+            // An earlier execution may have made nested calls that this one has not reached.
             return self.asked(cx).get(&work.key).is_some_and(|it| it.asked.len() > work.told.len());
         }
-        if !self.forgets() {
+        if !self.executes_duplicates() {
             return false;
         }
         let known = self.desk.replies.get(&work.key.client);
-        let earlier_life = head.life != cx.disk().life;
-        earlier_life
-            || known.is_some_and(|it| it.look(head) != Seen::Never)
+        let earlier_incarnation = head.life != cx.disk().life;
+        earlier_incarnation
+            || known.is_some_and(|it| it.lookup(head) != Lookup::Never)
             || self.desk.find(work.key).is_some()
     }
 
-    /// Whether a call may have further requests that would be carried out, too.
-    fn forgets(&self) -> bool {
-        // Of one request over a connection there are no copies.
+    /// Returns `true` if a duplicate request of a call could arrive and be executed.
+    fn executes_duplicates(&self) -> bool {
+        // A single request over TCP cannot be duplicated.
         let only_one = (self.config.semantics, self.config.transport) == (Semantics::Maybe, Transport::Tcp);
-        !self.config.semantics.remembers() && !only_one
+        !self.config.semantics.caches_replies() && !only_one
     }
 
-    /// Writes at once what a method did and what is remembered of its call, and forgets what is over.
-    fn conclude(
+    /// Writes a method's effect and its cached reply in one write, and evicts the records of ended calls.
+    fn persist(
         &mut self,
         cx: &mut Cx<'_, Self>,
         run: Run,
         head: &Head,
-        reply: &Letter,
+        reply: &Packet,
         service: Option<Service>,
     ) {
         let from = run.key.client;
@@ -329,12 +338,13 @@ impl Node {
         let before = cx.disk().replies.get(&from).filter(|_| durable);
         let amended = before.map(|it| it.amendment(head, reply.clone(), early));
         let known = (durable && before.is_none()).then(|| {
-            let mut known = Known::default();
+            let mut known = ClientRecord::default();
             known.remember(head, reply.clone(), early);
             Some(known)
         });
-        // Where nothing is promised, nobody is answered from memory: it only tells whether a call has run before.
-        if !durable && (semantics.remembers() || run.returned && self.desk.machine.is_some()) {
+        // Under maybe and at-least-once semantics the cache answers no request. It only tells whether a call
+        // has run before.
+        if !durable && (semantics.caches_replies() || run.returned && self.desk.machine.is_some()) {
             self.desk.replies.entry(from).or_default().remember(head, reply.clone(), early);
         }
         self.desk.asked.remove(&run.key);
@@ -348,16 +358,22 @@ impl Node {
             let nothing = changed.service.is_none() && !durable;
             cx.write(Write::Run(Run { changed: (!nothing).then(|| changed.into()), ..run }));
         }
-        self.forget_over(cx, from);
+        self.evict_ended(cx, from);
     }
 
-    fn letter(&self, cx: &Cx<'_, Self>, head: &Head, kind: Kind, result: &Result<Json, Arc<str>>) -> Letter {
+    fn reply_packet(
+        &self,
+        cx: &Cx<'_, Self>,
+        head: &Head,
+        kind: Kind,
+        result: &Result<Json, Arc<str>>,
+    ) -> Packet {
         let bytes = codec::reply(self.config.codec, head.number, result);
-        Head { kind, life: cx.disk().life, left: None, ..*head }.over(bytes)
+        Head { kind, life: cx.disk().life, left: None, ..*head }.with_body(bytes)
     }
 
-    /// Answers a request that no method was run for.
-    fn answer(
+    /// Replies to a request without executing a method.
+    fn reject(
         &mut self,
         cx: &mut Cx<'_, Self>,
         to: NodeId,
@@ -366,7 +382,7 @@ impl Node {
         kind: Kind,
         result: &Result<Json, Arc<str>>,
     ) {
-        let reply = self.letter(cx, head, kind, result);
-        self.send_back(cx, to, via, reply);
+        let reply = self.reply_packet(cx, head, kind, result);
+        self.send_reply(cx, to, via, reply);
     }
 }

@@ -1,4 +1,5 @@
-//! What servers offer: the notes' arithmetic, a counter, and whatever somebody outside of the crate has written.
+//! The services that a server can provide: arithmetic, a counter, and custom services defined outside this
+//! crate.
 use std::sync::Arc;
 
 use distlab_components::json::Json;
@@ -6,69 +7,72 @@ use distlab_components::store::{Answer, Custom, Op};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Bytes, Time, Value};
 
-use super::shape::mistaken;
+use super::shape::unmarshal_error;
 
 /// A service and its state, as it is on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Service {
-    /// `ArithService` of the notes (1.4.2): `Multiply` and `Divide` of `{"A": .., "B": ..}`.
+    /// `ArithService`, with `Multiply` and `Divide` of `{"A": .., "B": ..}` (lecture notes, section 1.4.2).
     Arith,
-    /// `Counter`: `Add` and `Read`.
+    /// `Counter`, with the methods `Add` and `Read`.
     Counter(i64),
-    /// One from outside.
+    /// A user-defined service, such as a Python class.
     Custom {
-        /// What it is called.
+        /// The service's name.
         name: Arc<str>,
-        /// Which state machine it is.
+        /// Identifies the state machine that implements it.
         kind: Arc<str>,
-        /// The state of that.
+        /// The serialized state of the state machine.
         state: Bytes,
     },
 }
 
-/// What a method comes to.
+/// The result of executing a method once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ran {
-    /// It returns.
+pub enum MethodResult {
+    /// The method returned this value.
     Done(Json),
-    /// It raises an error, and has changed nothing.
+    /// The method raised this error, and changed nothing.
     Raised(Arc<str>),
-    /// It cannot be carried out, whatever the state is.
+    /// The request is invalid, regardless of the service's state.
     Refused(Arc<str>),
-    /// It waited for another service, which has not answered: nobody knows what that has done.
+    /// A nested call of the method ended with an unknown outcome.
     Stuck(Arc<str>),
-    /// It needs another service first, and has changed nothing yet; and whether it has used the state.
-    Asks(Question, bool),
+    /// The method needs the result of a nested call, and has changed nothing yet. The flag tells whether it
+    /// has used the state.
+    Asks(NestedCall, bool),
 }
 
-/// What a method asks of another service.
+/// A call that a method makes to another service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Question {
-    /// Which of its questions it is, from 0 on.
+#[serde(rename = "Question")]
+pub struct NestedCall {
+    /// The position among the method's nested calls, starting at 0.
     pub place: u32,
-    /// `Service.Method`.
+    /// The called method, as `Service.Method`.
     pub method: Arc<str>,
-    /// What that is given.
+    /// The arguments.
     pub params: Arc<[Json]>,
-    /// How long all of it may take.
+    /// The time limit for the whole call, in nanoseconds.
     pub deadline: Option<Time>,
-    /// How long each request waits for its answer.
+    /// The timeout of each attempt, in nanoseconds.
     pub attempt: Option<Time>,
 }
 
-impl Question {
-    /// Whether the same is asked at the same place.
+impl NestedCall {
+    /// Returns `true` if both calls have the same position, method and arguments.
     pub fn is_same(&self, other: &Self) -> bool {
         (self.place, &self.method, &self.params) == (other.place, &other.method, &other.params)
     }
 }
 
-/// A question of a method, with its answer: what is handed to the method when it is run anew.
-pub type Told = (Question, Result<Json, (bool, Arc<str>)>);
+/// A nested call and its result, which are replayed when the method is re-executed. An error has a flag that
+/// is `true` for a definite failure.
+pub type NestedResult = (NestedCall, Result<Json, (bool, Arc<str>)>);
 
 impl Service {
-    /// What it is called.
+    /// Returns the service's name.
     pub fn name(&self) -> &str {
         match self {
             Self::Arith => "ArithService",
@@ -77,7 +81,7 @@ impl Service {
         }
     }
 
-    /// The state machine behind it, if it is one from outside.
+    /// Returns the state machine of a custom service in its current state; `None` for a built-in service.
     pub fn machine(&self) -> Option<Custom> {
         match self {
             Self::Custom { kind, state, .. } => Custom::in_state(kind, state),
@@ -85,7 +89,8 @@ impl Service {
         }
     }
 
-    /// Why there is no such method, in Go's words; what is after the dot otherwise.
+    /// Returns the method part of `Service.Method`, or Go's error message if the name is malformed or names
+    /// another service.
     fn find<'a>(&self, method: &'a str) -> Result<&'a str, Arc<str>> {
         let Some((service, name)) = split(method) else {
             return Err(format!("rpc: service/method request ill-formed: {method}").into());
@@ -96,13 +101,20 @@ impl Service {
         }
     }
 
-    /// Runs a method. `machine`: what [`machine`](Self::machine) gave, and has run everything since.
-    pub fn run(&mut self, machine: Option<&mut Custom>, method: &str, params: &[Json], told: &[Told]) -> Ran {
+    /// Executes a method. `machine` must come from [`machine`](Self::machine) and have executed every method
+    /// since. `told` holds the results of the method's earlier nested calls.
+    pub fn run(
+        &mut self,
+        machine: Option<&mut Custom>,
+        method: &str,
+        params: &[Json],
+        told: &[NestedResult],
+    ) -> MethodResult {
         let name = match self.find(method) {
             Ok(name) => name,
-            Err(error) => return Ran::Refused(error),
+            Err(error) => return MethodResult::Refused(error),
         };
-        let missing = || Ran::Refused(format!("rpc: can't find method {method}").into());
+        let missing = || MethodResult::Refused(format!("rpc: can't find method {method}").into());
         match self {
             Self::Arith => match name {
                 "Multiply" => arith(params, |a, b| Ok(a.wrapping_mul(b).into())),
@@ -112,22 +124,22 @@ impl Service {
             Self::Counter(total) => match (name, params) {
                 ("Add", [Json::Int(by)]) => {
                     *total = total.wrapping_add(*by);
-                    Ran::Done((*total).into())
+                    MethodResult::Done((*total).into())
                 }
-                ("Add", _) => Ran::Refused("expected one whole number".into()),
-                ("Read", []) => Ran::Done((*total).into()),
-                ("Read", _) => Ran::Refused("expected no arguments".into()),
+                ("Add", _) => MethodResult::Refused("expected one whole number".into()),
+                ("Read", []) => MethodResult::Done((*total).into()),
+                ("Read", _) => MethodResult::Refused("expected no arguments".into()),
                 _ => missing(),
             },
             Self::Custom { .. } => match machine {
-                Some(machine) => outside(machine, name, params, told),
-                None => Ran::Refused("the service is not known here".into()),
+                Some(machine) => run_custom(machine, name, params, told),
+                None => MethodResult::Refused("the service is not known here".into()),
             },
         }
     }
 }
 
-/// The service and the method, of `Service.Method`.
+/// Splits `Service.Method` at its last dot.
 pub fn split(method: &str) -> Option<(&str, &str)> {
     let dot = method.bytes().rposition(|it| it == b'.')?;
     Some((&method[..dot], &method[dot + 1..]))
@@ -140,29 +152,32 @@ fn divide(a: i64, b: i64) -> Result<Json, Arc<str>> {
     Ok([("Quo", a.wrapping_div(b).into()), ("Rem", a.wrapping_rem(b).into())].into())
 }
 
-/// Does something with `{"A": .., "B": ..}`, as Go reads it: what is not named is 0, other names do not matter.
-fn arith(params: &[Json], body: impl FnOnce(i64, i64) -> Result<Json, Arc<str>>) -> Ran {
+/// Applies `body` to the fields of `{"A": .., "B": ..}`, decoded as in Go: missing fields are 0, and unknown
+/// fields are ignored.
+fn arith(params: &[Json], body: impl FnOnce(i64, i64) -> Result<Json, Arc<str>>) -> MethodResult {
     let number = |name: &str| match params.first() {
         Some(Json::Map(entries)) => {
             let named = entries.iter().rfind(|(it, _)| it.eq_ignore_ascii_case(name));
             match named.map(|(_, value)| value) {
                 None | Some(Json::Null) => Ok(0),
                 Some(Json::Int(it)) => Ok(*it),
-                Some(other) => Err(mistaken(other, true, &format!("struct field Args.{name} of type int"))),
+                Some(other) => {
+                    Err(unmarshal_error(other, true, &format!("struct field Args.{name} of type int")))
+                }
             }
         }
         None | Some(Json::Null) => Ok(0),
-        Some(other) => Err(mistaken(other, false, "value of type main.Args")),
+        Some(other) => Err(unmarshal_error(other, false, "value of type main.Args")),
     };
     match number("A").and_then(|a| body(a, number("B")?)) {
-        Ok(result) => Ran::Done(result),
-        Err(error) => Ran::Refused(error),
+        Ok(result) => MethodResult::Done(result),
+        Err(error) => MethodResult::Refused(error),
     }
 }
 
-/// A method of a service from outside. What crosses is text: the method, what it is given, and its questions so far with
-/// their answers; back comes what it comes to.
-fn outside(machine: &mut Custom, name: &str, params: &[Json], told: &[Told]) -> Ran {
+/// Executes a method of a custom service. The command passes the method's name, its arguments and its
+/// completed nested calls as text, and the state machine's answer encodes the result.
+fn run_custom(machine: &mut Custom, name: &str, params: &[Json], told: &[NestedResult]) -> MethodResult {
     let text = |it: Json| Value::from(&*it.to_string());
     let told = told.iter().map(|(asked, answer)| {
         let answer = match answer {
@@ -175,7 +190,7 @@ fn outside(machine: &mut Custom, name: &str, params: &[Json], told: &[Told]) -> 
     let command = [name.into(), text(params.iter().cloned().collect()), text(told.collect())];
     let answer = match machine.apply(&Op::Apply { command: command.into_iter().collect() }) {
         Answer::Value(Value::List(answer)) => answer,
-        _ => return Ran::Refused("the service is not known here".into()),
+        _ => return MethodResult::Refused("the service is not known here".into()),
     };
     let json = |at: usize| match answer.get(at) {
         Some(Value::Text(it)) => Json::from_text(it.as_bytes()).unwrap_or_default(),
@@ -186,29 +201,31 @@ fn outside(machine: &mut Custom, name: &str, params: &[Json], told: &[Told]) -> 
         _ => None,
     };
     match (answer.first(), answer.get(1)) {
-        (Some(Value::Text(tag)), _) if **tag == *"done" => Ran::Done(json(1)),
+        (Some(Value::Text(tag)), _) if **tag == *"done" => MethodResult::Done(json(1)),
         (Some(Value::Text(tag)), Some(Value::Text(error))) if **tag == *"raised" => {
-            Ran::Raised(error.clone())
+            MethodResult::Raised(error.clone())
         }
         (Some(Value::Text(tag)), Some(Value::Text(error))) if **tag == *"refused" => {
-            Ran::Refused(error.clone())
+            MethodResult::Refused(error.clone())
         }
-        (Some(Value::Text(tag)), Some(Value::Text(error))) if **tag == *"stuck" => Ran::Stuck(error.clone()),
+        (Some(Value::Text(tag)), Some(Value::Text(error))) if **tag == *"stuck" => {
+            MethodResult::Stuck(error.clone())
+        }
         _ => {
-            let Json::List(asked) = json(1) else { return Ran::Refused("no answer".into()) };
+            let Json::List(asked) = json(1) else { return MethodResult::Refused("no answer".into()) };
             let [Json::Int(place), Json::Text(method), Json::List(params), deadline, attempt, uses] =
                 &asked[..]
             else {
-                return Ran::Refused("no question".into());
+                return MethodResult::Refused("no question".into());
             };
-            let question = Question {
+            let nested_call = NestedCall {
                 place: *place as u32,
                 method: method.clone(),
                 params: params.clone(),
                 deadline: time(Some(deadline)),
                 attempt: time(Some(attempt)),
             };
-            Ran::Asks(question, *uses != Json::Bool(false))
+            MethodResult::Asks(nested_call, *uses != Json::Bool(false))
         }
     }
 }
@@ -220,8 +237,8 @@ mod tests {
     fn run(service: &mut Service, method: &str, params: &str) -> String {
         let Json::List(params) = Json::from_text(params.as_bytes()).unwrap() else { panic!("a list") };
         match service.run(None, method, &params, &[]) {
-            Ran::Done(result) => result.to_string(),
-            Ran::Refused(error) => error.to_string(),
+            MethodResult::Done(result) => result.to_string(),
+            MethodResult::Refused(error) => error.to_string(),
             other => panic!("{other:?}"),
         }
     }
@@ -248,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_counter_counts() {
+    fn counter_adds_and_reads() {
         let mut counter = Service::Counter(0);
         assert_eq!(run(&mut counter, "Counter.Add", "[2]"), "2");
         assert_eq!(run(&mut counter, "Counter.Add", "[\"x\"]"), "expected one whole number");

@@ -1,13 +1,13 @@
-//! What callers take results for: as in Go, a client that has misunderstood one does not go on.
+//! The result type that a caller expects. As in Go, a result of another type is a decoding error.
 use std::sync::Arc;
 
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
 
-/// The type of a variable that a result is to fit into.
+/// The type of the Go variable that receives a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(missing_docs)] // by their names
+#[allow(missing_docs)] // the variants are named after JSON's types
 pub enum Shape {
     Bool,
     Int,
@@ -29,11 +29,11 @@ impl Shape {
         }
     }
 
-    /// Whether a value fits. Null fits into anything, and leaves it as it was.
+    /// Checks that a value can be decoded into this type. As in Go, null fits every type.
     ///
     /// # Errors
-    /// If it does not: what Go says then.
-    pub fn take(self, value: &Json) -> Result<(), Arc<str>> {
+    /// Go's error message, if the value does not fit.
+    pub fn check(self, value: &Json) -> Result<(), Arc<str>> {
         match (self, value) {
             (_, Json::Null)
             | (Self::Bool, Json::Bool(_))
@@ -42,17 +42,18 @@ impl Shape {
             | (Self::Text, Json::Text(_))
             | (Self::List, Json::List(_))
             | (Self::Map, Json::Map(_)) => Ok(()),
-            _ => Err(mistaken(value, self == Self::Int, &format!("value of type {}", self.name()))),
+            _ => Err(unmarshal_error(value, self == Self::Int, &format!("value of type {}", self.name()))),
         }
     }
 }
 
-/// What Go says of a value that does not fit. `whole`: where numbers would, if they were whole.
-pub fn mistaken(value: &Json, whole: bool, into: &str) -> Arc<str> {
+/// Returns Go's error message for a value that cannot be decoded into the target `into`. `integer` tells
+/// whether that target is an integer.
+pub fn unmarshal_error(value: &Json, integer: bool, into: &str) -> Arc<str> {
     let kind = match value {
         Json::Null => "null",
         Json::Bool(_) => "bool",
-        Json::Float(_) if whole => {
+        Json::Float(_) if integer => {
             return format!("json: cannot unmarshal number {value} into Go {into}").into();
         }
         Json::Int(_) | Json::Float(_) => "number",
@@ -68,19 +69,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_does_not_fit_is_said_as_in_go() {
+    fn mismatches_have_the_error_messages_of_go() {
         let map: Json = [("Quo", 0.into())].into();
         for (shape, value) in [(Shape::Int, 56.into()), (Shape::Float, 56.into()), (Shape::Map, map.clone())]
         {
-            assert_eq!(shape.take(&value), Ok(()));
+            assert_eq!(shape.check(&value), Ok(()));
         }
-        let said = |shape: Shape, value: &Json| shape.take(value).unwrap_err().to_string();
+        let message = |shape: Shape, value: &Json| shape.check(value).unwrap_err().to_string();
         assert_eq!(
-            said(Shape::Text, &56.into()),
+            message(Shape::Text, &56.into()),
             "json: cannot unmarshal number into Go value of type string"
         );
-        assert_eq!(said(Shape::Int, &map), "json: cannot unmarshal object into Go value of type int");
+        assert_eq!(message(Shape::Int, &map), "json: cannot unmarshal object into Go value of type int");
         let half = Json::from_text(b"1.5").unwrap();
-        assert_eq!(said(Shape::Int, &half), "json: cannot unmarshal number 1.5 into Go value of type int");
+        assert_eq!(message(Shape::Int, &half), "json: cannot unmarshal number 1.5 into Go value of type int");
     }
 }

@@ -1,5 +1,6 @@
-//! Calls of a counter under loss, copies, disorder, crashes and slow disks: how often they count. And of a till, whose method
-//! raises an error where there is not enough in it: whether that is said only of calls without an effect.
+//! Tests under loss, duplication, reordering, crashes and slow disks. A counter shows how often calls
+//! execute. A till, whose method raises an error if the balance is too low, shows that only calls without an
+//! effect are reported as failed.
 use distlab_components::store::custom::{Behavior, Made, Origin, come_from};
 use distlab_sim::{
     Config as Setup, DiskModel, Distribution, Error, Fault, Invariants, Network, Probability, Span, Time,
@@ -22,13 +23,13 @@ fn add(by: i64) -> Call {
     Call::Call { method, params, deadline: None, attempt: None, wants: None }
 }
 
-/// What is in a till.
+/// A cash register and its balance.
 #[derive(Clone)]
 struct Till(i64);
 
 impl Behavior for Till {
     fn apply(&mut self, command: &Value) -> Value {
-        let Value::List(command) = command else { panic!("a method and what it is given") };
+        let Value::List(command) = command else { panic!("expected a method and its arguments") };
         let Value::Text(params) = &command[1] else { panic!("text") };
         let Ok(Json::List(params)) = Json::from_text(params.as_bytes()) else { panic!("a list") };
         let [Json::Int(by)] = &params[..] else { panic!("a number") };
@@ -57,14 +58,14 @@ fn till(_: &str, state: Option<&[u8]>) -> Made {
     Some(Arc::new(Till(cash.unwrap_or(0))))
 }
 
-/// Who crashes.
+/// The nodes that crash in a run.
 #[derive(Clone, Copy, PartialEq)]
 enum Crashes {
     Server,
     ClientsToo,
 }
 
-/// How the calls of a storm ended, and what the counter shows then.
+/// The number of calls with each outcome after a fault run, and the counter's final value.
 struct Ended {
     ok: u64,
     fail: u64,
@@ -96,15 +97,20 @@ fn config(semantics: Semantics, transport: Transport, mutant: Option<Mutant>, se
     Config { semantics, transport, retry, codec, compute, mutant, tcp: tcp.into(), ..Config::default() }
 }
 
-fn storm(
+fn count_outcomes(
     seed: u64,
     semantics: Semantics,
     transport: Transport,
     mutant: Option<Mutant>,
     crashes: Crashes,
 ) -> Result<Ended, Error> {
-    let world =
-        weather(seed, config(semantics, transport, mutant, seed), crashes, Service::Counter(0), |_| add(1))?;
+    let world = run_with_faults(
+        seed,
+        config(semantics, transport, mutant, seed),
+        crashes,
+        Service::Counter(0),
+        |_| add(1),
+    )?;
     let count = |outcome| {
         world.history().ops().iter().filter(|op| op.reply().is_some() && op.outcome() == outcome).count()
     };
@@ -113,8 +119,9 @@ fn storm(
     Ok(Ended { ok, fail, info, total })
 }
 
-/// What is left of a storm, in which the clients call something in each round.
-fn weather(
+/// Runs clients under faults derived from `seed`, and returns the final world. In each round, every client
+/// makes one call.
+fn run_with_faults(
     seed: u64,
     config: Config,
     crashes: Crashes,
@@ -144,7 +151,7 @@ fn weather(
         world.schedule(at + 60 * MS, Fault::Recover { node: SERVER })?;
     }
     for round in 0..if crashes == Crashes::ClientsToo { CALLS } else { 0 } {
-        // Just before the next calls, so that methods of the earlier life still run.
+        // Crash just before the next calls, so that methods of the previous incarnation are still running.
         let (node, at) = (NodeId(1 + round as u32 % CLIENTS), (round * 90 + 60 + seed * 7 % 20) * MS);
         world.schedule(at, Fault::Crash { node, lose_unsynced: true, torn: false, corrupt: false })?;
         world.schedule(at + 5 * MS, Fault::Recover { node })?;
@@ -166,17 +173,17 @@ fn seeds() -> u64 {
 const ALL: u64 = CLIENTS as u64 * CALLS;
 
 #[test]
-fn calls_count_as_often_as_is_promised() {
+fn calls_execute_as_often_as_their_semantics_allow() {
     for transport in [Transport::Datagrams, Transport::Tcp] {
         for seed in 0..seeds() {
             for semantics in
                 [Semantics::Maybe, Semantics::AtLeastOnce, Semantics::AtMostOnce, Semantics::ExactlyOnce]
             {
                 let case = format!("seed {seed}, {semantics:?} over {transport:?}");
-                let it = storm(seed, semantics, transport, None, Crashes::Server)
+                let it = count_outcomes(seed, semantics, transport, None, Crashes::Server)
                     .unwrap_or_else(|error| panic!("{case}: {error}"));
                 let total = it.total as u64;
-                assert_eq!(it.ok + it.fail + it.info, ALL, "{case}: somebody was never answered");
+                assert_eq!(it.ok + it.fail + it.info, ALL, "{case}: a call never ended");
                 match semantics {
                     Semantics::Maybe => assert!(total >= it.ok, "{case}: {total}"),
                     Semantics::AtLeastOnce => {
@@ -209,17 +216,17 @@ fn a_call_that_fails_has_no_effect_and_never_will() {
                 [Semantics::Maybe, Semantics::AtLeastOnce, Semantics::AtMostOnce, Semantics::ExactlyOnce]
             {
                 let config = config(semantics, transport, None, seed);
-                let world = weather(seed, config, Crashes::Server, till(), pay)
+                let world = run_with_faults(seed, config, Crashes::Server, till(), pay)
                     .unwrap_or_else(|error| panic!("seed {seed}, {semantics:?} over {transport:?}: {error}"));
                 failed += world.history().ops().iter().filter(|op| op.outcome() == Outcome::Fail).count();
             }
         }
     }
-    assert!(failed > 0, "nobody has failed");
+    assert!(failed > 0, "no call has failed");
 }
 
 #[test]
-fn who_begins_to_look_later_knows_nothing_of_earlier_calls() {
+fn monitor_started_late_tolerates_calls_in_progress() {
     for transport in [Transport::Datagrams, Transport::Tcp] {
         for events in 0..40 {
             let mut world = World::new(Setup::default());
@@ -244,7 +251,7 @@ fn no_call_runs_twice_when_clients_restart() {
         for seed in 0..seeds() {
             for semantics in [Semantics::AtMostOnce, Semantics::ExactlyOnce] {
                 let case = format!("seed {seed}, {semantics:?} over {transport:?}");
-                let it = storm(seed, semantics, transport, None, Crashes::ClientsToo)
+                let it = count_outcomes(seed, semantics, transport, None, Crashes::ClientsToo)
                     .unwrap_or_else(|error| panic!("{case}: {error}"));
                 assert!((it.ok..=ALL).contains(&(it.total as u64)), "{case}: {} {}", it.ok, it.total);
             }
@@ -253,18 +260,18 @@ fn no_call_runs_twice_when_clients_restart() {
 }
 
 #[test]
-fn a_run_comes_to_rest_when_nobody_waits_any_more() {
+fn run_becomes_idle_when_no_call_is_open() {
     let mut world = World::new(Setup::default());
     let config = Arc::new(config(Semantics::ExactlyOnce, Transport::Tcp, None, 1));
     world.spawn("server", node(&config, Some(Service::Counter(0)))).unwrap();
     world.spawn("ann", node(&config, None)).unwrap();
     world.call(NodeId(1), add(1)).unwrap();
-    assert!((0..1_000).any(|_| !world.step().unwrap()), "something happens for ever");
+    assert!((0..1_000).any(|_| !world.step().unwrap()), "the run never becomes idle");
     assert_eq!(world.history().answered(), 1);
 }
 
 #[test]
-fn every_broken_rule_is_caught() {
+fn every_mutant_is_caught() {
     let (exactly, most) = (Semantics::ExactlyOnce, Semantics::AtMostOnce);
     let cases = [
         (Mutant::ForgetReplies, exactly, "RunsOnce"),
@@ -277,7 +284,7 @@ fn every_broken_rule_is_caught() {
     ];
     for (mutant, semantics, invariant) in cases {
         let caught = (0..400).find(|seed| {
-            match storm(*seed, semantics, Transport::Datagrams, Some(mutant), Crashes::Server) {
+            match count_outcomes(*seed, semantics, Transport::Datagrams, Some(mutant), Crashes::Server) {
                 Err(Error::Invariant(found)) => found.invariant == invariant,
                 _ => false,
             }

@@ -1,36 +1,36 @@
-//! How a host is set up, and the ways to set it up wrong on purpose.
+//! The configuration of a TCP host, and the mutants that break it on purpose.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Span, Time};
 
 pub(super) const SECOND: Time = 1_000_000_000;
 
-/// How a host is set up.
+/// The configuration of a host. Times are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// The number of the first SYN; those of later connections are further on.
+    /// The initial sequence number of the first connection. Later connections use higher ones.
     pub isn: u32,
-    /// How many bytes a segment carries at most.
+    /// The maximum segment size, in bytes of payload.
     pub mss: u32,
-    /// How many full segments may be under way: always, or at first.
+    /// The window in full segments: the fixed window, or the initial congestion window with Reno.
     pub window: u32,
-    /// How that changes.
+    /// The congestion control algorithm.
     pub congestion: Congestion,
-    /// What the numbers count.
+    /// The unit of sequence numbers.
     pub counts: Counts,
-    /// The least time before something is sent again, once a round trip was measured.
+    /// The minimum retransmission timeout (RTO), once an RTT has been measured.
     pub least: Time,
-    /// The most.
+    /// The maximum retransmission timeout.
     pub most: Time,
-    /// How often a SYN is sent again.
+    /// Maximum number of retransmissions of a SYN.
     pub tries: u32,
-    /// How often anything else is sent again.
+    /// Maximum number of retransmissions of any other segment.
     pub repeats: u32,
-    /// How a silent connection is tried.
+    /// The keep-alive settings; `None` disables keep-alive probes.
     pub keep_alive: Option<KeepAlive>,
-    /// How long an end that has closed first remembers the connection.
+    /// The duration of TIME-WAIT.
     pub linger: Time,
-    /// The rule this host breaks: for testing the tests.
+    /// A deliberate bug, used to test the invariant monitor.
     pub mutant: Option<Mutant>,
 }
 
@@ -54,26 +54,26 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Whether a segment takes one number, whatever it carries.
+    /// Returns `true` if each segment occupies one sequence number, whatever its length.
     pub(super) fn by_segment(&self) -> bool {
         self.counts == Counts::Segments
     }
 
-    /// What a full segment takes of the numbers.
+    /// Returns the sequence space that a full segment occupies.
     pub(super) fn unit(&self) -> u64 {
         if self.by_segment() { 1 } else { self.mss.max(1).into() }
     }
 
-    /// How much may be under way at first.
+    /// Returns the initial window, in sequence numbers.
     pub(super) fn first_window(&self) -> u64 {
         self.unit() * u64::from(self.window.max(1))
     }
 
-    /// How much the other end may send ahead of the program.
-    pub(super) fn room(&self) -> u64 {
+    /// Returns the size of the receive buffer, in sequence numbers.
+    pub(super) fn receive_buffer(&self) -> u64 {
         match self.congestion {
             Congestion::None => self.first_window(),
-            Congestion::Reno => 1 << 30, // no buffer is in the way of what is to be seen
+            Congestion::Reno => 1 << 30, // large enough that only congestion control limits the sender
         }
     }
 
@@ -82,60 +82,61 @@ impl Config {
     }
 }
 
-/// How much may be under way.
+/// The congestion control algorithm.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Congestion {
-    /// Always the same.
+    /// No congestion control: the window is fixed.
     #[default]
     None,
     /// Slow start, congestion avoidance, fast retransmit and fast recovery (RFC 5681).
     Reno,
 }
 
-/// What the numbers count.
+/// The unit of sequence numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Counts {
-    /// Bytes, SYN and FIN.
+    /// Bytes, as in the RFC. SYN and FIN count as one each.
     #[default]
     Bytes,
-    /// Segments, as the notes draw it: an acknowledgement has a number too, and if it is lost nobody sends that again.
+    /// Segments, as in the figure of the lecture notes. A pure ACK occupies a number too, but is never
+    /// retransmitted.
     Segments,
 }
 
-/// How a connection is tried on which nothing is heard.
+/// The settings for keep-alive probes on an idle connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct KeepAlive {
-    /// How long nothing must have been heard before the first probe.
+    /// The idle time before the first probe.
     pub idle: Span,
-    /// How long an answer to a probe may take.
+    /// The interval between probes.
     pub every: Span,
-    /// How many probes go out.
+    /// Number of unanswered probes after which the connection times out.
     pub probes: u32,
 }
 
 impl Default for KeepAlive {
-    /// As Go's `net` has it: a machine that vanishes is noticed after 150 s.
+    /// The defaults of Go's `net` package, which detect a dead peer after 150 s.
     fn default() -> Self {
         let every = Span::exactly(15 * SECOND);
         Self { idle: every, every, probes: 9 }
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. The code checks for each mutant with `breaks(..)`, next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Gives the program bytes again that come again.
+    /// Delivers duplicate segments to the program again.
     KeepOld,
-    /// Gives the program bytes before those that are missing.
+    /// Delivers out-of-order data without waiting for the missing bytes.
     SkipGaps,
-    /// Acknowledges everything that has come, whether or not something before it is missing.
+    /// Acknowledges the highest data received, even if earlier data is missing.
     AckBeyondGaps,
-    /// Believes a FIN that has overtaken bytes.
+    /// Accepts a FIN that has overtaken data.
     EndEarly,
-    /// Sends as much as it has, whatever the other end has room for.
+    /// Sends all data at once, ignoring the receive window.
     IgnoreWindow,
 }

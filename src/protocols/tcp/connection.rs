@@ -1,11 +1,11 @@
-//! One end of a connection: its state, and what it does when a segment comes, a timer goes off or the program asks.
+//! One endpoint of a connection: the TCP state machine, driven by segments, timers and the program's calls.
 //!
 //! ```text
-//!   connect [open]                                   SYN, where somebody listens [accept]
+//!   connect [open]                                   SYN at a listening host [accept]
 //!        |                                                     |
-//!        v              SYN [on_answer]                        v
+//!        v              SYN [on_syn_sent]                      v
 //!    SYN-SENT -----------------------------------------> SYN-RECEIVED
-//!        |  SYN and ACK [on_answer]                            |  ACK [on_segment]
+//!        |  SYN and ACK [on_syn_sent]                          |  ACK [on_segment]
 //!        '-----------------------> ESTABLISHED <---------------'
 //!                  close [close] |             | FIN [on_fin]
 //!                                v             v
@@ -24,13 +24,14 @@ use super::Node;
 use super::config::{Config, Counts};
 use super::incoming::{Arrived, Incoming};
 use super::message::{Socket, Timer};
-use super::outgoing::{Late, Outgoing, Sent, What};
+use super::outgoing::{Outgoing, Sent, SentKind, TimeoutAction};
 use super::segment::{Kind, Payload, Segment};
 
-/// The states of RFC 9293. A host that listens has no connection yet: one in that state could not be opened.
+/// The connection states of RFC 9293. A listening host has no connection yet; `Listen` marks a failed passive
+/// open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(missing_docs)] // they are the RFC's
+#[allow(missing_docs)] // named as in the RFC
 pub enum State {
     Listen,
     SynSent,
@@ -46,7 +47,7 @@ pub enum State {
 }
 
 impl State {
-    /// Its name in the RFC.
+    /// Returns the state's name in the RFC, such as `SYN-SENT`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Listen => "LISTEN",
@@ -64,85 +65,85 @@ impl State {
     }
 }
 
-/// Why a connection has broken.
+/// The reason why a connection has broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Failure {
-    /// Nobody listens there.
+    /// No program listens at the remote host.
     Refused,
-    /// Nobody answers.
+    /// Retransmissions or keep-alive probes went unanswered.
     TimedOut,
-    /// The other end knows nothing of it.
+    /// The peer has reset the connection.
     Reset,
-    /// The other end has closed it before all had come that the program waits for.
+    /// The peer closed the connection before all bytes that the program expects had arrived.
     Ended,
 }
 
-/// One end of a connection.
+/// One endpoint of a connection (the RFC's transmission control block).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Connection {
-    /// Where it stands.
+    /// The connection state.
     pub state: State,
-    /// Why it has broken, if it has.
+    /// The reason why the connection has broken, if it has.
     pub broken: Option<Failure>,
-    /// What it sends.
+    /// The send side.
     pub out: Outgoing,
-    /// What it receives.
+    /// The receive side.
     pub inc: Incoming,
-    /// Whether the other end has opened it.
+    /// Whether this is a passive open: the peer initiated the connection.
     pub accepted: bool,
-    /// Whether something is to be acknowledged by whatever leaves next.
+    /// Whether an ACK is pending, to be piggybacked on the next segment.
     owes: bool,
-    /// How many probes nobody has answered.
+    /// Number of unanswered keep-alive probes.
     probes: u32,
-    /// Whether anybody would mind if the other end vanished.
+    /// Whether keep-alive probes are enabled for this connection.
     minded: bool,
 }
 
-/// What a connection works with: its host's settings and its own name.
+/// The host's configuration and the connection's socket, which every operation needs.
 #[derive(Clone, Copy)]
-pub(super) struct At<'a> {
+pub(super) struct Endpoint<'a> {
     pub config: &'a Config,
     pub own: Socket,
 }
 
 impl Connection {
-    /// A connection that this end opens, or answers to (`accepted`).
+    /// Returns a connection for an active open, or for a passive open if `accepted`.
     pub(super) fn new(config: &Config, isn: u32, accepted: bool) -> Self {
         let state = if accepted { State::SynReceived } else { State::SynSent };
         let (out, inc) = (Outgoing::new(config, isn), Incoming::default());
         Self { state, broken: None, out, inc, accepted, owes: false, probes: 0, minded: true }
     }
 
-    /// The program connects.
-    pub(super) fn open(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    /// Performs an active open: sends the SYN.
+    pub(super) fn open(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         self.enter(cx, at, State::SynSent);
-        self.begin(cx, at);
+        self.send_syn(cx, at);
     }
 
-    /// Somebody has connected to this host, which listens.
-    pub(super) fn accept(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, syn: &Segment) {
+    /// Performs a passive open: answers `syn` with a SYN-ACK.
+    pub(super) fn accept(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, syn: &Segment) {
         self.inc = Incoming::begin(syn.seq);
         self.out.allow(1 + u64::from(syn.window));
         self.enter(cx, at, State::SynReceived);
-        self.begin(cx, at);
+        self.send_syn(cx, at);
     }
 
-    fn begin(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
-        let syn = self.out.send(What::Syn, Payload::Nothing, 1, cx.now());
+    fn send_syn(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        let syn = self.out.send(SentKind::Syn, Payload::Nothing, 1, cx.now());
         self.emit(cx, at, syn);
-        self.watch(cx, at);
+        self.restart_timer(cx, at);
     }
 
-    /// The program writes; what there is room for leaves at once.
-    pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, payload: Payload) {
+    /// Queues data from the program, and sends as much as the window allows.
+    pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, payload: Payload) {
         self.out.write(payload);
         self.flush(cx, at, false);
     }
 
-    /// The program closes: after what it has written, nothing more will come. What it has not read is lost, and the
-    /// other end is told so.
-    pub(super) fn close(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    /// Closes the connection: a FIN follows the queued data. If received data is still unread, resets the
+    /// connection instead.
+    pub(super) fn close(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         if self.inc.ahead > 0 {
             return self.reset(cx, at);
         }
@@ -156,36 +157,43 @@ impl Connection {
         self.flush(cx, at, false);
     }
 
-    /// The program reads; the other end hears of it if it may be waiting for room.
-    pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, most: u64) -> Payload {
-        let read = self.inc.read(most);
-        if !read.is_empty() && self.inc.has_news(at.config) {
+    /// Reads up to `max` bytes, and sends a window update if the peer may be blocked by the window.
+    pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, max: u64) -> Payload {
+        let read = self.inc.read(max);
+        if !read.is_empty() && self.inc.needs_window_update(at.config) {
             self.acknowledge(cx, at);
         }
         read
     }
 
-    /// A segment has come that belongs here.
-    pub(super) fn on_segment(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, kind: Kind, segment: Segment) {
-        self.heard(cx, at);
+    /// Processes a segment that belongs to this connection.
+    pub(super) fn on_segment(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        at: Endpoint<'_>,
+        kind: Kind,
+        segment: Segment,
+    ) {
+        self.on_activity(cx, at);
         if self.state == State::SynSent {
-            return self.on_answer(cx, at, kind, &segment);
+            return self.on_syn_sent(cx, at, kind, &segment);
         }
-        let place = self.inc.numbers.place(segment.seq, self.inc.next);
-        let takes = takes(at.config, kind, &segment.payload);
-        // Both have opened it: the other end's SYN comes twice, the second time with its ACK.
-        let both = self.state == State::SynReceived && kind == Kind::SynAck && place == 0;
-        // An acknowledgement that takes a number needs no room, and is never sent again.
-        let counted = kind == Kind::Ack && takes > 0 && place >= self.inc.next as i64;
-        if !both && !counted && !self.inc.wants(at.config, place, takes) {
-            return self.on_unwanted(cx, at, kind, place);
+        let offset = self.inc.numbers.offset_of(segment.seq, self.inc.next);
+        let takes = segment_length(at.config, kind, &segment.payload);
+        // In a simultaneous open, the peer's SYN arrives a second time, now with an ACK.
+        let simultaneous_open = self.state == State::SynReceived && kind == Kind::SynAck && offset == 0;
+        // If segments are counted, a pure ACK has a sequence number, but needs no window and is never
+        // retransmitted.
+        let counted = kind == Kind::Ack && takes > 0 && offset >= self.inc.next as i64;
+        if !simultaneous_open && !counted && !self.inc.is_acceptable(at.config, offset, takes) {
+            return self.on_unacceptable(cx, at, kind, offset);
         }
         match kind {
             Kind::Rst | Kind::RstAck => return self.on_reset(cx, at),
             Kind::Syn => return self.acknowledge(cx, at),
             _ => {}
         }
-        let ack = self.out.numbers.place(segment.ack, self.out.oldest);
+        let ack = self.out.numbers.offset_of(segment.ack, self.out.oldest);
         if self.state == State::SynReceived {
             if ack != 1 {
                 let seq = segment.ack;
@@ -202,22 +210,22 @@ impl Connection {
             return self.acknowledge(cx, at);
         }
         self.on_ack(cx, at, ack.max(0) as u64, segment.window, kind == Kind::Ack);
-        if takes > 0 && !both && self.state != State::Closed {
+        if takes > 0 && !simultaneous_open && self.state != State::Closed {
             let arrived = Arrived { takes, payload: segment.payload, fin: kind.is_fin() };
-            self.on_content(cx, at, place.max(0) as u64, arrived);
+            self.on_content(cx, at, offset.max(0) as u64, arrived);
         }
     }
 
-    /// An answer to the SYN.
-    fn on_answer(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, kind: Kind, segment: &Segment) {
-        let answers = kind.acknowledges() && self.out.numbers.place(segment.ack, 0) == 1;
+    /// Processes a segment in SYN-SENT.
+    fn on_syn_sent(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, kind: Kind, segment: &Segment) {
+        let answers = kind.acknowledges() && self.out.numbers.offset_of(segment.ack, 0) == 1;
         match kind {
             Kind::RstAck if answers => self.fail(cx, at, Failure::Refused),
             Kind::SynAck if answers => {
                 self.inc = Incoming::begin(segment.seq);
                 self.out.allow(1 + u64::from(segment.window));
                 self.out.acknowledged(at.config, 1, cx.now());
-                self.watch(cx, at);
+                self.restart_timer(cx, at);
                 self.enter(cx, at, State::Established);
                 self.acknowledge(cx, at);
                 self.flush(cx, at, false);
@@ -226,7 +234,7 @@ impl Connection {
                 self.inc = Incoming::begin(segment.seq);
                 self.out.allow(1 + u64::from(segment.window));
                 self.enter(cx, at, State::SynReceived);
-                if let Some(syn) = self.out.repeat() {
+                if let Some(syn) = self.out.retransmit_oldest() {
                     self.emit(cx, at, syn);
                 }
             }
@@ -238,44 +246,46 @@ impl Connection {
         }
     }
 
-    /// Something old, or something for which there is no room: the other end hears what is expected.
-    fn on_unwanted(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, kind: Kind, place: i64) {
+    /// Handles an unacceptable segment, which is old or outside the window, by acknowledging the expected
+    /// sequence number.
+    fn on_unacceptable(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, kind: Kind, offset: i64) {
         if kind.is_reset() || (at.config.by_segment() && kind == Kind::Ack) {
             return;
         }
         if kind.is_fin() && self.state == State::TimeWait {
             cx.arm(Timer::Linger(at.own), Span::exactly(at.config.linger));
         }
-        // Its SYN was sent again because the answer was lost, and that has a timer of its own.
-        let answered = kind == Kind::Syn && place == 0 && self.state == State::SynReceived;
+        // A duplicate SYN means that the SYN-ACK was lost. The retransmission timer resends it.
+        let answered = kind == Kind::Syn && offset == 0 && self.state == State::SynReceived;
         if !answered {
             self.acknowledge(cx, at);
         }
     }
 
-    /// The other end expects `place` next, and has room for so much after it.
-    fn on_ack(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, place: u64, window: u32, alone: bool) {
-        let more = self.out.allow(place + u64::from(window));
-        if place > self.out.oldest {
-            self.out.acknowledged(at.config, place, cx.now());
+    /// Processes an acknowledgment up to stream offset `offset`, with the advertised `window`. `pure_ack` marks a
+    /// pure ACK.
+    fn on_ack(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, offset: u64, window: u32, pure_ack: bool) {
+        let window_grew = self.out.allow(offset + u64::from(window));
+        if offset > self.out.oldest {
+            self.out.acknowledged(at.config, offset, cx.now());
             self.flush(cx, at, false);
-            self.watch(cx, at);
+            self.restart_timer(cx, at);
             if self.out.is_done() {
                 self.on_fin_acknowledged(cx, at);
             }
-        } else if place == self.out.oldest && alone && !more && self.out.is_under_way() {
+        } else if offset == self.out.oldest && pure_ack && !window_grew && self.out.has_in_flight() {
             if self.out.duplicate(at.config)
-                && let Some(first) = self.out.repeat()
+                && let Some(first) = self.out.retransmit_oldest()
             {
                 self.emit(cx, at, first);
             }
             self.flush(cx, at, false);
-        } else if more {
+        } else if window_grew {
             self.flush(cx, at, false);
         }
     }
 
-    fn on_fin_acknowledged(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    fn on_fin_acknowledged(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         match self.state {
             State::FinWait1 => self.enter(cx, at, State::FinWait2),
             State::Closing => self.enter(cx, at, State::TimeWait),
@@ -284,18 +294,18 @@ impl Connection {
         }
     }
 
-    /// Bytes, or the end, or where segments are counted an acknowledgement.
-    fn on_content(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, place: u64, arrived: Arrived) {
+    /// Processes a segment that occupies sequence space: data, a FIN, or a pure ACK if segments are counted.
+    fn on_content(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, offset: u64, arrived: Arrived) {
         let (bytes, had_ended) = (!arrived.payload.is_empty(), self.inc.ended);
         let counted = !bytes && !arrived.fin;
-        let expected = self.inc.take(at.config, place, arrived);
+        let expected = self.inc.receive(at.config, offset, arrived);
         if bytes && self.out.closed && self.inc.ahead > 0 {
-            return self.reset(cx, at); // nobody will read them
+            return self.reset(cx, at); // the program has closed, and will not read the data
         }
         if self.inc.ended && !had_ended {
             self.on_fin(cx, at);
         }
-        // Bytes are acknowledged by a segment of its own; the end by whatever leaves in the same instant.
+        // Data is acknowledged at once by a pure ACK. The ACK of a FIN may be piggybacked.
         if counted {
             return;
         }
@@ -306,7 +316,7 @@ impl Connection {
         }
     }
 
-    fn on_fin(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    fn on_fin(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         match self.state {
             State::Established => self.enter(cx, at, State::CloseWait),
             State::FinWait1 => self.enter(cx, at, State::Closing),
@@ -315,38 +325,38 @@ impl Connection {
         }
     }
 
-    fn on_reset(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    fn on_reset(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         match self.state {
             State::TimeWait => self.enter(cx, at, State::Closed),
             _ => self.fail(cx, at, Failure::Reset),
         }
     }
 
-    /// The timer of what is under way has gone off.
-    pub(super) fn on_late(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
-        match self.out.late(at.config) {
-            Late::Nothing => return,
-            Late::GiveUp => return self.fail(cx, at, Failure::TimedOut),
-            Late::Repeat => {
-                if let Some(first) = self.out.repeat() {
+    /// Handles the expiry of the retransmission timer.
+    pub(super) fn on_rto(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        match self.out.on_timeout(at.config) {
+            TimeoutAction::Nothing => return,
+            TimeoutAction::GiveUp => return self.fail(cx, at, Failure::TimedOut),
+            TimeoutAction::Repeat => {
+                if let Some(first) = self.out.retransmit_oldest() {
                     self.emit(cx, at, first);
                 }
             }
-            Late::Probe => {
+            TimeoutAction::Probe => {
                 self.flush(cx, at, true);
-                if !self.out.is_under_way() {
+                if !self.out.has_in_flight() {
                     self.probe(cx, at);
                 }
             }
         }
-        self.watch(cx, at);
+        self.restart_timer(cx, at);
     }
 
-    /// Nothing was heard for a while.
-    pub(super) fn on_silence(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    /// Handles the expiry of the keep-alive timer.
+    pub(super) fn on_idle(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         let Some(keep_alive) = at.config.keep_alive else { return };
-        // What is under way has its own timer.
-        if !self.out.is_under_way() {
+        // Data in flight is covered by the retransmission timer.
+        if !self.out.has_in_flight() {
             if self.probes >= keep_alive.probes {
                 return self.fail(cx, at, Failure::TimedOut);
             }
@@ -356,25 +366,25 @@ impl Connection {
         cx.arm(Timer::Silence(at.own), keep_alive.every);
     }
 
-    /// Asks for an answer, by an acknowledgement with an old number.
-    fn probe(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
-        self.say(cx, at, Kind::Ack, self.out.next.wrapping_sub(1), Payload::Nothing);
+    /// Sends a probe: an ACK with an old sequence number, which the peer must answer.
+    fn probe(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        self.send_segment(cx, at, Kind::Ack, self.out.next.wrapping_sub(1), Payload::Nothing);
     }
 
-    /// Whether anybody minds if the other end vanishes.
-    pub(super) fn mind(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, minded: bool) {
+    /// Enables or disables keep-alive probes.
+    pub(super) fn set_keep_alive(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, minded: bool) {
         if std::mem::replace(&mut self.minded, minded) == minded {
             return;
         }
         match minded {
-            true => self.heard(cx, at),
+            true => self.on_activity(cx, at),
             false => cx.disarm(Timer::Silence(at.own)),
         }
     }
 
-    fn heard(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    fn on_activity(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         self.probes = 0;
-        self.out.heard();
+        self.out.on_peer_activity();
         if let Some(keep_alive) = at.config.keep_alive.filter(|_| self.minded)
             && !matches!(self.state, State::SynSent | State::SynReceived | State::TimeWait | State::Closed)
         {
@@ -382,70 +392,77 @@ impl Connection {
         }
     }
 
-    /// Sends what may leave, and watches over it.
-    fn flush(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, mut forced: bool) {
+    /// Sends all segments that the window allows, and starts the retransmission timer if necessary.
+    fn flush(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, mut forced: bool) {
         if matches!(self.state, State::SynSent | State::SynReceived | State::Closed) {
             return;
         }
-        let watched = self.out.is_under_way();
-        while let Some(sent) = self.out.pull(at.config, cx.now(), std::mem::take(&mut forced)) {
+        let timer_running = self.out.has_in_flight();
+        while let Some(sent) = self.out.next_segment(at.config, cx.now(), std::mem::take(&mut forced)) {
             self.emit(cx, at, sent);
         }
-        if !watched && self.out.has_work() {
-            self.watch(cx, at);
+        if !timer_running && self.out.has_work() {
+            self.restart_timer(cx, at);
         }
     }
 
-    /// Sets the timer anew, or cancels it.
-    fn watch(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    /// Restarts the retransmission timer, or cancels it if nothing is in flight or queued.
+    fn restart_timer(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         match self.out.has_work() {
             true => cx.arm(Timer::Late(at.own), Span::exactly(self.out.timeout(at.config))),
             false => cx.disarm(Timer::Late(at.own)),
         }
     }
 
-    /// What is to be acknowledged, and nothing has left that could say so.
-    pub(super) fn settle(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
+    /// Sends the pending ACK, if no segment has carried it.
+    pub(super) fn flush_ack(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         if self.owes {
             self.acknowledge(cx, at);
         }
     }
 
-    fn acknowledge(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
-        let place = self.out.next;
-        self.out.next += u64::from(at.config.by_segment()); // a number that nobody will send again
-        self.say(cx, at, Kind::Ack, place, Payload::Nothing);
+    fn acknowledge(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        let offset = self.out.next;
+        self.out.next += u64::from(at.config.by_segment()); // this number is never retransmitted
+        self.send_segment(cx, at, Kind::Ack, offset, Payload::Nothing);
     }
 
-    fn emit(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, sent: Sent) {
+    fn emit(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, sent: Sent) {
         let kind = match sent.what {
-            What::Syn if self.state == State::SynReceived => Kind::SynAck,
-            What::Syn => Kind::Syn,
-            What::Bytes => Kind::Data,
-            What::Fin if at.config.counts == Counts::Segments && !self.inc.ended => Kind::Fin,
-            What::Fin => Kind::FinAck,
+            SentKind::Syn if self.state == State::SynReceived => Kind::SynAck,
+            SentKind::Syn => Kind::Syn,
+            SentKind::Bytes => Kind::Data,
+            SentKind::Fin if at.config.counts == Counts::Segments && !self.inc.ended => Kind::Fin,
+            SentKind::Fin => Kind::FinAck,
         };
-        self.say(cx, at, kind, sent.place, sent.payload);
+        self.send_segment(cx, at, kind, sent.place, sent.payload);
     }
 
-    fn say(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, kind: Kind, place: u64, payload: Payload) {
+    fn send_segment(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        at: Endpoint<'_>,
+        kind: Kind,
+        offset: u64,
+        payload: Payload,
+    ) {
         let ack = if kind == Kind::Syn { 0 } else { self.inc.expected(at.config) };
-        let (seq, window) = (self.out.numbers.of(place), self.inc.tell_window(at.config));
+        let (seq, window) = (self.out.numbers.of(offset), self.inc.advertise_window(at.config));
         self.owes = false;
         transmit(cx, at.own, kind, Segment { port: at.own.port, seq, ack, window, payload });
     }
 
-    /// The connection ends here and now, and the other end is told.
-    pub(super) fn reset(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>) {
-        self.say(cx, at, Kind::Rst, self.out.next, Payload::Nothing);
+    /// Aborts the connection, and sends a RST.
+    pub(super) fn reset(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        self.send_segment(cx, at, Kind::Rst, self.out.next, Payload::Nothing);
         self.enter(cx, at, State::Closed);
     }
 
-    fn fail(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, why: Failure) {
+    fn fail(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, why: Failure) {
         if self.state == State::SynReceived && self.accepted {
             return self.enter(cx, at, State::Listen);
         }
-        // Who has closed only minds if something may not have arrived.
+        // After the program has closed, a failure matters only if data may have been lost.
         let unread = why == Failure::Reset && !self.inc.ended;
         if !self.out.closed || unread || self.out.has_bytes() {
             self.broken = Some(why);
@@ -453,11 +470,11 @@ impl Connection {
         self.enter(cx, at, State::Closed);
     }
 
-    fn enter(&mut self, cx: &mut Cx<'_, Node>, at: At<'_>, state: State) {
+    fn enter(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, state: State) {
         self.state = state;
         cx.note(state.name(), at.own.port.into());
         match state {
-            State::Established => return self.heard(cx, at),
+            State::Established => return self.on_activity(cx, at),
             State::TimeWait => cx.arm(Timer::Linger(at.own), Span::exactly(at.config.linger)),
             State::Closed | State::Listen => cx.disarm(Timer::Linger(at.own)),
             _ => return,
@@ -467,8 +484,8 @@ impl Connection {
     }
 }
 
-/// How many numbers a segment takes.
-fn takes(config: &Config, kind: Kind, payload: &Payload) -> u64 {
+/// Returns the sequence space that a segment occupies (SEG.LEN).
+fn segment_length(config: &Config, kind: Kind, payload: &Payload) -> u64 {
     match kind {
         Kind::Rst | Kind::RstAck => 0,
         _ if config.by_segment() => 1,
@@ -477,12 +494,12 @@ fn takes(config: &Config, kind: Kind, payload: &Payload) -> u64 {
     }
 }
 
-/// A segment leaves; a full trace keeps its numbers.
+/// Sends a segment. A full trace records its flags, sequence numbers, window and length.
 pub(super) fn transmit(cx: &mut Cx<'_, Node>, to: Socket, kind: Kind, segment: Segment) {
     cx.remark(kind.flags(), u64::from(segment.seq) << 32 | u64::from(segment.ack));
     cx.remark("carries", u64::from(segment.window) << 32 | segment.payload.len());
     match kind {
-        // What a program says may hang on what it has written to disk.
+        // Data may depend on the program's disk writes, so it waits until they are durable.
         Kind::Data => cx.send(to.peer, (kind, segment)),
         _ => cx.send_at_once(to.peer, (kind, segment)),
     }

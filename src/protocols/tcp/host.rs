@@ -1,4 +1,5 @@
-//! A host: its connections by who is at the other end. Programs and other protocols use it from here.
+//! A host's TCP stack: its connections, by socket. This is the interface for programs and for other
+//! protocols.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,79 +7,81 @@ use distlab_sim::{Cx, NodeId, SortedMap};
 
 use super::Node;
 use super::config::Config;
-use super::connection::{At, Connection, Failure, State, transmit};
+use super::connection::{Connection, Endpoint, Failure, State, transmit};
 use super::message::{Socket, Timer};
 use super::segment::{Kind, Msg, Payload, Segment};
 
-/// How far apart the first numbers of a host's connections are.
-const APART: u32 = 64_000;
+/// The distance between the initial sequence numbers of consecutive connections.
+const ISN_SPACING: u32 = 64_000;
 
-/// The connections of a host. All but `config` is volatile.
+/// The connections of a host. Everything except `config` is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Host {
-    /// How it is set up.
+    /// The configuration.
     pub config: Arc<Config>,
-    /// Who may connect.
+    /// Whether incoming connections are accepted.
     listens: Listens,
     connections: SortedMap<Socket, Connection>,
-    /// How many there have been.
+    /// Number of connections since the host started.
     count: u32,
-    /// The last one that another host has opened.
+    /// The most recently accepted connection.
     accepted: Option<Socket>,
 }
 
-/// Who may connect to a host.
+/// The listening mode of a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Listens {
-    /// Nobody.
+    /// No connection is accepted.
     #[default]
     No,
-    /// The first who wants to.
+    /// Only the next connection is accepted.
     Once,
-    /// Everybody.
+    /// Every connection is accepted.
     Always,
 }
 
 impl Host {
-    /// A host without connections.
+    /// Returns a host without connections.
     pub fn new(config: Arc<Config>) -> Self {
         Self { config, ..Self::default() }
     }
 
-    /// Says who may connect.
+    /// Sets the listening mode.
     pub fn listen(&mut self, listens: Listens) {
         (self.listens, self.accepted) = (listens, None);
     }
 
-    /// A connection, also one that has broken, until it is [forgotten](Self::forget).
+    /// Returns a connection. A broken connection stays until it is [forgotten](Self::forget).
     pub fn connection(&self, socket: Socket) -> Option<&Connection> {
         self.connections.get(&socket)
     }
 
-    /// Its connections.
+    /// Returns all connections.
     pub fn connections(&self) -> &SortedMap<Socket, Connection> {
         &self.connections
     }
 
-    /// The last connection that another host has opened.
+    /// Returns the most recently accepted connection.
     pub fn accepted(&self) -> Option<Socket> {
         self.accepted
     }
 
-    /// Whether bytes can be written and read.
+    /// Returns `true` if the connection is in ESTABLISHED or CLOSE-WAIT, so that the program can read and
+    /// write.
     pub fn is_open(&self, socket: Socket) -> bool {
         let open = |it: &Connection| matches!(it.state, State::Established | State::CloseWait);
         self.connections.get(&socket).is_some_and(open)
     }
 
-    /// Why a connection has broken; one that is not there any more was reset.
+    /// Returns the reason why a connection has broken, if it has. A connection that does not exist counts as
+    /// reset.
     pub fn broken(&self, socket: Socket) -> Option<Failure> {
         self.connections.get(&socket).map_or(Some(Failure::Reset), |it| it.broken)
     }
 
-    /// Opens a connection. An older one of that name is forgotten.
+    /// Opens a connection, replacing any earlier one with the same socket.
     pub fn connect(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
         let isn = self.next_isn(cx);
         let connection = Connection::new(&self.config, isn, false);
@@ -86,32 +89,33 @@ impl Host {
         self.with(socket, |connection, at| connection.open(cx, at));
     }
 
-    /// Writes.
+    /// Queues data on a connection, and sends as much as the window allows.
     pub fn write(&mut self, cx: &mut Cx<'_, Node>, socket: Socket, payload: Payload) {
         self.with(socket, |connection, at| connection.write(cx, at, payload));
     }
 
-    /// Reads up to `most` bytes of what has come, those of one write at most.
+    /// Reads up to `most` received bytes. The result never spans more than one segment.
     pub fn read(&mut self, cx: &mut Cx<'_, Node>, socket: Socket, most: u64) -> Payload {
         self.with(socket, |connection, at| connection.read(cx, at, most)).unwrap_or_default()
     }
 
-    /// Closes a connection: what was written arrives all the same.
+    /// Closes a connection. Data that was already written is still delivered.
     pub fn close(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
         self.with(socket, |connection, at| connection.close(cx, at));
     }
 
-    /// Says whether anybody minds if the other end vanishes: only then a silent connection is tried.
-    pub fn mind(&mut self, cx: &mut Cx<'_, Node>, socket: Socket, minded: bool) {
-        self.with(socket, |connection, at| connection.mind(cx, at, minded));
+    /// Enables or disables keep-alive probes for a connection.
+    pub fn set_keep_alive(&mut self, cx: &mut Cx<'_, Node>, socket: Socket, enabled: bool) {
+        self.with(socket, |connection, at| connection.set_keep_alive(cx, at, enabled));
     }
 
-    /// Forgets a connection that has broken.
+    /// Removes a connection that has broken.
     pub fn forget(&mut self, socket: Socket) {
         self.connections.remove(&socket);
     }
 
-    /// A segment arrives. Whoever reads and writes then, [settles](Self::settle) it afterwards.
+    /// Processes a segment, and returns its socket. After reading and writing, the caller must call
+    /// [`Self::flush_ack`].
     pub fn on_segment(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, (kind, segment): Msg) -> Socket {
         let socket = Socket { peer: from, port: segment.port };
         let known = self.connections.get(&socket).is_some_and(|it| it.state != State::Closed);
@@ -131,35 +135,39 @@ impl Host {
         socket
     }
 
-    /// Acknowledges what nothing else has in the meantime.
-    pub fn settle(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
-        self.with(socket, |connection, at| connection.settle(cx, at));
+    /// Sends the connection's pending ACK, if no segment has carried it.
+    pub fn flush_ack(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
+        self.with(socket, |connection, at| connection.flush_ack(cx, at));
     }
 
-    /// A timer goes off; whose it was.
+    /// Handles a timer, and returns the socket of its connection.
     pub fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) -> Option<Socket> {
         let socket = match timer {
             Timer::Late(socket) | Timer::Linger(socket) | Timer::Silence(socket) => socket,
             Timer::Wait => return None,
         };
         match timer {
-            Timer::Late(_) => drop(self.with(socket, |connection, at| connection.on_late(cx, at))),
-            Timer::Silence(_) => drop(self.with(socket, |connection, at| connection.on_silence(cx, at))),
+            Timer::Late(_) => drop(self.with(socket, |connection, at| connection.on_rto(cx, at))),
+            Timer::Silence(_) => drop(self.with(socket, |connection, at| connection.on_idle(cx, at))),
             _ => self.forget(socket),
         }
         Some(socket)
     }
 
-    /// The first number of the next connection: another one for each, also after a crash.
+    /// Returns the next initial sequence number. It differs for each connection, even after a crash.
     fn next_isn(&mut self, cx: &Cx<'_, Node>) -> u32 {
         let before = self.count + (cx.boots().saturating_sub(1) << 10);
         self.count += 1;
-        self.config.isn.wrapping_add(before.wrapping_mul(APART))
+        self.config.isn.wrapping_add(before.wrapping_mul(ISN_SPACING))
     }
 
-    fn with<R>(&mut self, socket: Socket, body: impl FnOnce(&mut Connection, At<'_>) -> R) -> Option<R> {
+    fn with<R>(
+        &mut self,
+        socket: Socket,
+        body: impl FnOnce(&mut Connection, Endpoint<'_>) -> R,
+    ) -> Option<R> {
         let connection = self.connections.get_mut(&socket)?;
-        let done = body(connection, At { config: &self.config, own: socket });
+        let done = body(connection, Endpoint { config: &self.config, own: socket });
         match connection.state {
             State::Listen => {
                 self.connections.remove(&socket);
@@ -175,12 +183,12 @@ impl Host {
     }
 }
 
-/// There is no such connection.
+/// Answers a segment for a connection that does not exist with a RST.
 fn refuse(cx: &mut Cx<'_, Node>, socket: Socket, kind: Kind, segment: &Segment) {
     let port = segment.port;
     if kind.acknowledges() {
         return transmit(cx, socket, Kind::Rst, Segment { port, seq: segment.ack, ..Segment::default() });
     }
-    let ack = segment.seq.wrapping_add(1 + segment.payload.len() as u32); // only a SYN comes without an ACK
+    let ack = segment.seq.wrapping_add(1 + segment.payload.len() as u32); // only a SYN has no ACK flag
     transmit(cx, socket, Kind::RstAck, Segment { port, ack, ..Segment::default() });
 }

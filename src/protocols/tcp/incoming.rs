@@ -1,4 +1,4 @@
-//! The receiving half of a connection: puts in order what comes in any, and tells how much more may come.
+//! The receive side of a connection: reassembles segments in order, and computes the advertised window.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -7,53 +7,54 @@ use distlab_sim::SortedMap;
 use super::config::{Config, Mutant};
 use super::segment::{Numbers, Payload};
 
-/// Something that takes numbers, as it arrived.
+/// A received segment that occupies sequence space.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Arrived {
-    /// How many numbers it takes.
+    /// The sequence space that it occupies (SEG.LEN).
     pub takes: u64,
-    /// The bytes, if it is some.
+    /// Its data, if any.
     pub payload: Payload,
-    /// Whether it is the end.
+    /// Whether it is a FIN.
     pub fin: bool,
 }
 
-/// The receiving half.
+/// The receive side of a connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incoming {
-    /// Which numbers its places have.
+    /// Maps stream offsets to the peer's sequence numbers.
     pub numbers: Numbers,
-    /// The place that is expected next.
+    /// The next expected stream offset (RCV.NXT).
     pub next: u64,
-    /// What has overtaken something that is missing.
+    /// Out-of-order segments, by stream offset.
     early: SortedMap<u64, Arrived>,
     unread: VecDeque<Payload>,
-    /// How many bytes wait for the program.
+    /// Number of received bytes that the program has not read.
     pub ahead: u64,
-    /// How many bytes have come in order.
+    /// Number of bytes received in order.
     pub received: u64,
-    /// Whether no more will come.
+    /// Whether the peer's FIN has been received.
     pub ended: bool,
-    /// Up to here the other end was told that there is room.
+    /// The right edge of the window as last advertised, as a stream offset.
     told: u64,
-    /// Whether the program was given bytes that are not the next ones.
+    /// Whether bytes were delivered out of order or twice. Read by the invariant monitor.
     pub garbled: bool,
-    /// Of something written at once that has come in part, how much has.
+    /// Number of bytes received so far of a write that has arrived only in part.
     part: u32,
-    /// How many bytes the program waits for: these take no room, since it reads them at once.
+    /// Number of bytes that the program is waiting for. They use no buffer space, because it reads them at
+    /// once.
     #[serde(default)]
     wanted: u64,
 }
 
 impl Incoming {
-    /// The other end begins with this number.
+    /// Returns the receive side for a peer with the initial sequence number `isn`.
     pub fn begin(isn: u32) -> Self {
         Self { numbers: Numbers(isn), next: 1, ..Self::default() }
     }
 
-    /// The number to acknowledge.
+    /// Returns the acknowledgment number to send.
     pub fn expected(&self, config: &Config) -> u32 {
-        let beyond = self.early.last_key_value().map(|(place, it)| place + it.takes);
+        let beyond = self.early.last_key_value().map(|(offset, it)| offset + it.takes);
         match beyond.filter(|_| config.breaks(Mutant::AckBeyondGaps)) {
             Some(beyond) => self.numbers.of(beyond),
             None => self.numbers.of(self.next),
@@ -61,41 +62,42 @@ impl Incoming {
     }
 
     fn room(&self, config: &Config) -> u64 {
-        let room = config.room();
+        let room = config.receive_buffer();
         if config.by_segment() { room } else { room.saturating_sub(self.ahead.saturating_sub(self.wanted)) }
     }
 
-    /// How much may follow what is expected, as it is told now.
-    pub fn tell_window(&mut self, config: &Config) -> u32 {
+    /// Returns the window to advertise, and records its right edge.
+    pub fn advertise_window(&mut self, config: &Config) -> u32 {
         let edge = self.told.max(self.next + self.room(config));
         self.told = edge;
-        (edge - self.next) as u32 // room is far less than 4 GiB
+        (edge - self.next) as u32 // the buffer is far smaller than 4 GiB
     }
 
-    /// Whether something at a place, in numbers, is wanted.
-    pub fn wants(&self, config: &Config, place: i64, takes: u64) -> bool {
+    /// Returns `true` if a segment of length `takes` at stream offset `offset` passes the RFC's acceptability
+    /// test.
+    pub fn is_acceptable(&self, config: &Config, offset: i64, takes: u64) -> bool {
         let edge = self.told.max(self.next + self.room(config)) as i64;
         let next = self.next as i64;
         if takes == 0 {
-            return place == next || (next..edge).contains(&place);
+            return offset == next || (next..edge).contains(&offset);
         }
-        place < edge && (place + takes as i64 > next || config.breaks(Mutant::KeepOld))
+        offset < edge && (offset + takes as i64 > next || config.breaks(Mutant::KeepOld))
     }
 
-    /// Something has arrived that takes numbers. False: not what was expected next.
-    pub fn take(&mut self, config: &Config, place: u64, arrived: Arrived) -> bool {
-        if place < self.next && !config.breaks(Mutant::KeepOld) {
+    /// Accepts a segment at stream offset `offset`. Returns `false` if it is a duplicate or out of order.
+    pub fn receive(&mut self, config: &Config, offset: u64, arrived: Arrived) -> bool {
+        if offset < self.next && !config.breaks(Mutant::KeepOld) {
             return false;
         }
-        if place > self.next && !config.breaks(Mutant::SkipGaps) {
+        if offset > self.next && !config.breaks(Mutant::SkipGaps) {
             self.ended |= arrived.fin && config.breaks(Mutant::EndEarly);
-            self.early.insert(place, arrived);
+            self.early.insert(offset, arrived);
             return false;
         }
-        self.next = self.next.max(place + arrived.takes);
+        self.next = self.next.max(offset + arrived.takes);
         self.append(arrived);
-        while let Some((place, arrived)) = self.early.pop_first_if(|it| *it <= self.next) {
-            if place == self.next {
+        while let Some((offset, arrived)) = self.early.pop_first_if(|it| *it <= self.next) {
+            if offset == self.next {
                 self.next += arrived.takes;
                 self.append(arrived);
             }
@@ -120,7 +122,7 @@ impl Incoming {
         }
     }
 
-    /// The program reads up to `most` bytes, as they came; nothing where there are none.
+    /// Reads up to `most` bytes of the oldest unread segment. Returns an empty payload if there is none.
     pub fn read(&mut self, most: u64) -> Payload {
         self.wanted = most;
         let Some(first) = self.unread.front_mut() else { return Payload::Nothing };
@@ -133,10 +135,11 @@ impl Incoming {
         read
     }
 
-    /// Whether the other end may be waiting to hear that there is room again.
-    pub fn has_news(&self, config: &Config) -> bool {
-        let (unit, room) = (config.unit(), config.room());
-        let worth_it = unit.min(room / 2).max(1);
-        self.told < self.next + unit && self.next + self.room(config) >= self.told + worth_it
+    /// Returns `true` if the advertised window is nearly closed and has since opened enough to justify a
+    /// window update.
+    pub fn needs_window_update(&self, config: &Config) -> bool {
+        let (unit, room) = (config.unit(), config.receive_buffer());
+        let min_update = unit.min(room / 2).max(1);
+        self.told < self.next + unit && self.next + self.room(config) >= self.told + min_update
     }
 }

@@ -1,11 +1,11 @@
-//! What must hold after every step, between the two ends of a connection.
+//! The invariants that are checked between the two ends of a connection after every step.
 //!
-//! | invariant | RFC 9293 |
+//! | invariant | section of RFC 9293, and meaning |
 //! |---|---|
-//! | BytesInOrder | 3.4: the program gets the bytes that the other one wrote, each once, in their order |
-//! | AcknowledgedArrived | 3.4: what is acknowledged has arrived, and all before it |
-//! | EndIsLast | 3.6: the end of the stream comes after all its bytes |
-//! | WithinWindow | 3.8.6: nothing is sent that the other end has no room for |
+//! | BytesInOrder | 3.4: a program receives the bytes that its peer wrote, exactly once and in order |
+//! | AcknowledgedArrived | 3.4: an acknowledged byte has arrived, and so have all bytes before it |
+//! | EndIsLast | 3.6: the end of the stream is reported only after all its bytes |
+//! | WithinWindow | 3.8.6: no data is sent beyond the peer's receive window |
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, NodeId, Step, View};
 
@@ -17,7 +17,7 @@ use super::{Node, segment::Numbers};
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["BytesInOrder", "AcknowledgedArrived", "EndIsLast", "WithinWindow"];
 
-/// The invariants of TCP.
+/// Checks the TCP invariants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor;
 
@@ -30,7 +30,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
     }
 }
 
-/// Looks at the connections of a host, and at their other ends.
+/// Checks the connections of host `id` against their other ends, and appends violations to `report`.
 pub fn check<'a>(id: NodeId, host: &dyn Fn(NodeId) -> Option<&'a Host>, report: &mut Vec<Broken>) {
     let Some(own) = host(id) else { return };
     let by_segment = own.config.by_segment();
@@ -48,7 +48,8 @@ pub fn check<'a>(id: NodeId, host: &dyn Fn(NodeId) -> Option<&'a Host>, report: 
     }
 }
 
-/// Whether both know each other's first number: after a crash one end may be of an older connection.
+/// Returns `true` if each end has the other's initial sequence number. After a crash, one end may belong to
+/// an older connection.
 fn belong_together(one: &Connection, other: &Connection) -> bool {
     let knows = |one: &Connection, other: &Connection| {
         one.inc.next > 0 && one.state != State::Closed && one.inc.numbers == other.out.numbers
@@ -56,7 +57,7 @@ fn belong_together(one: &Connection, other: &Connection) -> bool {
     knows(one, other) && knows(other, one) && one.inc.numbers != Numbers::default()
 }
 
-/// What `reader`, at node `id`, has from `writer`.
+/// Checks the stream from `writer` to `reader`, which is at node `id`.
 fn check_stream(id: NodeId, reader: &Connection, writer: &Connection, report: &mut Vec<Broken>) {
     let (inc, out) = (&reader.inc, &writer.out);
     let mut broken = |invariant: &'static str, detail: String| {
@@ -64,19 +65,21 @@ fn check_stream(id: NodeId, reader: &Connection, writer: &Connection, report: &m
     };
     if inc.garbled || inc.received > out.written {
         let detail = format!(
-            "{id:?} was given {} bytes, not all the next ones of the {} written",
+            "{id:?} received {} bytes, which are not a prefix of the {} bytes written",
             inc.received, out.written
         );
         broken("BytesInOrder", detail);
     }
     if out.oldest > inc.next {
-        let detail =
-            format!("{id:?} expects number {} of the stream, and {} is acknowledged", inc.next, out.oldest);
+        let detail = format!(
+            "{id:?} expects stream offset {}, but the peer saw an ACK for offset {}",
+            inc.next, out.oldest
+        );
         broken("AcknowledgedArrived", detail);
     }
     if inc.ended && !(out.closed && inc.received == out.written) {
         let detail =
-            format!("{id:?} takes the stream for ended after {} of {} bytes", inc.received, out.written);
+            format!("{id:?} reported the end of the stream after {} of {} bytes", inc.received, out.written);
         broken("EndIsLast", detail);
     }
 }

@@ -1,15 +1,15 @@
-//! What a host is told by its timers, and what its program asks of it.
+//! Timers, and the steps that a host's program can take.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Time};
 
 use super::connection::Failure;
 
-/// A connection, as one of its hosts knows it. Both use the same port.
+/// Identifies a connection at one of its hosts. Both hosts use the same port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Socket {
-    /// The host at the other end.
+    /// The remote host.
     pub peer: NodeId,
-    /// Which of the connections with it.
+    /// Distinguishes the connections with that host.
     pub port: u16,
 }
 
@@ -17,57 +17,57 @@ pub struct Socket {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// What was sent first should have been acknowledged.
+    /// The retransmission timer, which also triggers zero-window probes.
     Late(Socket),
-    /// Whoever closed first may forget the connection.
+    /// The end of TIME-WAIT.
     Linger(Socket),
-    /// Nothing was heard for a while.
+    /// The keep-alive timer.
     Silence(Socket),
-    /// The program has waited.
+    /// The end of the program's `Wait` step.
     Wait,
 }
 
-/// A step of a program. Steps that are asked while another one lasts follow it.
+/// A step of a program. Steps are queued and executed one at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Connects to a host; done when that has agreed.
+    /// Connects to a host. Completes when the connection is established.
     Connect {
-        /// Which one.
+        /// The remote host.
         to: NodeId,
     },
-    /// Lets one other host connect.
+    /// Accepts one incoming connection.
     Listen,
-    /// Writes so many bytes; done when they are handed over, not when they have arrived.
+    /// Writes bytes. Completes when they are queued, not when they have arrived.
     Send {
-        /// How many.
+        /// Number of bytes to write.
         bytes: u64,
     },
-    /// Reads so many bytes.
+    /// Reads exactly this many bytes.
     Recv {
-        /// How many.
+        /// Number of bytes to read.
         bytes: u64,
     },
-    /// Reads on until the other end has closed.
+    /// Reads until the peer has closed the connection.
     Eof,
     /// Closes the connection.
     Close,
-    /// Does nothing for a while.
+    /// Sleeps.
     Wait {
-        /// For how long.
+        /// The duration, in nanoseconds.
         time: Time,
     },
 }
 
-/// What comes of a step.
+/// The result of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It is done.
+    /// The step has completed.
     Done,
-    /// It cannot be: the connection has broken.
+    /// The step has failed because the connection has broken.
     Broken {
-        /// Why.
+        /// The reason.
         why: Failure,
     },
 }

@@ -1,42 +1,44 @@
-//! TCP: bytes arrive once and in order, whatever the network does to what carries them, or the connection breaks and
-//! says so.
+//! TCP: a reliable, ordered byte stream over a network that may lose, duplicate and reorder segments. If
+//! delivery fails, the connection breaks and reports an error.
 //!
-//! Notes, section 1.2.1, definition 2.7 and figure 1.9; RFC 9293 (the protocol), RFC 6298 (when to send again), RFC 5681
-//! (how much to send). The states and the functions that lead from one to the next stand in `connection.rs`.
+//! Sources: RFC 9293 (the protocol), RFC 6298 (the retransmission timer), RFC 5681 (congestion control); the
+//! lecture notes, section 1.2.1, definition 2.7 and figure 1.9. `connection.rs` shows the state machine.
 //!
 //! # Invariants
-//! 1. *BytesInOrder*: a program is given the bytes that the other one wrote, each once, in their order.
-//! 2. *AcknowledgedArrived*: what is acknowledged has arrived, and so has all before it.
-//! 3. *EndIsLast*: the end of the stream is believed when all its bytes are there.
-//! 4. *WithinWindow*: nothing is sent that the other end has no room for.
+//! 1. *BytesInOrder*: a program receives the bytes that its peer wrote, exactly once and in order.
+//! 2. *AcknowledgedArrived*: an acknowledged byte has arrived, and so have all bytes before it.
+//! 3. *EndIsLast*: the end of the stream is reported only after all its bytes have arrived.
+//! 4. *WithinWindow*: no data is sent beyond the peer's receive window.
 //!
 //! They hold because:
-//! - what comes again is dropped, and what comes early waits for what is missing   (1, 3: `Incoming::take`)
-//! - the number that is acknowledged is the first that is missing                  (2: `Incoming::expected`)
-//! - nothing leaves beyond the edge that the other end has told                    (4: `Outgoing::pull`)
+//! - Duplicate segments are dropped, and out-of-order segments are buffered (1, 3: `Incoming::receive`).
+//! - Acknowledgments are cumulative: they carry the first missing sequence number (2: `Incoming::expected`).
+//! - The sender stops at the right edge of the advertised window (4: `Outgoing::next_segment`).
 //!
-//! # So that every segment can be predicted
-//! - Every segment with bytes is acknowledged at once, by one of its own. The end is acknowledged by whatever leaves in
-//!   the same instant, or else alone. The last segment of the handshake goes alone.
-//! - A segment carries bytes or an end, not both.
-//! - One timer watches what was sent first. Every new acknowledgement sets it anew; it is doubled when it goes off, until
-//!   something is measured again; what was sent again is not measured. The third duplicate acknowledgement sends the first
-//!   segment again that is missing.
-//! - Without congestion control the timer sends one segment again, and no more: where several are lost, each waits for
-//!   its own.
+//! # Choices that make every segment predictable
+//! - There are no delayed ACKs: each data segment is acknowledged at once by a pure ACK. The ACK of a FIN is
+//!   piggybacked on a segment that leaves at the same instant, or else sent alone. The last segment of the
+//!   handshake carries no data.
+//! - A segment carries data or a FIN, but not both.
+//! - One retransmission timer covers the oldest unacknowledged segment, and each new acknowledgment restarts
+//!   it. The timeout doubles on expiry, until the next RTT sample. Retransmitted segments are not sampled
+//!   (Karn's algorithm). The third duplicate ACK triggers a fast retransmit.
+//! - Without congestion control, a timeout retransmits only one segment, so each lost segment waits for its
+//!   own timeout.
 //!
 //! # Deviations
-//! - Hosts are nodes and know each other; both ends of a connection have one port. There are no urgent data, no options,
-//!   and windows of any size.
-//! - First numbers are as configured, not by a clock.
-//! - A program that closes reads no more: bytes that it has not read, or that come later, reset the connection, as the RFC
-//!   recommends (3.6.1), so that the other program knows.
+//! - Hosts are nodes, addressed by their ids, and both ends of a connection use the same port. There are no
+//!   urgent data and no options, and the window size is unlimited.
+//! - Initial sequence numbers come from the configuration, not from a clock.
+//! - There is no half-close: after a program closes, unread or later data resets the connection, so that the
+//!   peer learns of the loss (RFC 9293, 3.6.1).
 mod config;
 mod connection;
 mod host;
 mod incoming;
 mod invariants;
 mod message;
+mod old_names;
 mod outgoing;
 mod program;
 mod segment;
@@ -57,18 +59,18 @@ pub use outgoing::Outgoing;
 pub use program::Program;
 pub use segment::{Kind, Msg, Payload, Segment, Written};
 
-/// A host that runs a program. Nothing survives a crash.
+/// A host that runs a program. A crash loses all its state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// Its connections.
+    /// The TCP stack and its connections.
     pub host: Host,
-    /// What uses them.
+    /// The program that uses the connections.
     pub program: Program,
 }
 
 impl Node {
-    /// A host before its first start.
+    /// Returns a node that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { host: Host::new(Arc::new(config)), program: Program::default() }
     }
@@ -84,8 +86,8 @@ impl Protocol for Node {
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         let socket = self.host.on_segment(cx, from, msg);
-        self.program.go_on(&mut self.host, cx);
-        self.host.settle(cx, socket);
+        self.program.advance(&mut self.host, cx);
+        self.host.flush_ack(cx, socket);
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
@@ -93,14 +95,14 @@ impl Protocol for Node {
             Timer::Wait => self.program.waited(&mut self.host, cx),
             timer => {
                 self.host.on_timer(cx, timer);
-                self.program.go_on(&mut self.host, cx);
+                self.program.advance(&mut self.host, cx);
             }
         }
     }
 
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
         self.program.add(op, call);
-        self.program.go_on(&mut self.host, cx);
+        self.program.advance(&mut self.host, cx);
     }
 
     fn status(&self, (): &()) -> Status {
@@ -118,20 +120,24 @@ impl Protocol for Node {
             ]);
         }
         if let Some(why) = self.host.connections().values().find_map(|it| it.broken) {
-            facts.push(("broken", label(&why).into())); // no step was left to say so
+            facts.push(("broken", label(&why).into())); // no remaining step has reported the failure
         }
         facts.push(("steps", count(self.program.len() as u64)));
         if let Some((step, read)) = self.program.at() {
-            facts.extend([("step", label(&step).into()), ("read", count(read)), ("wants", wants(&step))]);
+            facts.extend([
+                ("step", label(&step).into()),
+                ("read", count(read)),
+                ("wants", byte_count(&step)),
+            ]);
         }
         facts
     }
 
     fn describe(call: &Call, _: Option<&Reply>) -> Operation {
-        Operation { kind: label(call).into(), argument: wants(call), ..Operation::default() }
+        Operation { kind: label(call).into(), argument: byte_count(call), ..Operation::default() }
     }
 
-    /// The headers of IP and TCP, and the bytes.
+    /// Returns the size on the wire: 40 bytes of IP and TCP headers, plus the payload.
     fn weight((_, segment): &Msg) -> Option<u64> {
         Some(40 + segment.payload.len())
     }
@@ -144,8 +150,8 @@ impl Protocol for Node {
     }
 }
 
-/// How many bytes a step is about.
-fn wants(step: &Call) -> Value {
+/// Returns the number of bytes that a step sends or receives, or null for any other step.
+fn byte_count(step: &Call) -> Value {
     match step {
         Call::Send { bytes } | Call::Recv { bytes } => i64::try_from(*bytes).unwrap_or(i64::MAX).into(),
         _ => Value::Null,

@@ -1,4 +1,5 @@
-//! The sending half of a connection: what is under way, when it is sent again, and how much may be.
+//! The send side of a connection: the retransmission queue, the retransmission timeout and congestion
+//! control.
 use std::collections::VecDeque;
 
 use distlab_components::clocks::RoundTrips;
@@ -8,98 +9,98 @@ use distlab_sim::{Reading, Time};
 use super::config::{Config, Congestion, Mutant, SECOND};
 use super::segment::{Numbers, Payload};
 
-/// What is sent, and not yet acknowledged.
+/// A segment that has been sent but not acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Sent {
-    /// Its place in the stream.
+    /// Its offset in the stream.
     pub place: u64,
-    /// How many numbers it takes.
+    /// The sequence space that it occupies (SEG.LEN).
     takes: u64,
-    /// What it is.
-    pub what: What,
-    /// The bytes, if it is some.
+    /// Whether it is a SYN, data or a FIN.
+    pub what: SentKind,
+    /// Its data, if any.
     pub payload: Payload,
-    /// When it was sent first, on this host's clock.
+    /// The time of its first transmission, on this host's clock.
     sent: Reading,
-    /// Whether it was sent again: then nobody knows which of the two is acknowledged.
+    /// Whether it was retransmitted. Its ACK is then ambiguous and gives no RTT sample (Karn's algorithm).
     repeated: bool,
 }
 
-/// The kinds of things that are sent again until they are acknowledged.
+/// The kinds of segments that are retransmitted until they are acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum What {
-    /// The beginning.
+#[serde(rename = "What", rename_all = "snake_case")]
+pub enum SentKind {
+    /// A SYN, which opens the stream.
     Syn,
-    /// Bytes.
+    /// Data.
     Bytes,
-    /// The end.
+    /// A FIN, which ends the stream.
     Fin,
 }
 
-/// What comes of a timer that has gone off.
+/// The action to take when the retransmission timer expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Late {
-    /// The oldest is sent again.
+pub enum TimeoutAction {
+    /// Retransmit the oldest unacknowledged segment.
     Repeat,
-    /// Nothing is under way, since the other end has no room: it is asked again.
+    /// Send a window probe: data is queued, but nothing is in flight because the peer's window is too small.
     Probe,
-    /// That is enough.
+    /// Abort the connection: the retransmission limit has been reached.
     GiveUp,
-    /// There is nothing to wait for.
+    /// Do nothing: no data is in flight or queued.
     Nothing,
 }
 
-/// The sending half.
+/// The send side of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Outgoing {
-    /// Which numbers its places have.
+    /// Maps stream offsets to sequence numbers.
     pub numbers: Numbers,
-    /// The oldest place that is not acknowledged.
+    /// The oldest unacknowledged stream offset (SND.UNA).
     pub oldest: u64,
-    /// The next place to be given.
+    /// The next stream offset to send (SND.NXT).
     pub next: u64,
-    /// Up to here the other end has room.
+    /// The right edge of the peer's receive window, as a stream offset.
     edge: u64,
     flight: VecDeque<Sent>,
     waiting: VecDeque<Payload>,
-    /// How many bytes the program has written.
+    /// Number of bytes that the program has written.
     pub written: u64,
-    /// Whether the program writes no more.
+    /// Whether the program has closed the connection.
     pub closed: bool,
-    /// Whether that has been said.
+    /// Whether the FIN has been sent.
     pub ended: bool,
     trips: RoundTrips,
-    /// How long an answer may take while nothing was measured.
+    /// The retransmission timeout that applies until the first RTT sample.
     unmeasured: Time,
-    /// How often that was doubled.
+    /// Number of times that the timeout has been doubled (exponential backoff).
     doublings: u32,
-    /// How often the oldest was sent again by the timer.
+    /// Number of consecutive timeouts for the oldest segment.
     repeats: u32,
-    /// How many acknowledgements in a row have said nothing new.
+    /// Number of consecutive duplicate ACKs.
     duplicates: u32,
     reno: Reno,
 }
 
-/// The state of congestion control; where there is none, only the window counts, and stays.
+/// The congestion control state. Without congestion control, only `window` is used, and it stays constant.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Reno {
-    /// How much may be under way.
+    /// The congestion window (cwnd), in sequence numbers.
     window: u64,
-    /// Up to here the window doubles with every round trip.
+    /// The slow start threshold (ssthresh).
     threshold: u64,
-    /// What was acknowledged since the window last grew by a segment.
+    /// The sequence space acknowledged since the window last grew in congestion avoidance.
     acked: u64,
-    /// Whether three duplicates have told of a loss, and nothing new has been acknowledged since.
+    /// Whether the sender is in fast recovery.
     recovering: bool,
-    /// How many of the oldest were under way when the timer went off: they are taken to be lost.
+    /// Number of segments at the front of the retransmission queue that a timeout has marked as lost.
     lost: usize,
-    /// How many of these have been sent again.
+    /// Number of those segments that have been retransmitted.
     again: usize,
 }
 
 impl Outgoing {
-    /// Nothing is sent yet.
+    /// Returns a send side that has sent nothing yet.
     pub fn new(config: &Config, isn: u32) -> Self {
         let window = config.first_window();
         Self {
@@ -121,10 +122,10 @@ impl Outgoing {
         }
     }
 
-    /// The program writes.
+    /// Queues data from the program.
     pub fn write(&mut self, payload: Payload) {
         self.written += payload.len();
-        // What only counts and has to wait is one run of bytes, however often the program wrote.
+        // Merge consecutive counted payloads in the queue, so that small writes fill whole segments.
         if let (Some(Payload::Counted { len, .. }), Payload::Counted { len: more, .. }) =
             (self.waiting.back_mut(), &payload)
             && let Some(both) = len.checked_add(*more)
@@ -135,22 +136,24 @@ impl Outgoing {
         }
     }
 
-    /// Sends something that takes numbers, now.
-    pub fn send(&mut self, what: What, payload: Payload, takes: u64, now: Reading) -> Sent {
+    /// Assigns `takes` sequence numbers to a new segment, adds it to the retransmission queue and returns it.
+    pub fn send(&mut self, what: SentKind, payload: Payload, takes: u64, now: Reading) -> Sent {
         let sent = Sent { place: self.next, takes, what, payload, sent: now, repeated: false };
         self.next += takes;
         self.flight.push_back(sent.clone());
         sent
     }
 
-    /// The next segment that may leave, if any may. `forced`: though it would not be full.
-    pub fn pull(&mut self, config: &Config, now: Reading, forced: bool) -> Option<Sent> {
+    /// Returns the next segment that the windows allow, if any. With `forced`, a segment may be cut short to
+    /// fit the window.
+    pub fn next_segment(&mut self, config: &Config, now: Reading, forced: bool) -> Option<Sent> {
         if self.reno.again < self.reno.lost {
-            return self.pull_lost();
+            return self.next_lost_segment();
         }
         let window = self.oldest.saturating_add(self.reno.window);
         let limit = if config.breaks(Mutant::IgnoreWindow) { u64::MAX } else { self.edge.min(window) };
-        // Where segments are counted, acknowledgements take numbers but get no answer: they alone must not fill the window.
+        // If segments are counted, pure ACKs use sequence numbers but are never acknowledged. They alone must
+        // not fill the window.
         let room =
             limit.saturating_sub(self.next).max(u64::from(config.by_segment() && self.flight.is_empty()));
         if let Some(first) = self.waiting.front_mut() {
@@ -164,16 +167,16 @@ impl Outgoing {
                 self.waiting.pop_front();
             }
             let takes = if config.by_segment() { 1 } else { payload.len() };
-            return Some(self.send(What::Bytes, payload, takes, now));
+            return Some(self.send(SentKind::Bytes, payload, takes, now));
         }
         if self.closed && !std::mem::replace(&mut self.ended, self.closed) {
-            return Some(self.send(What::Fin, Payload::Nothing, 1, now));
+            return Some(self.send(SentKind::Fin, Payload::Nothing, 1, now));
         }
         None
     }
 
-    /// Of what the timer has given up, the next that the window lets go again.
-    fn pull_lost(&mut self) -> Option<Sent> {
+    /// Returns the next segment marked as lost, if the congestion window allows its retransmission.
+    fn next_lost_segment(&mut self) -> Option<Sent> {
         let next = self.flight.get_mut(self.reno.again)?;
         if next.place + next.takes > self.oldest.saturating_add(self.reno.window) {
             return None;
@@ -183,50 +186,51 @@ impl Outgoing {
         Some(next.clone())
     }
 
-    /// The oldest that is under way, to be sent again.
-    pub fn repeat(&mut self) -> Option<Sent> {
+    /// Returns the oldest unacknowledged segment, and marks it as retransmitted.
+    pub fn retransmit_oldest(&mut self) -> Option<Sent> {
         let oldest = self.flight.front_mut()?;
         oldest.repeated = true;
         Some(oldest.clone())
     }
 
-    /// Whether anything is under way.
-    pub fn is_under_way(&self) -> bool {
+    /// Returns `true` if any segment is unacknowledged.
+    pub fn has_in_flight(&self) -> bool {
         !self.flight.is_empty()
     }
 
-    /// Whether anything is under way or waits for room.
+    /// Returns `true` if any segment is in flight or any data is queued.
     pub fn has_work(&self) -> bool {
-        self.is_under_way() || !self.waiting.is_empty()
+        self.has_in_flight() || !self.waiting.is_empty()
     }
 
-    /// Whether bytes are under way or wait for room.
+    /// Returns `true` if any data is in flight or queued. SYN and FIN do not count.
     pub fn has_bytes(&self) -> bool {
-        self.flight.iter().any(|it| it.what == What::Bytes) || !self.waiting.is_empty()
+        self.flight.iter().any(|it| it.what == SentKind::Bytes) || !self.waiting.is_empty()
     }
 
-    /// Whether the end was sent and has arrived.
+    /// Returns `true` if the FIN has been sent and acknowledged.
     pub fn is_done(&self) -> bool {
         self.ended && self.flight.is_empty()
     }
 
-    /// The other end has room up to here. It never takes that back.
+    /// Advances the right edge of the peer's window to `edge`, and returns whether it moved. The edge never
+    /// moves back.
     pub fn allow(&mut self, edge: u64) -> bool {
         let more = edge > self.edge;
         self.edge = self.edge.max(edge);
         more
     }
 
-    /// Everything before `place` has arrived, and not all of it was known to.
+    /// Processes a new cumulative ACK up to stream offset `place`.
     pub fn acknowledged(&mut self, config: &Config, place: u64, now: Reading) {
-        let (mut latest, mut repeated, mut gone, mut bytes) = (None, false, 0, false);
+        let (mut latest, mut repeated, mut removed, mut bytes) = (None, false, 0, false);
         while let Some(it) = self.flight.front().filter(|it| it.place + it.takes <= place) {
-            if it.what == What::Syn && it.repeated {
+            if it.what == SentKind::Syn && it.repeated {
                 (self.unmeasured, self.doublings) = (3 * SECOND, 0); // RFC 6298, 5.7
             }
             (latest, repeated) = (Some(it.sent), repeated || it.repeated);
-            bytes |= it.what != What::Syn;
-            gone += 1;
+            bytes |= it.what != SentKind::Syn;
+            removed += 1;
             self.flight.pop_front();
         }
         let more = place - self.oldest;
@@ -236,84 +240,84 @@ impl Outgoing {
             self.doublings = 0;
         }
         (self.repeats, self.duplicates) = (0, 0);
-        self.reno.lost = self.reno.lost.saturating_sub(gone);
-        self.reno.again = self.reno.again.saturating_sub(gone).min(self.reno.lost);
+        self.reno.lost = self.reno.lost.saturating_sub(removed);
+        self.reno.again = self.reno.again.saturating_sub(removed).min(self.reno.lost);
         if config.congestion == Congestion::Reno && bytes {
             self.reno.grow(config.unit(), more);
         }
     }
 
-    /// An acknowledgement says what was known. True: it is the third in a row, and the first that is missing is sent
-    /// again.
+    /// Processes a duplicate ACK. Returns `true` for the third in a row, which triggers a fast retransmit.
     pub fn duplicate(&mut self, config: &Config) -> bool {
         self.duplicates += 1;
         if config.congestion == Congestion::Reno && self.duplicates >= 3 {
-            let (unit, under_way) = (config.unit(), self.next - self.oldest);
-            self.reno.lose_one(unit, under_way, self.duplicates == 3);
+            let (unit, in_flight) = (config.unit(), self.next - self.oldest);
+            self.reno.fast_recovery(unit, in_flight, self.duplicates == 3);
         }
         self.duplicates == 3
     }
 
-    /// Nothing new was acknowledged in time.
-    pub fn late(&mut self, config: &Config) -> Late {
+    /// Processes the expiry of the retransmission timer, and returns the action to take.
+    pub fn on_timeout(&mut self, config: &Config) -> TimeoutAction {
         let most = match self.flight.front() {
-            None if self.waiting.is_empty() => return Late::Nothing,
+            None if self.waiting.is_empty() => return TimeoutAction::Nothing,
             None => config.repeats,
-            Some(it) if it.what == What::Syn => config.tries,
+            Some(it) if it.what == SentKind::Syn => config.tries,
             Some(_) => config.repeats,
         };
         if self.repeats >= most {
-            return Late::GiveUp;
+            return TimeoutAction::GiveUp;
         }
         (self.repeats, self.doublings, self.duplicates) = (self.repeats + 1, self.doublings + 1, 0);
         if self.flight.is_empty() {
-            return Late::Probe;
+            return TimeoutAction::Probe;
         }
         if config.congestion == Congestion::Reno {
-            let under_way = self.next - self.oldest;
-            self.reno.lose_all(config.unit(), under_way, self.flight.len(), self.repeats == 1);
+            let in_flight = self.next - self.oldest;
+            self.reno.timeout_recovery(config.unit(), in_flight, self.flight.len(), self.repeats == 1);
         }
-        Late::Repeat
+        TimeoutAction::Repeat
     }
 
-    /// The other end has said something, if only that it has no room.
-    pub fn heard(&mut self) {
+    /// Notes that the peer is alive. An answered window probe does not count toward the retransmission limit.
+    pub fn on_peer_activity(&mut self) {
         if self.flight.is_empty() {
             self.repeats = 0;
         }
     }
 
-    /// How long the oldest may take before it is sent again.
+    /// Returns the current retransmission timeout (RTO), including backoff.
     pub fn timeout(&self, config: &Config) -> Time {
         let once = self.trips.timeout().map_or(self.unmeasured, |it| it.max(config.least));
         once.saturating_mul(1 << self.doublings.min(40)).min(config.most)
     }
 
-    /// Whether more was sent than the other end has room for; the end itself needs none.
+    /// Returns `true` if data was sent beyond the peer's window. A FIN needs no window.
     pub fn exceeds(&self) -> bool {
         self.next - u64::from(self.ended) > self.edge.max(1)
     }
 
-    /// What was measured.
+    /// Returns the RTT estimator.
     pub fn trips(&self) -> &RoundTrips {
         &self.trips
     }
 
-    /// How much may be under way.
+    /// Returns the congestion window, in sequence numbers.
     pub fn window(&self) -> u64 {
         self.reno.window
     }
 }
 
 impl Reno {
-    /// So much more has been acknowledged: by a segment for each, or for each window.
-    fn grow(&mut self, unit: u64, more: u64) {
+    /// Updates the window after `acked` new sequence numbers were acknowledged: by up to one segment per ACK
+    /// in slow start, and by one segment per window in congestion avoidance.
+    fn grow(&mut self, unit: u64, acked: u64) {
         if std::mem::take(&mut self.recovering) {
             self.window = self.threshold;
         } else if self.window < self.threshold {
-            self.window += more.min(unit);
+            self.window += acked.min(unit);
         } else {
-            self.acked += more;
+            self.acked += acked;
             if self.acked >= self.window {
                 self.acked -= self.window;
                 self.window += unit;
@@ -321,20 +325,21 @@ impl Reno {
         }
     }
 
-    /// Three duplicates tell of one segment that is missing and three that have arrived; each further one of another.
-    fn lose_one(&mut self, unit: u64, under_way: u64, first: bool) {
+    /// Enters fast recovery on the third duplicate ACK. Each further duplicate inflates the window by one
+    /// segment.
+    fn fast_recovery(&mut self, unit: u64, in_flight: u64, first: bool) {
         if first && !std::mem::replace(&mut self.recovering, true) {
-            self.threshold = (under_way / 2).max(2 * unit);
+            self.threshold = (in_flight / 2).max(2 * unit);
             self.window = self.threshold + 3 * unit;
         } else {
             self.window += unit;
         }
     }
 
-    /// The timer went off: the window begins anew with one segment, and all that is under way is taken to be lost.
-    fn lose_all(&mut self, unit: u64, under_way: u64, flight: usize, first: bool) {
+    /// Handles a timeout: restarts slow start with one segment, and marks all segments in flight as lost.
+    fn timeout_recovery(&mut self, unit: u64, in_flight: u64, flight: usize, first: bool) {
         if first {
-            self.threshold = (under_way / 2).max(2 * unit);
+            self.threshold = (in_flight / 2).max(2 * unit);
         }
         (self.window, self.acked, self.recovering) = (unit, 0, false);
         (self.lost, self.again) = (flight, 1);

@@ -1,4 +1,4 @@
-//! What a host's program does: one step after the other, each when the one before it is done.
+//! A host's program: a queue of steps, each of which starts when the previous one has completed.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -10,54 +10,54 @@ use super::host::{Host, Listens};
 use super::message::{Call, Reply, Socket, Timer};
 use super::segment::Payload;
 
-/// A program, as far as it is known.
+/// The remaining steps of a program, and its progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Program {
     steps: VecDeque<(OpId, Call)>,
-    /// Whether the first of them has begun.
+    /// Whether the first step has started.
     begun: bool,
-    /// How many bytes it has read.
+    /// Number of bytes that the first step has read.
     read: u64,
-    /// The connection it works with.
+    /// The connection that the program is using.
     socket: Option<Socket>,
-    /// How many it has opened.
+    /// Number of connections that it has opened.
     opened: u16,
-    /// Why that has broken.
+    /// The reason why its connection has broken, if it has.
     broken: Option<Failure>,
 }
 
 impl Program {
-    /// A further step.
+    /// Appends a step.
     pub fn add(&mut self, op: OpId, step: Call) {
         self.steps.push_back((op, step));
     }
 
-    /// How many steps are left.
+    /// Returns the number of remaining steps.
     pub fn len(&self) -> usize {
         self.steps.len()
     }
 
-    /// Whether none are.
+    /// Returns `true` if no steps remain.
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty()
     }
 
-    /// The step that it is at, and how many bytes that has read.
+    /// Returns the current step, and the number of bytes that it has read.
     pub fn at(&self) -> Option<(Call, u64)> {
         self.steps.front().map(|(_, step)| (*step, self.read))
     }
 
-    /// It has waited.
+    /// Completes the current `Wait` step after its timer has fired, and continues.
     pub fn waited(&mut self, host: &mut Host, cx: &mut Cx<'_, Node>) {
         if let Some((op, Call::Wait { .. })) = self.steps.front().copied() {
             self.end(cx, op, Reply::Done);
         }
-        self.go_on(host, cx);
+        self.advance(host, cx);
     }
 
-    /// Does as many steps as can be done.
-    pub fn go_on(&mut self, host: &mut Host, cx: &mut Cx<'_, Node>) {
+    /// Executes steps until one blocks or none is left.
+    pub fn advance(&mut self, host: &mut Host, cx: &mut Cx<'_, Node>) {
         while let Some((op, step)) = self.steps.front().copied() {
             match self.step(host, cx, step) {
                 Some(reply) => self.end(cx, op, reply),
@@ -75,7 +75,7 @@ impl Program {
         cx.reply_at_once(op, reply);
     }
 
-    /// What comes of a step; `None`: it is not done yet.
+    /// Executes a step as far as possible. Returns its result, or `None` if it blocks.
     fn step(&mut self, host: &mut Host, cx: &mut Cx<'_, Node>, step: Call) -> Option<Reply> {
         match step {
             Call::Wait { time } => {

@@ -1,37 +1,38 @@
-//! What hosts say to each other, and how numbers of 32 bits stand for places in a stream that may be longer.
+//! TCP segments, and the mapping between 32-bit sequence numbers and 64-bit stream offsets.
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Bytes;
 
-/// A segment. Its kind comes first, so that traces call it by that.
+/// A segment. The kind comes first, because traces use it as the message's label.
 pub type Msg = (Kind, Segment);
 
-/// What a segment is for: its flags, and whether it carries bytes.
+/// The kind of a segment: its flags, and whether it carries data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// SYN: somebody wants to connect.
+    /// SYN: a connection request.
     Syn,
-    /// SYN and ACK: so does the other end.
+    /// SYN and ACK: the answer to a connection request.
     SynAck,
-    /// ACK, and nothing else.
+    /// A pure ACK.
     Ack,
-    /// ACK, with bytes of the program.
+    /// An ACK with data.
     Data,
-    /// FIN, as the notes draw the first one: it tells a number, but has no ACK flag.
+    /// A FIN without the ACK flag, as the lecture notes draw the first one. It still carries an
+    /// acknowledgment number.
     Fin,
-    /// FIN and ACK: no more bytes will come from here.
+    /// FIN and ACK: the sender has no more data.
     FinAck,
-    /// RST: there is no such connection.
+    /// RST: the connection does not exist, or was aborted.
     Rst,
-    /// RST and ACK: nobody listens.
+    /// RST and ACK: the connection request is refused.
     RstAck,
 }
 
 impl Kind {
-    /// Its flags: S, A, F, R.
+    /// Returns the flags as letters: S (SYN), A (ACK), F (FIN) and R (RST).
     pub const fn flags(self) -> &'static str {
         match self {
             Self::Syn => "S",
@@ -44,79 +45,80 @@ impl Kind {
         }
     }
 
-    /// Whether it says which number is expected next.
+    /// Returns `true` if the segment's acknowledgment number is valid.
     pub const fn acknowledges(self) -> bool {
         !matches!(self, Self::Syn | Self::Rst)
     }
 
-    /// Whether it is the last of its side.
+    /// Returns `true` if the FIN flag is set.
     pub const fn is_fin(self) -> bool {
         matches!(self, Self::Fin | Self::FinAck)
     }
 
-    /// Whether it ends the connection at once.
+    /// Returns `true` if the RST flag is set.
     pub const fn is_reset(self) -> bool {
         matches!(self, Self::Rst | Self::RstAck)
     }
 }
 
-/// The rest of a segment.
+/// The header fields and payload of a segment, without its flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Segment {
-    /// Which connection of the two hosts it belongs to.
+    /// The port, which distinguishes the connections between two hosts.
     #[serde(default)]
     pub port: u16,
-    /// The number of its first byte.
+    /// The sequence number.
     pub seq: u32,
-    /// The number that is expected next.
+    /// The acknowledgment number: the next sequence number that the sender expects.
     #[serde(default)]
     pub ack: u32,
-    /// How much may follow that number.
+    /// The advertised receive window.
     #[serde(default)]
     pub window: u32,
-    /// What it carries.
+    /// The data.
     #[serde(default)]
     pub payload: Payload,
 }
 
-/// Bytes of a program.
+/// The data in a segment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Payload {
-    /// None.
+    /// No data.
     #[default]
     Nothing,
-    /// Bytes that stand for their places in the stream: whoever reads them sees whether they are the right ones.
+    /// Synthetic bytes, represented by their position in the stream, so that the receiver can verify their
+    /// order.
     Counted {
-        /// The place of the first.
+        /// The position of the first byte in the stream, starting at 0.
         first: u64,
-        /// How many.
+        /// Number of bytes.
         len: u32,
     },
-    /// A part of what was written at once.
+    /// A range of the bytes of one write.
     Part {
-        /// The whole.
+        /// The whole write.
         #[serde(with = "distlab_data::shared")]
         of: Arc<Written>,
-        /// Where the part begins.
+        /// The start of the range.
         from: u32,
-        /// Where it ends.
+        /// The end of the range, exclusive.
         to: u32,
     },
 }
 
-/// What a program has written at once.
+/// The data of one write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Written {
     /// The bytes.
     pub bytes: Bytes,
-    /// What goes along and takes no room: headers that are no part of what is counted.
+    /// Out-of-band header words, which do not count toward the size.
     #[serde(default)]
     pub aside: [u64; 4],
 }
 
-/// Of a part only the part: a long whole is under way in many segments.
+/// Hashes only the segment's own range, because a long write is spread over many segments.
 impl Hash for Payload {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
@@ -133,13 +135,13 @@ impl Hash for Payload {
 }
 
 impl Payload {
-    /// A whole, as it is written.
+    /// Returns a payload that covers a whole write.
     pub fn whole(written: Arc<Written>) -> Self {
         let to = u32::try_from(written.bytes.len()).expect("less than 4 GiB are written at once");
         Self::Part { of: written, from: 0, to }
     }
 
-    /// How many bytes.
+    /// Returns the number of bytes.
     pub fn len(&self) -> u64 {
         match self {
             Self::Nothing => 0,
@@ -148,17 +150,17 @@ impl Payload {
         }
     }
 
-    /// Whether there are none.
+    /// Returns `true` if the payload has no bytes.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Takes the first `most` bytes off.
+    /// Removes up to `most` bytes from the front, and returns them.
     pub fn split(&mut self, most: u64) -> Self {
         if most >= self.len() {
             return std::mem::take(self);
         }
-        let most = most as u32; // less than the length, which has 32 bits
+        let most = most as u32; // less than the length, which fits into 32 bits
         match self {
             Self::Nothing => Self::Nothing,
             Self::Counted { first, len } => {
@@ -175,18 +177,20 @@ impl Payload {
     }
 }
 
-/// Numbers on the wire for places in a stream: 0 is the SYN's, 1 that of the first byte.
+/// An initial sequence number, which maps stream offsets to sequence numbers. Offset 0 is the SYN, and offset
+/// 1 the first byte.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Numbers(pub u32);
 
 impl Numbers {
-    /// The number of a place.
-    pub const fn of(self, place: u64) -> u32 {
-        self.0.wrapping_add(place as u32)
+    /// Returns the sequence number of a stream offset.
+    pub const fn of(self, offset: u64) -> u32 {
+        self.0.wrapping_add(offset as u32)
     }
 
-    /// The place that a number stands for: the one closest to `near`. Below 0: it is older than the connection.
-    pub const fn place(self, number: u32, near: u64) -> i64 {
+    /// Returns the stream offset closest to `near` that has this sequence number. A negative result precedes
+    /// the connection.
+    pub const fn offset_of(self, number: u32, near: u64) -> i64 {
         near as i64 + number.wrapping_sub(self.of(near)) as i32 as i64
     }
 }
@@ -196,17 +200,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_go_round_and_places_do_not() {
+    fn sequence_numbers_wrap_but_offsets_do_not() {
         let numbers = Numbers(u32::MAX - 1);
         assert_eq!((numbers.of(0), numbers.of(2), numbers.of(5)), (u32::MAX - 1, 0, 3));
         let far = 3 * (1 << 32) + 7;
-        assert_eq!(numbers.place(numbers.of(far), far - 1_000), far as i64);
-        assert_eq!(numbers.place(numbers.of(far), far + 1_000), far as i64);
-        assert_eq!(numbers.place(u32::MAX - 4, 1), -3);
+        assert_eq!(numbers.offset_of(numbers.of(far), far - 1_000), far as i64);
+        assert_eq!(numbers.offset_of(numbers.of(far), far + 1_000), far as i64);
+        assert_eq!(numbers.offset_of(u32::MAX - 4, 1), -3);
     }
 
     #[test]
-    fn payloads_are_cut_where_it_is_wanted() {
+    fn payloads_split_at_the_requested_length() {
         let text = Written { bytes: b"abcdef".as_slice().into(), aside: [0; 4] };
         for mut whole in [Payload::whole(text.into()), Payload::Counted { first: 10, len: 6 }] {
             let copy = whole.clone();

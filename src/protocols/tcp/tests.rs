@@ -1,4 +1,4 @@
-//! Two hosts, their programs, and every fault that leaves a path between them.
+//! Tests of two hosts and their programs, with and without network faults.
 use distlab_sim::{
     Config as Setup, Distribution, Fault, Invariants, Network, NodeId, Probability, RowKind, Time,
     TraceLevel, Weather, World,
@@ -26,11 +26,11 @@ impl Pair {
         Self { world }
     }
 
-    fn calm(config: Config) -> Self {
+    fn reliable(config: Config) -> Self {
         Self::new(Network { latency: Distribution::Constant(50 * MS), ..Network::default() }, 0, config)
     }
 
-    fn ask(&mut self, node: NodeId, steps: &[Call]) -> &mut Self {
+    fn enqueue(&mut self, node: NodeId, steps: &[Call]) -> &mut Self {
         for step in steps {
             self.world.call(node, *step).unwrap();
         }
@@ -42,12 +42,12 @@ impl Pair {
         self
     }
 
-    /// Time in ms, sender, flags, number, acknowledged number, bytes.
+    /// Returns each segment's time in ms, sender, flags, sequence number, acknowledgment number and length.
     fn segments(&self) -> Vec<(u64, u32, &str, u32, u32, u64)> {
         let trace = self.world.trace();
         let rows: Vec<_> = trace.rows().filter(|row| row.kind == RowKind::Remark).collect();
         let pair = |pair: &[&distlab_sim::Row]| {
-            let [head, rest] = pair else { panic!("two remarks for each") };
+            let [head, rest] = pair else { panic!("expected two remarks for each segment") };
             let flags = &*trace.labels()[head.label as usize];
             (
                 head.time / MS,
@@ -81,8 +81,8 @@ const SERVER: [Call; 5] =
 
 #[test]
 fn a_call_takes_ten_segments() {
-    let mut pair = Pair::calm(Config::default());
-    pair.ask(A, &CLIENT).ask(B, &SERVER).run();
+    let mut pair = Pair::reliable(Config::default());
+    pair.enqueue(A, &CLIENT).enqueue(B, &SERVER).run();
     let expected = [
         (0, 0, "S", 100, 0, 0),
         (50, 1, "SA", 300, 101, 0),
@@ -103,10 +103,10 @@ fn a_call_takes_ten_segments() {
 
 #[test]
 fn the_figure_of_the_notes_counts_segments() {
-    let mut pair = Pair::calm(Config { counts: Counts::Segments, ..Config::default() });
+    let mut pair = Pair::reliable(Config { counts: Counts::Segments, ..Config::default() });
     let (send, recv) = (Call::Send { bytes: 1 }, Call::Recv { bytes: 1 });
-    pair.ask(A, &[Call::Connect { to: B }, recv, send, recv, send, Call::Eof, Call::Close]);
-    pair.ask(B, &[Call::Listen, send, recv, send, recv, Call::Close]).run();
+    pair.enqueue(A, &[Call::Connect { to: B }, recv, send, recv, send, Call::Eof, Call::Close]);
+    pair.enqueue(B, &[Call::Listen, send, recv, send, recv, Call::Close]).run();
     let shown: Vec<_> = pair.segments().iter().map(|it| (it.1, it.2, it.3, it.4)).collect();
     let expected = [
         (0, "S", 100, 0),
@@ -124,13 +124,13 @@ fn the_figure_of_the_notes_counts_segments() {
 }
 
 #[test]
-fn nobody_listens_and_both_connect() {
-    let mut pair = Pair::calm(Config::default());
-    pair.ask(A, &CLIENT[..2]).run();
+fn closed_port_refuses_and_simultaneous_open_succeeds() {
+    let mut pair = Pair::reliable(Config::default());
+    pair.enqueue(A, &CLIENT[..2]).run();
     assert_eq!(pair.segments(), [(0, 0, "S", 100, 0, 0), (50, 1, "RA", 0, 101, 0)]);
     assert_eq!(pair.replies(), [Some(Reply::Broken { why: Failure::Refused }); 2]);
-    let mut pair = Pair::calm(Config::default());
-    pair.ask(A, &[Call::Connect { to: B }]).ask(B, &[Call::Connect { to: A }]).run();
+    let mut pair = Pair::reliable(Config::default());
+    pair.enqueue(A, &[Call::Connect { to: B }]).enqueue(B, &[Call::Connect { to: A }]).run();
     let both = [
         (0, 0, "S", 100, 0, 0),
         (0, 1, "S", 300, 0, 0),
@@ -144,9 +144,9 @@ fn nobody_listens_and_both_connect() {
 #[test]
 fn slow_start_doubles_with_every_round_trip() {
     for (bytes, there) in [(10_000, 150), (10_001, 250), (70_000, 350), (70_001, 450), (1_000_000, 750)] {
-        let mut pair = Pair::calm(Config { congestion: Congestion::Reno, ..Config::default() });
-        pair.ask(A, &[Call::Connect { to: B }, Call::Send { bytes }])
-            .ask(B, &[Call::Listen, Call::Recv { bytes }]);
+        let mut pair = Pair::reliable(Config { congestion: Congestion::Reno, ..Config::default() });
+        pair.enqueue(A, &[Call::Connect { to: B }, Call::Send { bytes }])
+            .enqueue(B, &[Call::Listen, Call::Recv { bytes }]);
         pair.run();
         let history = pair.world.history();
         let (at, _) = history.ops().iter().last().unwrap().answer.unwrap();
@@ -155,44 +155,44 @@ fn slow_start_doubles_with_every_round_trip() {
 }
 
 #[test]
-fn a_fixed_window_moves_on_with_every_acknowledgement() {
-    let mut pair = Pair::calm(Config::default());
+fn fixed_window_slides_with_every_ack() {
+    let mut pair = Pair::reliable(Config::default());
     let bytes = 100_000;
-    pair.ask(A, &[Call::Connect { to: B }, Call::Send { bytes }])
-        .ask(B, &[Call::Listen, Call::Recv { bytes }])
+    pair.enqueue(A, &[Call::Connect { to: B }, Call::Send { bytes }])
+        .enqueue(B, &[Call::Listen, Call::Recv { bytes }])
         .run();
     let (at, _) = pair.world.history().ops().iter().last().unwrap().answer.unwrap();
     assert_eq!((at / MS, pair.replies()[3]), (1_050, Some(Reply::Done)));
-    let mut pair = Pair::calm(Config { window: 2, ..Config::default() });
+    let mut pair = Pair::reliable(Config { window: 2, ..Config::default() });
     let bytes = 4_000;
-    pair.ask(A, &[Call::Connect { to: B }, Call::Send { bytes }])
-        .ask(B, &[Call::Listen, Call::Recv { bytes }])
+    pair.enqueue(A, &[Call::Connect { to: B }, Call::Send { bytes }])
+        .enqueue(B, &[Call::Listen, Call::Recv { bytes }])
         .run();
     let sent: Vec<_> = pair.segments().iter().filter(|it| it.5 > 0).map(|it| (it.0, it.3)).collect();
     assert_eq!(sent, [(100, 101), (100, 1_101), (200, 2_101), (200, 3_101)]);
 }
 
 #[test]
-fn a_program_that_does_not_read_holds_the_other_up() {
-    let mut pair = Pair::calm(Config { window: 2, ..Config::default() });
+fn slow_reader_blocks_the_sender() {
+    let mut pair = Pair::reliable(Config { window: 2, ..Config::default() });
     let read = Call::Recv { bytes: 5_000 };
-    pair.ask(A, &[Call::Connect { to: B }, Call::Send { bytes: 5_000 }, Call::Close]);
-    pair.ask(B, &[Call::Listen, Call::Wait { time: 4_000 * MS }, read, Call::Eof, Call::Close]).run();
+    pair.enqueue(A, &[Call::Connect { to: B }, Call::Send { bytes: 5_000 }, Call::Close]);
+    pair.enqueue(B, &[Call::Listen, Call::Wait { time: 4_000 * MS }, read, Call::Eof, Call::Close]).run();
     assert_eq!(pair.replies(), [Some(Reply::Done); 8]);
     let late = pair.segments().iter().filter(|it| it.5 > 0 && it.0 > 4_000).count();
-    assert_eq!(late, 3, "three of five wait for room");
+    assert_eq!(late, 3, "three of the five segments wait for the window");
 }
 
 #[test]
-fn a_host_that_has_forgotten_says_so() {
-    let mut pair = Pair::calm(Config::default());
+fn restarted_host_resets_the_connection() {
+    let mut pair = Pair::reliable(Config::default());
     let steps = [
         Call::Connect { to: B },
         Call::Wait { time: 500 * MS },
         Call::Send { bytes: 1 },
         Call::Recv { bytes: 1 },
     ];
-    pair.ask(A, &steps).ask(B, &[Call::Listen, Call::Recv { bytes: 1 }]);
+    pair.enqueue(A, &steps).enqueue(B, &[Call::Listen, Call::Recv { bytes: 1 }]);
     pair.world.schedule(300 * MS, Fault::crash(B)).unwrap();
     pair.world.schedule(300 * MS, Fault::Recover { node: B }).unwrap();
     pair.run();
@@ -201,9 +201,9 @@ fn a_host_that_has_forgotten_says_so() {
 }
 
 #[test]
-fn keep_alive_notices_who_has_vanished() {
-    let mut pair = Pair::calm(Config { keep_alive: Some(KeepAlive::default()), ..Config::default() });
-    pair.ask(A, &[Call::Connect { to: B }, Call::Recv { bytes: 1 }]).ask(B, &[Call::Listen]);
+fn keep_alive_detects_a_dead_peer() {
+    let mut pair = Pair::reliable(Config { keep_alive: Some(KeepAlive::default()), ..Config::default() });
+    pair.enqueue(A, &[Call::Connect { to: B }, Call::Recv { bytes: 1 }]).enqueue(B, &[Call::Listen]);
     pair.world.run_until(1_000 * MS).unwrap();
     pair.world.apply(&Fault::crash(B)).unwrap();
     pair.run();
@@ -212,7 +212,7 @@ fn keep_alive_notices_who_has_vanished() {
     assert_eq!(at / MS, 100 + 150_000);
 }
 
-fn storm(seed: u64, mutant: Option<Mutant>) -> Result<Pair, distlab_sim::Error> {
+fn run_with_faults(seed: u64, mutant: Option<Mutant>) -> Result<Pair, distlab_sim::Error> {
     let part = |n: u64| (seed / n) % 3;
     let network = Network {
         latency: Distribution::Uniform { min: MS, max: [5, 50, 400][part(1) as usize] * MS },
@@ -235,9 +235,9 @@ fn storm(seed: u64, mutant: Option<Mutant>) -> Result<Pair, distlab_sim::Error> 
     let [there, back] = [1 + seed * 37 % 3_000, 1 + seed * 91 % 2_000];
     let first = [Call::Connect { to: B }, Call::Send { bytes: there }, Call::Recv { bytes: back }];
     let second = [Call::Listen, Call::Recv { bytes: there }, Call::Send { bytes: back }];
-    pair.ask(A, &first).ask(B, &second);
-    pair.ask(A, if seed.is_multiple_of(5) { &[Call::Eof, Call::Close] } else { &[Call::Close] });
-    pair.ask(B, if seed.is_multiple_of(5) { &[Call::Close] } else { &[Call::Eof, Call::Close] });
+    pair.enqueue(A, &first).enqueue(B, &second);
+    pair.enqueue(A, if seed.is_multiple_of(5) { &[Call::Eof, Call::Close] } else { &[Call::Close] });
+    pair.enqueue(B, if seed.is_multiple_of(5) { &[Call::Close] } else { &[Call::Eof, Call::Close] });
     if seed.is_multiple_of(4) {
         let weather = Weather { loss: Probability::ALWAYS, ..Weather::default() };
         pair.world.schedule(200 * MS, Fault::Weather { from: None, to: None, weather })?;
@@ -253,9 +253,9 @@ fn seeds() -> u64 {
 }
 
 #[test]
-fn bytes_arrive_once_and_in_order_whatever_is_lost_doubled_or_overtaken() {
+fn bytes_arrive_once_and_in_order_despite_loss_duplication_and_reordering() {
     for seed in 0..seeds() {
-        let pair = storm(seed, None).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        let pair = run_with_faults(seed, None).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         assert!(
             pair.replies().iter().all(|it| *it == Some(Reply::Done)),
             "seed {seed}: {:?}",
@@ -265,7 +265,7 @@ fn bytes_arrive_once_and_in_order_whatever_is_lost_doubled_or_overtaken() {
 }
 
 #[test]
-fn every_broken_rule_is_caught() {
+fn every_mutant_is_caught() {
     let cases = [
         (Mutant::KeepOld, "BytesInOrder"),
         (Mutant::SkipGaps, "BytesInOrder"),
@@ -274,7 +274,7 @@ fn every_broken_rule_is_caught() {
         (Mutant::IgnoreWindow, "WithinWindow"),
     ];
     for (mutant, invariant) in cases {
-        let caught = (0..60).any(|seed| match storm(seed, Some(mutant)) {
+        let caught = (0..60).any(|seed| match run_with_faults(seed, Some(mutant)) {
             Err(distlab_sim::Error::Invariant(found)) => found.invariant == invariant,
             _ => false,
         });

@@ -1,48 +1,50 @@
-//! What carries letters: datagrams, or connections, one from each asker to each server.
+//! The transport of requests and replies: datagrams, or one TCP connection from each caller to each server.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, Part, SortedMap};
 
 use super::caller::Answer;
 use super::config::{Semantics, Transport};
-use super::message::{Head, Kind, Letter, Msg, Timer};
+use super::message::{Head, Kind, Msg, Packet, Timer};
 use super::{Node, disk::Disk, disk::Write};
 use crate::tcp::{self, Failure, Payload, Socket};
 
-/// Connections of an asker, by server.
+/// A caller's connections, by server.
 pub type Lines = SortedMap<NodeId, Line>;
 
-/// The connection with a server.
+/// The connection to one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Line {
-    /// How many there have been, this one included.
+    /// The index of this connection among all that were opened to the server, starting at 0.
     count: u16,
-    /// Whether it has broken. Where nothing is promised there is no other one, as in Go.
+    /// Whether it has broken. Under maybe semantics the client does not reconnect, as in Go.
     shut: bool,
 }
 
 impl Line {
-    /// Both ends may open connections, and no two have one port.
+    /// Returns the connection's socket. Both nodes may connect to each other, so the port's lowest bit tells
+    /// the direction.
     fn socket(self, own: NodeId, peer: NodeId) -> Socket {
         Socket { peer, port: self.count << 1 | u16::from(own > peer) }
     }
 }
 
-/// How TCP sits inside of a node. It writes nothing to disk, and answers nobody outside.
+/// Embeds TCP in an RPC node. TCP writes nothing to disk and replies to no operation.
 const TCP: Part<Node, tcp::Node> = Part {
     msg: Msg::Segment,
     timer: Timer::Tcp,
-    reply: |_| unreachable!("a host without a program answers nobody"),
+    reply: |_| unreachable!("a TCP host without a program has no operations to reply to"),
     disk: |disk: &mut Disk| &mut disk.none,
     write: |()| Write::Life(0),
 };
 
 impl Node {
-    /// Sends a letter about one of its calls. False: it could not, and the call is over.
-    pub(super) fn post(&mut self, cx: &mut Cx<'_, Self>, to: NodeId, letter: Letter, first: u64) -> bool {
+    /// Sends a request or cancellation for the call `first`. Returns `false` if it could not be sent and the
+    /// call has ended.
+    pub(super) fn transmit(&mut self, cx: &mut Cx<'_, Self>, to: NodeId, packet: Packet, first: u64) -> bool {
         if self.config.transport == Transport::Datagrams {
-            let cancel = Head::of(&letter).kind == Kind::Cancel;
-            cx.send(to, if cancel { Msg::Cancel(letter) } else { Msg::Request(letter) });
+            let cancel = Head::of(&packet).kind == Kind::Cancel;
+            cx.send(to, if cancel { Msg::Cancel(packet) } else { Msg::Request(packet) });
             return true;
         }
         let known = self.caller.lines.get(&to).copied();
@@ -62,64 +64,65 @@ impl Node {
         };
         let socket = line.socket(cx.id, to);
         cx.lift(&TCP, |cx| {
-            host.mind(cx, socket, true);
-            host.write(cx, socket, Payload::whole(letter));
+            host.set_keep_alive(cx, socket, true);
+            host.write(cx, socket, Payload::whole(packet));
         });
         true
     }
 
-    /// Sends a letter back the way on which a request came; over a connection that has broken, it is lost.
-    pub(super) fn send_back(
+    /// Sends a reply by the route on which its request arrived. The reply is lost if that connection has
+    /// broken.
+    pub(super) fn send_reply(
         &mut self,
         cx: &mut Cx<'_, Self>,
         to: NodeId,
         via: Option<Socket>,
-        letter: Letter,
+        packet: Packet,
     ) {
         if via.is_none() && self.config.transport == Transport::Tcp {
-            return; // the server has restarted since: the client will ask again over a new connection
+            return; // the server has restarted; the client will retry on a new connection
         }
         let host = &mut self.host;
-        cx.remark("reply leaves", Head::of(&letter).name(to));
-        cx.remark("bytes", letter.bytes.len() as u64);
+        cx.remark("reply leaves", Head::of(&packet).name(to));
+        cx.remark("bytes", packet.bytes.len() as u64);
         match via {
-            None => cx.send(to, Msg::Reply(letter)),
-            Some(socket) => cx.lift(&TCP, |cx| host.write(cx, socket, Payload::whole(letter))),
+            None => cx.send(to, Msg::Reply(packet)),
+            Some(socket) => cx.lift(&TCP, |cx| host.write(cx, socket, Payload::whole(packet))),
         }
     }
 
-    /// Something has come over a connection.
+    /// Handles a TCP segment, and dispatches the messages that it completes.
     pub(super) fn on_segment(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, segment: tcp::Msg) {
         let (host, mut socket) = (&mut self.host, None);
         cx.lift(&TCP, |cx| socket = Some(host.on_segment(cx, from, segment)));
         let Some(socket) = socket else { return };
-        while let Some(letter) = self.next_letter(cx, socket) {
-            match Head::of(&letter).kind {
-                Kind::Request => self.on_request(cx, from, Some(socket), &letter),
-                Kind::Cancel => self.on_cancel(cx, from, &letter),
+        while let Some(packet) = self.next_packet(cx, socket) {
+            match Head::of(&packet).kind {
+                Kind::Request => self.on_request(cx, from, Some(socket), &packet),
+                Kind::Cancel => self.on_cancel(cx, from, &packet),
                 _ if self.has_hung_up(cx.id, socket) => {}
-                _ => self.on_reply(cx, from, &letter),
+                _ => self.on_reply(cx, from, &packet),
             }
         }
         let host = &mut self.host;
         let accepted = host.connection(socket).is_some_and(|it| it.accepted);
         cx.lift(&TCP, |cx| {
-            host.settle(cx, socket);
+            host.flush_ack(cx, socket);
             if accepted {
-                host.mind(cx, socket, false); // a server waits for nobody
+                host.set_keep_alive(cx, socket, false); // a server sends no keep-alive probes
             }
         });
-        self.look_after(cx, socket);
+        self.check_connection(cx, socket);
     }
 
-    /// Whether this end reads no more on a connection that has not broken.
+    /// Returns `true` if the client has stopped reading from this connection.
     fn has_hung_up(&self, own: NodeId, socket: Socket) -> bool {
         let line = self.caller.lines.get(&socket.peer);
         line.is_some_and(|it| it.shut && it.socket(own, socket.peer) == socket)
     }
 
-    /// The next letter of which all has come.
-    fn next_letter(&mut self, cx: &mut Cx<'_, Self>, socket: Socket) -> Option<Letter> {
+    /// Returns the next message that has arrived completely on a connection.
+    fn next_packet(&mut self, cx: &mut Cx<'_, Self>, socket: Socket) -> Option<Packet> {
         loop {
             let (host, mut read) = (&mut self.host, Payload::Nothing);
             cx.lift(&TCP, |cx| read = host.read(cx, socket, u64::MAX));
@@ -131,17 +134,17 @@ impl Node {
         }
     }
 
-    /// A timer of a connection goes off.
+    /// Handles a TCP timer.
     pub(super) fn on_tcp_timer(&mut self, cx: &mut Cx<'_, Self>, timer: tcp::Timer) {
         let (host, mut socket) = (&mut self.host, None);
         cx.lift(&TCP, |cx| socket = host.on_timer(cx, timer));
         if let Some(socket) = socket {
-            self.look_after(cx, socket);
+            self.check_connection(cx, socket);
         }
     }
 
-    /// If a connection has broken, its calls fail.
-    fn look_after(&mut self, cx: &mut Cx<'_, Self>, socket: Socket) {
+    /// Checks whether a connection has broken, and if so fails the attempts that wait on it.
+    fn check_connection(&mut self, cx: &mut Cx<'_, Self>, socket: Socket) {
         let Some(why) = self.host.connection(socket).and_then(|it| it.broken) else { return };
         self.host.forget(socket);
         let own = |line: &&mut Line| line.socket(cx.id, socket.peer) == socket;
@@ -158,25 +161,25 @@ impl Node {
         }
     }
 
-    /// The calls that wait for an answer of a server.
+    /// Returns the numbers of the calls that are waiting for a reply from `server`.
     fn waiting_for(&self, server: NodeId) -> Vec<u64> {
         let open = self.caller.open.iter().filter(|(_, open)| open.to == server && open.is_waiting());
         open.map(|(first, _)| *first).collect()
     }
 
-    /// Reads no further on the connection with a server, whatever comes; its calls fail.
+    /// Stops reading from the connection to `server`, and fails the attempts that wait on it.
     pub(super) fn hang_up(&mut self, cx: &mut Cx<'_, Self>, server: NodeId, why: &str) {
         let Some(line) = self.caller.lines.get_mut(&server) else { return };
         line.shut = true;
         let (host, socket) = (&mut self.host, line.socket(cx.id, server));
-        cx.lift(&TCP, |cx| host.mind(cx, socket, false));
+        cx.lift(&TCP, |cx| host.set_keep_alive(cx, socket, false));
         for first in self.waiting_for(server) {
             self.fail(cx, first, why);
         }
     }
 
-    /// If nobody waits for a server any more, nobody needs to notice that it has vanished.
-    pub(super) fn calm(&mut self, cx: &mut Cx<'_, Self>, server: NodeId) {
+    /// Turns off keep-alive probes to `server` if no call to it is in progress.
+    pub(super) fn stop_keep_alive_if_idle(&mut self, cx: &mut Cx<'_, Self>, server: NodeId) {
         if self.config.transport == Transport::Datagrams
             || self.caller.open.iter().any(|(_, it)| it.to == server)
         {
@@ -184,7 +187,7 @@ impl Node {
         }
         if let Some(line) = self.caller.lines.get(&server) {
             let (host, socket) = (&mut self.host, line.socket(cx.id, server));
-            cx.lift(&TCP, |cx| host.mind(cx, socket, false));
+            cx.lift(&TCP, |cx| host.set_keep_alive(cx, socket, false));
         }
     }
 }

@@ -1,26 +1,29 @@
-//! Methods that ask other services: by which numbers, and whose turn it is to change the service's state.
+//! Nested calls: methods that call other services. This file numbers those calls and locks the service's
+//! state.
 //!
-//! Such a method is run anew with each answer, so what it has asked must not depend on what others do meanwhile. If it has
-//! used the state before it asks, it *keeps* it until it ends: only one method does so at a time, and who would change
-//! what it has asked waits, too.
+//! Such a method is re-executed from its start whenever a nested call returns, so its earlier nested calls
+//! must not depend on what other methods do in the meantime. A method that uses the state before a nested
+//! call therefore locks the state until it ends (`Work::keeps`). Only one method holds the lock at a time,
+//! and a method whose change would alter the holder's nested calls waits too.
 //!
-//! Nobody waits for ever. Who waits for a service while a method up the chain of calls keeps another one, only does so in
-//! the order of their nodes, and goes ahead otherwise; if that changes what a keeper has asked, its call ends as one of
-//! which nobody knows.
+//! Lock ordering prevents distributed deadlock. If a method further up the call chain holds another service's
+//! lock, a method waits only if that service is on a node with a lower id, and otherwise proceeds without
+//! waiting. If this changes the nested calls of a lock holder, that holder's call ends with an unknown
+//! outcome.
 use std::hash::{Hash, Hasher};
 
 use distlab_sim::{Cx, Fingerprint, NodeId, Time};
 
 use super::Node;
-use super::caller::{Answer, Asker, Wanted};
+use super::caller::{Answer, Asker, CallSpec};
 use super::config::Semantics;
-use super::disk::{Asked, Begun, Key, Write};
+use super::disk::{Key, NestedCallId, UnfinishedMethod, Write};
 use super::message::{Head, Kind};
-use super::server::{Desk, Work};
-use super::service::{Question, Ran, Service};
+use super::server::{ServerState, Work};
+use super::service::{MethodResult, NestedCall, Service};
 
-impl Desk {
-    /// What a request says of the methods that it comes from: see [`Head::chain`].
+impl ServerState {
+    /// Returns the value of [`Head::chain`] for a request that `asker` sends from node `own`.
     pub(super) fn chain(&self, asker: Asker, own: NodeId) -> u16 {
         let Asker::Work(id) = asker else { return 0 };
         let Some(work) = self.works.get(&id) else { return 1 };
@@ -31,7 +34,8 @@ impl Desk {
 }
 
 impl Node {
-    /// Goes on with the methods that had asked others when the server went down: their clients may be gone.
+    /// After a restart, resumes the methods that had made nested calls. Their clients may be gone and never
+    /// retry.
     pub(super) fn resume(&mut self, cx: &mut Cx<'_, Self>) {
         let unfinished: Vec<Work> = cx.disk().asked.iter().map(|(key, it)| Work::resumed(*key, it)).collect();
         for work in unfinished {
@@ -46,33 +50,35 @@ impl Node {
         }
     }
 
-    /// Whether a method has to wait while another one keeps the state.
-    pub(super) fn is_kept(&self, own: NodeId, work: &Work) -> bool {
+    /// Returns `true` if another method holds the state's lock, and lock ordering allows `work` to wait for
+    /// it.
+    pub(super) fn must_wait_for_lock(&self, own: NodeId, work: &Work) -> bool {
         let in_order = || u32::from(Head::of_packed(work.head).chain) < own.0.saturating_add(2);
         !self.desk.keepers.is_empty() && !work.keeps && in_order()
     }
 
-    /// Whether a method that keeps the state would have asked something else in a new one, in which the machine is.
-    pub(super) fn disturbs(&self, new: &Service) -> bool {
+    /// Returns `true` if a method that holds the lock would make a different nested call in the state `new`.
+    /// The service's state machine must already be in that state.
+    pub(super) fn changes_nested_calls(&self, new: &Service) -> bool {
         self.desk.keepers.iter().filter_map(|id| self.desk.works.get(id)).any(|work| {
             let (mut service, mut machine) = (new.clone(), self.desk.machine.clone());
             let ran = service.run(machine.as_mut(), &work.method, &work.params, &work.told);
             match (ran, &work.asks) {
-                (Ran::Asks(now, _), Some((_, then))) => !now.is_same(then),
+                (MethodResult::Asks(now, _), Some((_, then))) => !now.is_same(then),
                 _ => true,
             }
         })
     }
 
-    /// A method waits until nobody keeps the state.
+    /// Queues a method until the state's lock is released.
     pub(super) fn wait(&mut self, cx: &mut Cx<'_, Self>, id: u64, work: Work) {
         cx.remark("method waits", id);
         self.desk.line.push_back(id);
         self.desk.works.insert(id, work);
     }
 
-    /// A method has ended. If it kept the state, those that wait for it go on.
-    pub(super) fn leave(&mut self, cx: &mut Cx<'_, Self>, id: u64, keeps: bool) {
+    /// Handles the end of a method. If it held the lock, releases it and resumes the waiting methods.
+    pub(super) fn release_lock(&mut self, cx: &mut Cx<'_, Self>, id: u64, keeps: bool) {
         if !keeps {
             return;
         }
@@ -83,48 +89,56 @@ impl Node {
         }
     }
 
-    /// A method asks another service. `uses`: and has used the state before.
-    pub(super) fn question(
+    /// Starts a nested call for a method. `uses` tells whether the method has used the state, and so must
+    /// lock it.
+    pub(super) fn start_nested_call(
         &mut self,
         cx: &mut Cx<'_, Self>,
         id: u64,
         mut work: Work,
-        question: Question,
+        nested_call: NestedCall,
         uses: bool,
     ) {
         if uses && !work.keeps {
             work.keeps = true;
             self.desk.keepers.push(id);
         }
-        let Some(Asked { number, life, .. }) = self.number_of(cx, &work, &question) else {
+        let Some(NestedCallId { number, life, .. }) = self.number_of(cx, &work, &nested_call) else {
             let error = format!("{} asked something else when it was run again", work.method);
             return self.finish(cx, id, work, None, Kind::Unknown, Err(error.into()));
         };
-        work.told.truncate(question.place as usize);
+        work.told.truncate(nested_call.place as usize);
         let left = work.until.map(|it| Time::try_from(it.saturating_sub(cx.now())).unwrap_or(0));
-        let deadline = question.deadline.into_iter().chain(left).min();
-        let (method, params, attempt) = (question.method.clone(), question.params.clone(), question.attempt);
-        work.asks = Some((number, question));
+        let deadline = nested_call.deadline.into_iter().chain(left).min();
+        let (method, params, attempt) =
+            (nested_call.method.clone(), nested_call.params.clone(), nested_call.attempt);
+        work.asks = Some((number, nested_call));
         self.desk.works.insert(id, work);
         let life = Some(life);
-        let wanted = Wanted { method: &method, params: &params, deadline, attempt, life, shape: None };
-        self.ask(cx, Asker::Work(id), number, &wanted);
+        let spec = CallSpec { method: &method, params: &params, deadline, attempt, life, shape: None };
+        self.start_call(cx, Asker::Work(id), number, &spec);
     }
 
-    /// The number of a question, and for which life of the other server: those that it had when the method was run
-    /// before, if it was asked then. None if something else was: that may have had its effect.
-    fn number_of(&mut self, cx: &mut Cx<'_, Self>, work: &Work, question: &Question) -> Option<Asked> {
+    /// Returns the call number and target incarnation of a nested call, reusing those of an earlier execution
+    /// of the method. Returns `None` if that execution made a different call at this position, which may have
+    /// taken effect.
+    fn number_of(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        work: &Work,
+        nested_call: &NestedCall,
+    ) -> Option<NestedCallId> {
         let number = self.caller.next;
-        let life = self.caller.life_of(self.config.server_of(&question.method));
-        if !self.config.semantics.remembers() {
+        let life = self.caller.incarnation_of(self.config.server_of(&nested_call.method));
+        if !self.config.semantics.caches_replies() {
             self.caller.next += 1;
-            return Some(Asked { number, hash: 0, life });
+            return Some(NestedCallId { number, hash: 0, life });
         }
         let mut hash = Fingerprint::new(0);
-        (&question.method, &question.params).hash(&mut hash);
-        let new = Asked { number, hash: hash.finish(), life };
+        (&nested_call.method, &nested_call.params).hash(&mut hash);
+        let new = NestedCallId { number, hash: hash.finish(), life };
         let begun = self.asked(cx).get(&work.key);
-        if let Some(earlier) = begun.and_then(|it| it.asked.get(question.place as usize)) {
+        if let Some(earlier) = begun.and_then(|it| it.asked.get(nested_call.place as usize)) {
             return Some(*earlier).filter(|it| it.hash == new.hash);
         }
         let mut begun = begun.cloned().unwrap_or_else(|| Box::new(work.begun()));
@@ -140,22 +154,22 @@ impl Node {
         Some(new)
     }
 
-    /// Another service has answered a method, or will not.
-    pub(super) fn on_told(&mut self, cx: &mut Cx<'_, Self>, id: u64, answer: Answer) {
+    /// Records the result of a nested call, and re-executes the method that made it.
+    pub(super) fn on_nested_result(&mut self, cx: &mut Cx<'_, Self>, id: u64, answer: Answer) {
         let Some(work) = self.desk.works.get_mut(&id) else { return };
-        let Some((_, question)) = work.asks.take() else { return };
+        let Some((_, nested_call)) = work.asks.take() else { return };
         work.touched |= matches!(answer, Answer::Done(_) | Answer::Unknown(_));
         let answer = match answer {
             Answer::Done(result) | Answer::Read(result) => Ok(result),
             Answer::Failed(error) => Err((true, error)),
             Answer::Unknown(error) => Err((false, error)),
         };
-        work.told.push((question, answer));
+        work.told.push((nested_call, answer));
         self.run(cx, id);
     }
 
-    /// Forgets the questions of a client's calls that are over, unless their methods still run.
-    pub(super) fn forget_over(&mut self, cx: &mut Cx<'_, Self>, client: NodeId) {
+    /// Drops the nested-call records of a client's ended calls, unless their methods are still running.
+    pub(super) fn evict_ended(&mut self, cx: &mut Cx<'_, Self>, client: NodeId) {
         if self.asked(cx).is_empty() {
             return;
         }
@@ -163,7 +177,7 @@ impl Node {
         let all = self.asked(cx).range(Key { client, ..Key::default() }..).map(|(key, _)| *key);
         let over = all
             .take_while(|key| key.client == client)
-            .filter(|key| known.is_over(key.session, key.number) && self.desk.find(*key).is_none());
+            .filter(|key| known.has_ended(key.session, key.number) && self.desk.find(*key).is_none());
         for key in over.collect::<Vec<_>>() {
             if self.desk.asked.remove(&key).is_none() {
                 cx.write(Write::Asks(Box::new((key, cx.disk().next, None))));
@@ -173,12 +187,12 @@ impl Node {
 }
 
 impl Work {
-    fn begun(&self) -> Begun {
+    fn begun(&self) -> UnfinishedMethod {
         let (head, method, params) = (self.head, self.method.clone(), self.params.clone());
-        Begun { head, method, params, until: self.until, keeps: self.keeps, asked: Vec::new() }
+        UnfinishedMethod { head, method, params, until: self.until, keeps: self.keeps, asked: Vec::new() }
     }
 
-    fn resumed(key: Key, it: &Begun) -> Self {
+    fn resumed(key: Key, it: &UnfinishedMethod) -> Self {
         let (head, method, params) = (it.head, it.method.clone(), it.params.clone());
         let (via, told, asks, touched) = (None, Vec::new(), None, false);
         Self { key, head, via, method, params, until: it.until, told, asks, keeps: it.keeps, touched }
