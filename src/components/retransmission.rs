@@ -1,7 +1,8 @@
 //! The retransmission timeout of a client with a backlog.
 use distlab_sim::Span;
 
-/// The most open requests of a client that are all retransmitted at the configured interval; more share that rate.
+/// Up to this many open requests are each retransmitted at the configured interval. More requests share that
+/// total rate.
 const FULL_RATE: usize = 8;
 
 /// Returns the time from one retransmission to the next, for a client with `open` requests.

@@ -1,24 +1,25 @@
-//! Text as people save it: the one way in for every format that is text.
+//! Decoding of text files. Every text format is read through this module.
 //!
-//! Files come as UTF-8, with or without a byte-order mark, or as UTF-16, as some editors and spreadsheets write it.
-//! [`decode`] reads a whole text, [`Utf8Reader`] a stream; both give UTF-8 without the mark. What is in no such
-//! encoding is refused rather than guessed: a letter of a legacy code page may be many letters.
+//! A file may be UTF-8, with or without a byte-order mark, or UTF-16, as some editors and spreadsheets write
+//! it. [`decode`] converts a whole file and [`Utf8Reader`] a stream; both produce UTF-8 without the mark.
+//! Other encodings are rejected rather than guessed, because the meaning of a byte depends on the legacy code
+//! page.
 use std::borrow::Cow;
 use std::io::{self, Read};
 
 use thiserror::Error;
 
-/// Bytes that are no text.
+/// The error for input that is neither UTF-8 nor UTF-16.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: this is neither UTF-8 nor UTF-16 ({problem}): save the file as UTF-8")]
 pub struct NotText {
-    /// Which line, from 1.
+    /// The line of the invalid input, starting at 1.
     pub line: usize,
-    /// What was found there.
+    /// A description of the invalid input.
     pub problem: String,
 }
 
-/// How a text is encoded.
+/// A supported text encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Encoding {
     Utf8,
@@ -32,8 +33,8 @@ enum Order {
 }
 
 impl Encoding {
-    /// What begins with these bytes, and how many of them are its mark. Without a mark, UTF-16 is known by the
-    /// empty halves of its first two characters.
+    /// Detects the encoding from the first bytes, and returns it with the length of the byte-order mark.
+    /// Without a mark, UTF-16 is recognized by the zero bytes in its first two characters.
     fn of(first: &[u8]) -> (Self, usize) {
         match *first {
             [0xef, 0xbb, 0xbf, ..] => (Self::Utf8, 3),
@@ -55,10 +56,10 @@ impl Order {
     }
 }
 
-/// The text of a whole file, without a byte-order mark. UTF-8 is not copied.
+/// Decodes a whole file, and removes the byte-order mark. UTF-8 input is borrowed, not copied.
 ///
 /// # Errors
-/// [`NotText`], where the bytes are neither UTF-8 nor UTF-16.
+/// [`NotText`] if the bytes are neither UTF-8 nor UTF-16.
 ///
 /// ```
 /// use distlab_components::text::decode;
@@ -87,19 +88,20 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
     }
     match odd {
         [] => Ok(Cow::Owned(text)),
-        _ => Err(fault(&text, "half a character at the end".to_owned())),
+        _ => Err(fault(&text, "the last character is incomplete".to_owned())),
     }
 }
 
-/// A stream of text as UTF-8, without a byte-order mark. UTF-8 itself passes as it is, unchecked.
+/// A reader that converts a text stream to UTF-8 and removes the byte-order mark. UTF-8 input is passed
+/// through without validation.
 #[derive(Debug)]
 pub struct Utf8Reader<R> {
     source: R,
-    /// Set where the source is UTF-16.
+    /// The byte order if the source is UTF-16; `None` for UTF-8.
     order: Option<Order>,
-    /// Read from the source, and not yet decoded.
+    /// Bytes that have been read from the source but not decoded yet.
     raw: Vec<u8>,
-    /// Decoded (or bare), and not yet handed out from `at` on.
+    /// UTF-8 output. The bytes from index `at` on have not been returned yet.
     ready: Vec<u8>,
     at: usize,
 }
@@ -107,7 +109,7 @@ pub struct Utf8Reader<R> {
 const CHUNK: usize = 1 << 16;
 
 impl<R: Read> Utf8Reader<R> {
-    /// Looks at the first bytes of `source`.
+    /// Creates a reader, and detects the encoding from the first bytes of `source`.
     pub fn new(mut source: R) -> io::Result<Self> {
         let mut first = Vec::with_capacity(4);
         (&mut source).take(4).read_to_end(&mut first)?;
@@ -119,10 +121,10 @@ impl<R: Read> Utf8Reader<R> {
         })
     }
 
-    /// Decodes some more UTF-16; nothing is ready afterwards only at the end.
+    /// Decodes the next chunk of UTF-16 into `ready`, which stays empty only at the end of the stream.
     fn refill(&mut self, order: Order) -> io::Result<()> {
         let broken =
-            || io::Error::new(io::ErrorKind::InvalidData, "this is no UTF-16: save the file as UTF-8");
+            || io::Error::new(io::ErrorKind::InvalidData, "this is not valid UTF-16: save the file as UTF-8");
         self.ready.clear();
         self.at = 0;
         let got = (&mut self.source).take(CHUNK as u64).read_to_end(&mut self.raw)?;
@@ -133,7 +135,7 @@ impl<R: Read> Utf8Reader<R> {
         }
         let last = self.raw[..used].last_chunk::<2>().map(|pair| order.unit(*pair));
         if !ended && last.is_some_and(|unit| (0xd800..0xdc00).contains(&unit)) {
-            used -= 2; // the other half of this character comes with the next chunk
+            used -= 2; // the low surrogate is in the next chunk
         }
         let (pairs, _) = self.raw[..used].as_chunks::<2>();
         for character in char::decode_utf16(pairs.iter().map(|pair| order.unit(*pair))) {
@@ -181,7 +183,7 @@ mod tests {
 
     #[test]
     fn every_encoding_gives_the_same_text() {
-        let text = "id;größe\n1;\u{1f600}\n".repeat(9_000); // more than a chunk, with pairs across its border
+        let text = "id;größe\n1;\u{1f600}\n".repeat(9_000); // longer than a chunk, so surrogate pairs cross chunks
         for order in [Order::LittleEndian, Order::BigEndian] {
             for shift in ["", "x"] {
                 let text = format!("ab{shift}{text}");
@@ -195,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn short_texts_are_themselves() {
+    fn short_texts_are_unchanged() {
         for text in ["", "a", "ab", "abc", "\0", "a\0", "é"] {
             assert_eq!(decode(text.as_bytes()).unwrap(), text);
             assert_eq!(streamed(text.as_bytes()).unwrap(), text.as_bytes());
@@ -203,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_refused_by_line() {
+    fn invalid_encoding_is_reported_with_its_line() {
         let error = decode(b"one\ntwo\ncaf\xe9 au lait").unwrap_err();
         assert_eq!(error, NotText { line: 3, problem: "byte 0xe9".to_owned() });
         assert_eq!(decode(b"\xff\xfea\0\n\0\0\xd8b\0").unwrap_err().line, 2);
@@ -213,7 +215,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_it_panic_and_both_ways_agree(bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
+        fn arbitrary_bytes_never_panic_and_both_decoders_agree(bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
             if let Ok(text) = decode(&bytes) {
                 prop_assert_eq!(streamed(&bytes).unwrap(), text.as_bytes());
             }

@@ -1,9 +1,10 @@
-//! The same values in fewer bytes: a byte says what follows, and numbers take as many as they need.
+//! The compact binary encoding of JSON values: a tag byte for each value, and varints for integers and
+//! lengths.
 use std::sync::Arc;
 
-use super::{DEEPEST, Damaged, Json, Real};
+use super::{DecodeError, Json, MAX_DEPTH, Real};
 
-/// Whole numbers from 0 to 127 are one byte, with its highest bit set.
+/// Integers from 0 to 127 are encoded in the tag byte itself, with this bit set.
 const SMALL: u8 = 0x80;
 
 const NULL: u8 = 0;
@@ -16,7 +17,7 @@ const LIST: u8 = 6;
 const MAP: u8 = 7;
 
 impl Json {
-    /// Adds the value to some bytes.
+    /// Appends the compact encoding of the value to `out`.
     pub fn write_compact(&self, out: &mut Vec<u8>) {
         match self {
             Self::Null => out.push(NULL),
@@ -50,17 +51,17 @@ impl Json {
         }
     }
 
-    /// Takes a value off the front of some bytes.
+    /// Decodes a value from the front of `bytes`, and advances past it.
     ///
     /// # Errors
-    /// [`Damaged`]; its place counts from where the value begins.
-    pub fn read_compact(bytes: &mut &[u8]) -> Result<Self, Damaged> {
-        let (all, mut depth) = (bytes.len(), DEEPEST);
-        read(bytes, &mut depth).map_err(|expected| Damaged { at: all - bytes.len(), expected })
+    /// [`DecodeError`], with an offset relative to the start of the value.
+    pub fn read_compact(bytes: &mut &[u8]) -> Result<Self, DecodeError> {
+        let (all, mut depth) = (bytes.len(), MAX_DEPTH);
+        read(bytes, &mut depth).map_err(|expected| DecodeError { at: all - bytes.len(), expected })
     }
 }
 
-/// What was read, or what should have come.
+/// A decoded item, or a description of the input that was expected.
 type Read<T> = Result<T, &'static str>;
 
 fn read(bytes: &mut &[u8], depth: &mut u32) -> Read<Json> {
@@ -82,7 +83,8 @@ fn read(bytes: &mut &[u8], depth: &mut u32) -> Read<Json> {
         TEXT => Json::Text(read_text(bytes)?),
         LIST | MAP => {
             *depth = depth.checked_sub(1).ok_or("values nested less deeply")?;
-            // Every item takes a byte at least, so no length can ask for more memory than there are bytes.
+            // Every item takes at least one byte, so this check bounds the allocation by the size of the
+            // input.
             let length = usize::try_from(read_size(bytes)?).ok().filter(|it| *it <= bytes.len());
             let range = 0..length.ok_or("as many items as there are bytes")?;
             let value = if tag == LIST {
@@ -97,7 +99,7 @@ fn read(bytes: &mut &[u8], depth: &mut u32) -> Read<Json> {
     })
 }
 
-/// Seven bits a byte, the lowest first.
+/// Appends an unsigned LEB128 varint: seven bits per byte, least significant first.
 pub fn write_size(mut it: u64, out: &mut Vec<u8>) {
     while it >= 128 {
         out.push(it as u8 | 128);
@@ -106,7 +108,7 @@ pub fn write_size(mut it: u64, out: &mut Vec<u8>) {
     out.push(it as u8);
 }
 
-/// See [`write_size`].
+/// Decodes a varint written by [`write_size`], and advances past it.
 pub fn read_size(bytes: &mut &[u8]) -> Read<u64> {
     let mut size = 0;
     for shift in (0..64).step_by(7) {
@@ -120,13 +122,13 @@ pub fn read_size(bytes: &mut &[u8]) -> Read<u64> {
     Err("a size of 64 bits")
 }
 
-/// Text with its length before it.
+/// Appends a string, prefixed with its length in bytes.
 pub fn write_text(it: &str, out: &mut Vec<u8>) {
     write_size(it.len() as u64, out);
     out.extend_from_slice(it.as_bytes());
 }
 
-/// See [`write_text`].
+/// Decodes a string written by [`write_text`], and advances past it.
 pub fn read_text(bytes: &mut &[u8]) -> Read<Arc<str>> {
     let length = usize::try_from(read_size(bytes)?).map_err(|_| "a text")?;
     let (text, rest) = bytes.split_at_checked(length).ok_or("a text")?;

@@ -1,4 +1,5 @@
-//! Values as any format has them: as themselves where that can be told apart (JSON, Python), otherwise in compact form.
+//! Serde support for [`Json`]: native values in human-readable formats (JSON, Python), and the compact
+//! encoding in binary formats.
 use std::fmt;
 use std::sync::Arc;
 

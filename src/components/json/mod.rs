@@ -1,4 +1,5 @@
-//! What programs hand each other: values as JSON has them, written as Go writes them, or in fewer bytes.
+//! JSON values for RPC arguments and results, with two encodings: text as Go writes it, and a compact binary
+//! form.
 //!
 //! ```
 //! use distlab_components::json::Json;
@@ -7,7 +8,7 @@
 //! let mut bytes = Vec::new();
 //! args.write_compact(&mut bytes);
 //! assert_eq!((bytes.len(), Json::read_compact(&mut &bytes[..])?), (23, args));
-//! # Ok::<(), distlab_components::json::Damaged>(())
+//! # Ok::<(), distlab_components::json::DecodeError>(())
 //! ```
 mod compact;
 mod data;
@@ -18,49 +19,52 @@ use std::fmt;
 use std::sync::Arc;
 
 pub use compact::{read_size, read_text, write_size, write_text};
-pub use read::Damaged;
+pub use read::DecodeError;
+#[doc(hidden)]
+pub use read::DecodeError as Damaged;
 pub use write::{write_int, write_string};
 
-/// A value. Numbers with a fraction are kept as their bits, so that values are ordered and hashed without rounding.
+/// A JSON value. Floats are stored as their bits, so that values can be ordered and hashed exactly.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Json {
-    /// Nothing.
+    /// `null`.
     #[default]
     Null,
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
-    /// A whole number.
+    /// An integer that fits into 64 bits.
     Int(i64),
     /// Any other number.
     Float(Real),
-    /// Text.
+    /// A string.
     Text(Arc<str>),
-    /// A list.
+    /// An array.
     List(Arc<[Json]>),
-    /// Names and values, in the order in which they were given: a struct.
+    /// An object, with its members in their original order, like the fields of a Go struct.
     Map(Arc<[(Arc<str>, Json)]>),
 }
 
-/// A finite number of 64 bits, by its bits.
+/// A finite `f64`, stored as its bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Real(u64);
 
 impl Real {
-    /// `None` for what is no number.
+    /// Wraps a float. Returns `None` for NaN and the infinities.
     pub fn new(it: f64) -> Option<Self> {
         it.is_finite().then(|| Self(it.to_bits()))
     }
-    /// As a number.
+    /// Returns the float.
     pub fn get(self) -> f64 {
         f64::from_bits(self.0)
     }
 }
 
-/// How deep values may lie inside each other.
-pub(crate) const DEEPEST: u32 = 100;
+/// Maximum nesting depth of arrays and objects.
+pub(crate) const MAX_DEPTH: u32 = 100;
 
 impl Json {
-    /// The value of a name, if this is a map that has it.
+    /// Returns the value of the first member called `name`, or `None` if there is none or this is not an
+    /// object.
     pub fn get(&self, name: &str) -> Option<&Self> {
         match self {
             Self::Map(entries) => entries.iter().find(|(it, _)| **it == *name).map(|(_, value)| value),
@@ -129,7 +133,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn both_forms_read_back(value in any_json()) {
+        fn both_encodings_round_trip(value in any_json()) {
             prop_assert_eq!(Json::from_text(value.to_string().as_bytes()).unwrap(), value.clone());
             let mut bytes = Vec::new();
             value.write_compact(&mut bytes);
@@ -137,12 +141,12 @@ mod tests {
             prop_assert_eq!(Json::read_compact(&mut left).unwrap(), value.clone());
             prop_assert!(left.is_empty());
             prop_assert_eq!(postcard::from_bytes::<Json>(&postcard::to_stdvec(&value).unwrap()).unwrap(), value.clone());
-            let theirs = serde_json::to_string(&value).unwrap();
-            prop_assert_eq!(Json::from_text(theirs.as_bytes()).unwrap(), value);
+            let from_serde_json = serde_json::to_string(&value).unwrap();
+            prop_assert_eq!(Json::from_text(from_serde_json.as_bytes()).unwrap(), value);
         }
 
         #[test]
-        fn damaged_bytes_are_an_error_and_nothing_worse(value in any_json(), at in 0usize..200, byte in any::<u8>()) {
+        fn corrupt_input_never_panics(value in any_json(), at in 0usize..200, byte in any::<u8>()) {
             let mut bytes = Vec::new();
             value.write_compact(&mut bytes);
             let mut text = value.to_string().into_bytes();
@@ -200,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_keep_order_and_duplicates_and_the_rest_of_a_text_stays() {
+    fn objects_keep_order_and_duplicates_and_trailing_input_is_not_consumed() {
         let mut text = &br#" {"b":1,"a":2,"b":3} ,7"#[..];
         let object = Json::from([("b", 1.into()), ("a", 2.into()), ("b", 3.into())]);
         assert_eq!((Json::read_text(&mut text), text), (Ok(object), &b" ,7"[..]));
@@ -209,12 +213,12 @@ mod tests {
     #[test]
     fn values_nest_up_to_the_limit() {
         let nested = |depth| Json::from_text(("[".repeat(depth) + &"]".repeat(depth)).as_bytes());
-        assert!(nested(DEEPEST as usize).is_ok());
-        assert_eq!(nested(DEEPEST as usize + 1).unwrap_err().expected, "values nested less deeply");
+        assert!(nested(MAX_DEPTH as usize).is_ok());
+        assert_eq!(nested(MAX_DEPTH as usize + 1).unwrap_err().expected, "values nested less deeply");
     }
 
     #[test]
-    fn errors_say_what_was_expected_and_where() {
+    fn errors_report_the_expected_input_and_the_offset() {
         let cases: [(&[u8], usize, &str); 16] = [
             (b"", 0, "a value"),
             (b"[1,\n?]", 4, "a value"),
@@ -234,12 +238,12 @@ mod tests {
             (b"1e999", 4, "a number of 64 bits"),
         ];
         for (text, at, expected) in cases {
-            assert_eq!(Json::from_text(text), Err(Damaged { at, expected }), "{}", text.escape_ascii());
+            assert_eq!(Json::from_text(text), Err(DecodeError { at, expected }), "{}", text.escape_ascii());
         }
     }
 
     #[test]
-    fn what_is_no_json_is_refused() {
+    fn invalid_json_is_rejected() {
         let deep = "[".repeat(200);
         for text in
             ["", "nul", "1 2", "{\"a\" 1}", "[1,]", "01", "1.", "\"\\ud800\"", "\"a", "{1:2}", "1e999", &deep]

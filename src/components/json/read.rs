@@ -6,46 +6,46 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-use super::{DEEPEST, Json, Real};
+use super::{Json, MAX_DEPTH, Real};
 
-/// Bytes that are no value: where that was noticed, and what would be right there.
+/// The error for input that is not a valid encoded value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Damaged {
-    /// How many bytes before that could be read.
+pub struct DecodeError {
+    /// The byte offset at which the error was detected.
     pub at: usize,
-    /// What should have come.
+    /// A description of the input that was expected.
     pub expected: &'static str,
 }
 
-impl fmt::Display for Damaged {
+impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "expected {} after {} bytes", self.expected, self.at)
     }
 }
-impl std::error::Error for Damaged {}
+impl std::error::Error for DecodeError {}
 
 impl Json {
-    /// The value that a text stands for.
+    /// Parses a text that contains exactly one JSON value.
     ///
     /// # Errors
-    /// [`Damaged`].
-    pub fn from_text(mut text: &[u8]) -> Result<Self, Damaged> {
+    /// [`DecodeError`] if the text is not valid JSON.
+    pub fn from_text(mut text: &[u8]) -> Result<Self, DecodeError> {
         let all = text.len();
         let value = Self::read_text(&mut text)?;
         match text.iter().all(u8::is_ascii_whitespace) {
             true => Ok(value),
-            false => Err(Damaged { at: all - text.len(), expected: "nothing more" }),
+            false => Err(DecodeError { at: all - text.len(), expected: "nothing more" }),
         }
     }
 
-    /// Takes a value off the front of a text.
+    /// Parses a value from the front of `text`, and advances past it.
     ///
     /// # Errors
-    /// [`Damaged`]; its place counts from where the value begins.
-    pub fn read_text(text: &mut &[u8]) -> Result<Self, Damaged> {
+    /// [`DecodeError`], with an offset relative to the start of `text`.
+    pub fn read_text(text: &mut &[u8]) -> Result<Self, DecodeError> {
         let mut parser = serde_json::Deserializer::from_slice(text);
         let value =
-            Nested { levels: DEEPEST }.deserialize(&mut parser).map_err(|it| Damaged::of(&it, text))?;
+            Nested { levels: MAX_DEPTH }.deserialize(&mut parser).map_err(|it| DecodeError::of(&it, text))?;
         *text = &text[parser.into_iter::<IgnoredAny>().byte_offset()..];
         Ok(value)
     }
@@ -53,7 +53,8 @@ impl Json {
 
 const TOO_DEEP: &str = "values nested less deeply";
 
-/// A part of a message of `serde_json`, which does not expose its error codes, and the input that was expected instead.
+/// Maps a fragment of a `serde_json` error message to the input that was expected. `serde_json` does not
+/// expose its error codes.
 const EXPECTED: [(&str, &str); 14] = [
     (TOO_DEEP, TOO_DEEP),
     ("`,` or `]`", "',' or ']'"),
@@ -71,7 +72,7 @@ const EXPECTED: [(&str, &str); 14] = [
     ("out of range", "a number of 64 bits"),
 ];
 
-impl Damaged {
+impl DecodeError {
     fn of(error: &serde_json::Error, text: &[u8]) -> Self {
         let message = error.to_string();
         let expected = EXPECTED.iter().find(|it| message.contains(it.0)).map_or("a value", |it| it.1);

@@ -1,10 +1,11 @@
-//! JSON as Go's `encoding/json` writes it: no spaces, the shortest numbers, and what could end a script escaped.
+//! Writes JSON as Go's `encoding/json` does: without spaces, with the shortest form of each number, and with
+//! HTML-safe escapes.
 use std::io::Write;
 
 use super::{Json, Real};
 
 impl Json {
-    /// Adds the value to some text.
+    /// Appends the value to `out` as JSON text.
     pub fn write_text(&self, out: &mut Vec<u8>) {
         match self {
             Self::Null => out.extend(b"null"),
@@ -38,7 +39,7 @@ impl Json {
     }
 }
 
-/// Adds a whole number.
+/// Appends an integer in decimal.
 pub fn write_int(it: i64, out: &mut Vec<u8>) {
     out.extend_from_slice(itoa::Buffer::new().format(it).as_bytes());
 }
@@ -57,7 +58,7 @@ fn write_float(it: Real, out: &mut Vec<u8>) {
     };
 }
 
-/// Adds text in quotes.
+/// Appends a quoted and escaped JSON string.
 pub fn write_string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
     let (bytes, mut done) = (text.as_bytes(), 0);
@@ -71,7 +72,7 @@ pub fn write_string(text: &str, out: &mut Vec<u8>) {
             8 => b'b',
             12 => b'f',
             ..32 | b'<' | b'>' | b'&' => 0,
-            // U+2028 and U+2029 end a line of JavaScript.
+            // U+2028 and U+2029 are line terminators in JavaScript.
             0xE2 if matches!(bytes.get(at + 1..at + 3), Some([0x80, 0xA8 | 0xA9])) => {
                 out.extend_from_slice(&bytes[done..at]);
                 out.extend(if bytes[at + 2] == 0xA8 { b"\\u2028" } else { b"\\u2029" });

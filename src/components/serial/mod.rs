@@ -1,11 +1,11 @@
-//! Whether transactions can be put into one order: the validation of optimistic concurrency control.
+//! Serializability tests for the validation phase of optimistic concurrency control.
 //!
-//! Notes, section 2.6.1: "one can think of the transactions as nodes and the edges as the dependencies between
-//! them. If the graph is a DAG, then there is some serial order. If not, then there is a cycle, so we must
-//! abort."
+//! Lecture notes, section 2.6.1: "one can think of the transactions as nodes and the edges as the
+//! dependencies between them. If the graph is a DAG, then there is some serial order. If not, then there is a
+//! cycle, so we must abort."
 //!
-//! A transaction is its [`Footprint`]: which version of which key it read, and which it would make. Versions of
-//! a key are numbered; two transactions may both want to make the next one.
+//! A transaction is described by its [`Footprint`]: the versions that it read and the versions that it would
+//! create. The versions of a key are numbered, and two transactions may both try to create the next one.
 //!
 //! ```
 //! use distlab_components::serial::{Footprint, Policy, validate};
@@ -14,6 +14,7 @@
 //! let verdict = validate(&batch, Policy::All);
 //! assert_eq!(verdict.order, [3, 0, 2, 1]); // T4, T1, T3, T2
 //! ```
+mod old_names;
 mod timestamps;
 
 use std::sync::Arc;
@@ -24,50 +25,51 @@ pub use timestamps::{InOrder, in_timestamp_order, one_by_one};
 
 use super::graph::Digraph;
 
-/// What a transaction read and what it would write.
+/// The read set and write set of a transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Footprint {
     /// Keys, each with the version that was read.
     #[serde(default)]
     pub reads: Vec<(Arc<str>, u64)>,
-    /// Keys, each with the version that would be made.
+    /// Keys, each with the version that the transaction would create.
     #[serde(default)]
     pub writes: Vec<(Arc<str>, u64)>,
 }
 
-/// Who has to go if there is no order.
+/// The rule that chooses which transactions abort if the dependency graph has a cycle.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Policy {
-    /// Everybody who lies on a cycle, as in Example 6.1.
+    /// Abort every transaction on a cycle, as in Example 6.1 of the lecture notes.
     All,
-    /// Whoever closes a cycle with those before it.
+    /// Validate in batch order, and abort each transaction that closes a cycle with those accepted before it.
     #[default]
     Validator,
-    /// As few as possible.
+    /// Abort the smallest set that a bounded search finds.
     Minimum,
 }
 
-/// What a validation says.
+/// The result of a validation. Transactions are identified by their index in the batch.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Verdict {
-    /// Those who may commit, in an order in which they could have run.
+    /// The transactions that may commit, in an equivalent serial order.
     pub order: Vec<usize>,
-    /// Those who must abort, ascending.
+    /// The transactions that must abort, in ascending order.
     pub aborted: Vec<usize>,
     /// A shortest cycle, if there is one.
     pub cycle: Option<Vec<usize>>,
 }
 
-/// How many steps the search for a smallest set takes at most.
-const MOST_STEPS: u64 = 2_000;
+/// Maximum number of steps in the search for a smallest set of aborts.
+const MAX_STEPS: u64 = 2_000;
 
-/// The most edges that the steps of this search visit together; each step visits the whole graph.
-const MOST_VISITS: u64 = 400_000;
+/// Maximum number of nodes and edges that this search visits in total. Each step visits the whole graph.
+const MAX_VISITS: u64 = 400_000;
 
 impl Footprint {
-    /// From the notation of the notes: `Rx0 Wx1` reads version 0 of `x` and makes version 1.
+    /// Parses the notation of the lecture notes: `Rx0 Wx1` reads version 0 of `x` and writes version 1.
+    /// Returns `None` for invalid text.
     pub fn parse(text: &str) -> Option<Self> {
         let mut found = Self::default();
         for word in text.split_whitespace() {
@@ -83,26 +85,27 @@ impl Footprint {
         Some(found)
     }
 
-    /// The part of it that is about some keys.
+    /// Returns the footprint restricted to the keys for which `about` is true.
     #[must_use]
     pub fn part(&self, about: impl Fn(&str) -> bool) -> Self {
         let of = |all: &[(Arc<str>, u64)]| all.iter().filter(|(key, _)| about(key)).cloned().collect();
         Self { reads: of(&self.reads), writes: of(&self.writes) }
     }
 
-    /// Whether two transactions have an item in common.
-    pub fn meets(&self, other: &Self) -> bool {
+    /// Returns `true` if the two transactions access a common key.
+    pub fn overlaps(&self, other: &Self) -> bool {
         let mine = || self.reads.iter().chain(&self.writes);
         other.reads.iter().chain(&other.writes).any(|(key, _)| mine().any(|(it, _)| it == key))
     }
 }
 
-/// Who must come before whom: who made a version before who read it; who read a version before who makes a
-/// later one; who makes a version before who makes a later one.
+/// Returns the dependency graph of a batch. An edge leads from the writer of a version to the readers of that
+/// or a later version (wr), from a reader to the writers of later versions (rw), and from a writer to the
+/// writers of later versions (ww).
 pub fn dependencies(batch: &[Footprint]) -> Digraph {
-    /// Who did something with a key, each with a version.
-    type Who = Vec<(usize, u64)>;
-    let (mut readers, mut writers) = (SortedMap::<&str, Who>::new(), SortedMap::<&str, Who>::new());
+    /// The transactions that access a key, each with the version.
+    type Accesses = Vec<(usize, u64)>;
+    let (mut readers, mut writers) = (SortedMap::<&str, Accesses>::new(), SortedMap::<&str, Accesses>::new());
     for (i, it) in batch.iter().enumerate() {
         it.reads.iter().for_each(|(key, version)| readers.entry(key).or_default().push((i, *version)));
         it.writes.iter().for_each(|(key, version)| writers.entry(key).or_default().push((i, *version)));
@@ -110,14 +113,14 @@ pub fn dependencies(batch: &[Footprint]) -> Digraph {
     let mut graph = Digraph::new(batch.len());
     for (key, writes) in &writers {
         let reads = readers.get(key).map_or(&[][..], Vec::as_slice);
-        for &(writer, made) in writes {
+        for &(writer, written) in writes {
             for &(reader, seen) in reads.iter().filter(|(reader, _)| *reader != writer) {
-                match made <= seen {
+                match written <= seen {
                     true => graph.add(writer, reader),
                     false => graph.add(reader, writer),
                 }
             }
-            for &(later, _) in writes.iter().filter(|(other, it)| *it > made && *other != writer) {
+            for &(later, _) in writes.iter().filter(|(other, it)| *it > written && *other != writer) {
                 graph.add(writer, later);
             }
         }
@@ -125,31 +128,33 @@ pub fn dependencies(batch: &[Footprint]) -> Digraph {
     graph
 }
 
-/// Looks for an order; where there is none, says who has to go.
+/// Finds a serial order for the batch. If the dependencies have a cycle, `policy` chooses the transactions to
+/// abort.
 pub fn validate(batch: &[Footprint], policy: Policy) -> Verdict {
     let graph = dependencies(batch);
     let cycle = graph.cycle();
     let aborted = match policy {
         _ if cycle.is_none() => vec![],
         Policy::All => graph.on_cycles(),
-        Policy::Validator => closing(&graph),
-        Policy::Minimum => fewest(&graph),
+        Policy::Validator => greedy_aborts(&graph),
+        Policy::Minimum => fewest_aborts(&graph),
     };
-    let stays = |it: usize| aborted.binary_search(&it).is_err();
-    let order = graph.only(stays).order().expect("no cycle is left");
-    Verdict { order: order.into_iter().filter(|it| stays(*it)).collect(), aborted, cycle }
+    let commits = |it: usize| aborted.binary_search(&it).is_err();
+    let order = graph.only(commits).order().expect("no cycle is left");
+    Verdict { order: order.into_iter().filter(|it| commits(*it)).collect(), aborted, cycle }
 }
 
-/// Returns as few transactions as a bounded search finds without which there is no cycle; never more than `closing`.
-fn fewest(graph: &Digraph) -> Vec<usize> {
+/// Returns the smallest set of aborts that a bounded search finds to break all cycles. It is never larger
+/// than that of `greedy_aborts`.
+fn fewest_aborts(graph: &Digraph) -> Vec<usize> {
     let size = (graph.len() + graph.edges().count()) as u64;
-    let searched = graph.smallest_breaking_all_cycles(MOST_STEPS.min(MOST_VISITS / size));
-    let greedy = closing(graph);
+    let searched = graph.smallest_breaking_all_cycles(MAX_STEPS.min(MAX_VISITS / size));
+    let greedy = greedy_aborts(graph);
     if greedy.len() < searched.len() { greedy } else { searched }
 }
 
-/// Those who close a cycle with the accepted ones before them.
-fn closing(graph: &Digraph) -> Vec<usize> {
+/// Returns the transactions that close a cycle with the accepted transactions before them.
+fn greedy_aborts(graph: &Digraph) -> Vec<usize> {
     let (mut accepted, mut aborted) = (vec![false; graph.len()], Vec::new());
     for i in 0..graph.len() {
         match graph.cycle_within(i, |it| accepted[it]) {

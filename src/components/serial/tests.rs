@@ -1,4 +1,4 @@
-//! The worked examples of the notes, and laws on random batches.
+//! The worked examples of the lecture notes, and properties of random batches.
 use distlab_sim::workload::{Generator, Keys, Workload};
 use distlab_sim::{NodeId, Purpose, Rng, Span};
 
@@ -35,7 +35,8 @@ fn example_6_1_finds_the_cycle_t2_t1_t3_t2() {
     }
 }
 
-/// Examples 6.2 and 6.3: the servers of x and of y, T1@100, T2@110, T3@105.
+/// The transactions of Examples 6.2 and 6.3, with timestamps T1 = 100, T2 = 110 and T3 = 105. `x` and `y` are
+/// on different servers.
 const BOTH: [&str; 3] = ["Rx0 Wx1", "Rx0 Wy1", "Rx1 Ry0"];
 
 fn server(key: &str) -> Vec<Footprint> {
@@ -54,7 +55,7 @@ fn example_6_2_is_fine_on_either_server_and_not_serializable_on_both() {
 }
 
 #[test]
-fn example_6_3_lets_the_server_of_x_refuse_and_the_server_of_y_agree() {
+fn example_6_3_fails_on_the_server_of_x_and_passes_on_the_server_of_y() {
     let timestamps = [100, 110, 105];
     let x = in_timestamp_order(&server("x"), &timestamps);
     assert_eq!(x.order, [0, 2, 1], "T1, T3, T2");
@@ -64,7 +65,8 @@ fn example_6_3_lets_the_server_of_x_refuse_and_the_server_of_y_agree() {
     assert_eq!(y.order.iter().filter(|it| **it != 0).collect::<Vec<_>>(), [&2, &1], "OK: T3, T2");
 }
 
-/// Transactions that read a state and would each write the version after it; some have seen others' writes.
+/// Returns a random batch. Each transaction writes the version after the one it saw, and some have seen
+/// another's write.
 fn random(rng: &mut Rng) -> Vec<Footprint> {
     let keys = 1 + rng.below(4);
     let mut all = Vec::new();
@@ -86,7 +88,7 @@ fn random(rng: &mut Rng) -> Vec<Footprint> {
 }
 
 #[test]
-fn who_commits_has_an_order_and_no_policy_spares_a_cycle() {
+fn every_policy_leaves_a_serializable_set() {
     let mut rng = Rng::stream(5, Purpose::Workload, 0, 0);
     let (mut none, mut fewer) = (0, 0);
     for _ in 0..5_000 {
@@ -97,10 +99,13 @@ fn who_commits_has_an_order_and_no_policy_spares_a_cycle() {
         for verdict in [&all, &validator, &minimum] {
             assert_eq!(verdict.order.len() + verdict.aborted.len(), batch.len());
             assert!(verdict.order.iter().all(|it| !verdict.aborted.contains(it)));
-            let place = |it: usize| verdict.order.iter().position(|at| *at == it);
-            let forward = |(a, b)| !matches!((place(a), place(b)), (Some(a), Some(b)) if a > b);
+            let position = |it: usize| verdict.order.iter().position(|at| *at == it);
+            let forward = |(a, b)| !matches!((position(a), position(b)), (Some(a), Some(b)) if a > b);
             assert!(graph.edges().all(forward), "{batch:?}");
-            assert!(verdict.aborted.iter().all(|it| all.aborted.contains(it)), "only members of cycles go");
+            assert!(
+                verdict.aborted.iter().all(|it| all.aborted.contains(it)),
+                "only members of cycles abort"
+            );
         }
         assert!(minimum.aborted.len() <= validator.aborted.len().min(all.aborted.len()));
         none += usize::from(all.aborted.is_empty());
@@ -109,9 +114,10 @@ fn who_commits_has_an_order_and_no_policy_spares_a_cycle() {
     assert!(none > 100 && fewer > 20, "the cases are varied: {none} {fewer}");
 }
 
-/// Law L18, second half: whoever a cycle test stops, timestamps stop; and some without need.
+/// Timestamp validation aborts every transaction that the cycle test aborts, and some others needlessly (law
+/// L18, second half).
 #[test]
-fn timestamps_stop_whoever_the_graph_stops_and_more() {
+fn timestamps_abort_a_superset_of_the_cycle_test() {
     let mut rng = Rng::stream(6, Purpose::Workload, 0, 0);
     let (mut needed, mut unneeded) = (0, 0);
     for _ in 0..20_000 {
@@ -125,7 +131,8 @@ fn timestamps_stop_whoever_the_graph_stops_and_more() {
             needed += usize::from(!by_graph);
             unneeded += usize::from(by_graph && !by_timestamp);
         }
-        // The batch as a whole: those who stand against the timestamps break all cycles when they go.
+        // For the whole batch, removing the transactions on edges against the timestamp order breaks all
+        // cycles.
         let whole = in_timestamp_order(&batch, &timestamps);
         let refused = |it: usize| whole.against.iter().any(|(a, b)| *a == it || *b == it);
         assert!(dependencies(&batch).only(|it| !refused(it)).order().is_some());
@@ -136,9 +143,10 @@ fn timestamps_stop_whoever_the_graph_stops_and_more() {
     assert!(needed > 1_000 && unneeded > 1_000, "both occur: {needed} {unneeded}");
 }
 
-/// Law L18, first half: two transactions with k of D items each meet with probability 1 - C(D-k,k)/C(D,k).
+/// Two transactions that each access k of D items overlap with probability 1 - C(D-k,k)/C(D,k) (law L18,
+/// first half).
 #[test]
-fn two_transactions_meet_as_often_as_the_law_says() {
+fn overlap_probability_matches_the_formula() {
     for (items, k) in [(10_u32, 1_u32), (10, 3), (50, 4), (100, 10), (8, 5)] {
         let workload = Workload {
             keys: Keys::Uniform { n: items },
@@ -152,12 +160,12 @@ fn two_transactions_meet_as_often_as_the_law_says() {
             Footprint { reads: keys.map(|key| (key, 0)).collect(), writes: vec![] }
         };
         let pairs = 20_000;
-        let met = (0..pairs).filter(|_| draw().meets(&draw())).count() as f64 / f64::from(pairs);
+        let overlapping = (0..pairs).filter(|_| draw().overlaps(&draw())).count() as f64 / f64::from(pairs);
         let apart: f64 =
             (0..k).map(|i| (f64::from(items - i) - f64::from(k)).max(0.0) / f64::from(items - i)).product();
         let law = 1.0 - apart;
-        // Five standard deviations of a proportion: wrong once in two million.
+        // Five standard deviations of a proportion: a false alarm has a probability of about 1 in 2 million.
         let tolerance = 5.0 * (law * (1.0 - law) / f64::from(pairs)).sqrt();
-        assert!((met - law).abs() <= tolerance, "D={items} k={k}: {met} for {law}");
+        assert!((overlapping - law).abs() <= tolerance, "D={items} k={k}: {overlapping} for {law}");
     }
 }

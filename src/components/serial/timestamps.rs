@@ -1,26 +1,28 @@
-//! Validation by timestamps: every server looks at its part alone, and all agree on one order in advance.
+//! Validation by timestamp order: all servers agree on one order in advance, so each can validate its part
+//! alone.
 //!
-//! Notes, Theorem 6.1 and Example 6.3: "each transaction is assigned a unique timestamp (ID), which aids order
-//! agreement between TCs. The downside: unnecessary aborts."
+//! Lecture notes, Theorem 6.1 and Example 6.3: "each transaction is assigned a unique timestamp (ID), which
+//! aids order agreement between TCs. The downside: unnecessary aborts."
 use super::{Footprint, dependencies};
 
-/// What a server says of its part of a batch.
+/// The result of validating one server's part of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InOrder {
-    /// The order of the timestamps.
+    /// The transactions, sorted by timestamp.
     pub order: Vec<usize>,
-    /// The dependencies that lead against it, as (before, after): none means OK, any means NO.
+    /// The dependencies that contradict this order, as (before, after). Validation succeeds if there are
+    /// none.
     pub against: Vec<(usize, usize)>,
 }
 
 impl InOrder {
-    /// Whether the part is as if the transactions had run in the order of their timestamps.
+    /// Returns `true` if the part is equivalent to running the transactions in timestamp order.
     pub fn ok(&self) -> bool {
         self.against.is_empty()
     }
 }
 
-/// Holds a batch against the order of its timestamps, which are unique.
+/// Checks the dependencies of a batch against the order of its timestamps, which must be unique.
 pub fn in_timestamp_order(batch: &[Footprint], timestamps: &[u64]) -> InOrder {
     assert_eq!(batch.len(), timestamps.len(), "every transaction has a timestamp");
     let mut order: Vec<usize> = (0..batch.len()).collect();
@@ -30,9 +32,9 @@ pub fn in_timestamp_order(batch: &[Footprint], timestamps: &[u64]) -> InOrder {
     InOrder { order, against }
 }
 
-/// Validates transactions one after the other, each against the accepted ones before it: by timestamps, and,
-/// on the same state, by the graph. Gives for each transaction (may commit by its timestamp, may commit by the
-/// graph); those the timestamps accept are the state for the next one.
+/// Validates each transaction against the accepted ones before it, both by timestamps and by the dependency
+/// graph. Returns for each transaction whether the timestamps allow it to commit, and whether the graph does.
+/// The timestamp test decides which transactions are accepted.
 pub fn one_by_one(batch: &[Footprint], timestamps: &[u64]) -> Vec<(bool, bool)> {
     let graph = dependencies(batch);
     let mut accepted = vec![false; batch.len()];
