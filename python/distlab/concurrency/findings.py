@@ -1,4 +1,4 @@
-"""Bugs of concurrent programs: races, deadlocks and leaks, with the goroutines and lines where they happen."""
+"""Concurrency bugs: data races, deadlocks and goroutine leaks, with the goroutines and source lines involved."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ..units import seconds
 
 __all__ = ["Access", "Deadlock", "GoroutineState", "Leak", "LockWait", "Race"]
 
-_DONE = {"read": "read", "write": "written"}
+_PARTICIPLES = {"read": "read", "write": "written"}
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class Access(Savable):
     how : str
         The kind of access: ``"read"`` or ``"write"``.
     goroutine : int
-        The number of the goroutine; 1 is the main one.
+        The number of the goroutine; the main goroutine is 1.
     function : str
         The function that made the access.
     line : int
@@ -36,7 +36,7 @@ class Access(Savable):
     line: int
 
     def __str__(self) -> str:
-        return f"{_DONE[self.how]} by goroutine {self.goroutine} ({self.function}, line {self.line})"
+        return f"{_PARTICIPLES[self.how]} by goroutine {self.goroutine} ({self.function}, line {self.line})"
 
 
 @dataclass(frozen=True)
@@ -48,8 +48,8 @@ class Race(Savable):
     variable : str
         The name of the variable in the program.
     first, second : Access
-        The accesses, in the order in which they happened in this run. No channel, lock, wait group or start of a
-        goroutine guarantees this order.
+        The accesses, in the order in which they happened in this run. Neither happens before the other: no channel,
+        lock, wait group or ``go`` statement orders them.
     """
 
     variable: str
@@ -57,7 +57,7 @@ class Race(Savable):
     second: Access
 
     def __str__(self) -> str:
-        return f"race: {self.variable} {self.first}, and {self.second}: nothing orders the two"
+        return f"race: {self.variable} {self.first}, and {self.second}: the accesses are not synchronized"
 
 
 @dataclass(frozen=True)
@@ -89,14 +89,14 @@ class LockWait(Savable):
 
 @dataclass(frozen=True)
 class Deadlock(Savable):
-    """Goroutines that wait for each other's locks in a cycle; in ``lock_order``, a cycle that another run could have.
+    """A cycle of goroutines that wait for each other's locks. In ``lock_order``, a potential deadlock.
 
     Attributes
     ----------
     members : tuple of LockWait
         The goroutines; each waits for the lock that the next one holds.
     time : float or None
-        When the deadlock happened, in seconds of simulated time; None if it is only possible.
+        The simulated time of the deadlock in seconds; None for a potential deadlock.
     """
 
     members: tuple[LockWait, ...]
@@ -114,14 +114,14 @@ class Deadlock(Savable):
 
 @dataclass(frozen=True)
 class Leak(Savable):
-    """A goroutine that is blocked for ever.
+    """A goroutine leak: a goroutine that is blocked forever.
 
     Attributes
     ----------
     goroutine : int
         The number of the goroutine.
     waits : str
-        The operation that blocks, as Go reports it: ``"chan send"``.
+        The wait reason as Go reports it, such as ``"chan send"``.
     at : tuple of str
         The names of the channels, locks or wait groups on which it blocks.
     function : str
@@ -129,7 +129,7 @@ class Leak(Savable):
     line : int
         The line in which it is blocked.
     since : float
-        When it blocked, in seconds of simulated time.
+        The simulated time at which it blocked, in seconds.
     """
 
     goroutine: int
@@ -142,7 +142,7 @@ class Leak(Savable):
     def __str__(self) -> str:
         at = f" at {', '.join(self.at)}" if self.at else ""
         where = f"({self.function}, line {self.line})"
-        return f"leak: goroutine {self.goroutine} waits for ever: {self.waits}{at} {where}"
+        return f"leak: goroutine {self.goroutine} is blocked forever: {self.waits}{at} {where}"
 
 
 @dataclass(frozen=True)
@@ -152,19 +152,19 @@ class GoroutineState(Savable):
     Attributes
     ----------
     number : int
-        The number of the goroutine, in the order in which they were started; 1 is the main one.
+        The number of the goroutine, in order of creation; the main goroutine is 1.
     started_as : str
-        The function with which it was started.
+        Its entry function.
     waits : str
-        ``"running"``, ``"runnable"``, or the operation that blocks, as Go reports it: ``"chan receive"``.
+        ``"running"``, ``"runnable"``, or the wait reason as Go reports it, such as ``"chan receive"``.
     at : tuple of str
         The names of the channels, locks or wait groups on which it blocks.
     function : str
-        The function that it is in.
+        The function that it is executing.
     line : int
-        The line that it is at.
+        The source line that it is executing.
     since : float
-        When it began to wait, in seconds of simulated time.
+        The simulated time at which it last blocked, in seconds.
     """
 
     number: int
@@ -190,7 +190,7 @@ def race(it: Mapping[str, Any]) -> Race:
 
 
 def deadlock(it: Mapping[str, Any], lines: Mapping[int, int] | None = None) -> Deadlock:
-    """Return a deadlock from the data of the native module; ``lines``: where goroutines stand now, if that is known."""
+    """Return a deadlock from the data of the native module. ``lines`` gives goroutines' current source lines."""
     known = lines or {}
     members = (LockWait(**{**one, "line": known.get(one["goroutine"], one["line"])}) for one in it["members"])
     return Deadlock(tuple(members), seconds(it["time"]))

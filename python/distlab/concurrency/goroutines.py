@@ -18,7 +18,7 @@ from ..units import path as path_of
 from ..units import seed as seed_of
 from . import findings
 from .findings import Deadlock, GoroutineState, Leak, Race
-from .interleavings import Interleavings, Samples, _Found
+from .interleavings import Interleavings, Samples, _Findings
 from .timeline import Timeline
 
 __all__ = ["Goroutines", "Printed", "must_not_hang"]
@@ -40,7 +40,7 @@ class Printed(NamedTuple):
 
 
 class Goroutines:
-    r"""A concurrent program, run as Go's scheduler would run it.
+    r"""A concurrent program, run on a deterministic model of Go's scheduler.
 
     Parameters
     ----------
@@ -51,43 +51,43 @@ class Goroutines:
         duration ``d``. Or a generator function ``main(go)`` that yields the operations of ``go`` and of the objects
         that ``go`` creates.
     processors : int
-        How many goroutines can run at a time, as ``GOMAXPROCS`` in Go.
+        The number of goroutines that can run in parallel, like ``GOMAXPROCS`` in Go.
     cores : int, optional
-        How many cores the threads share; by default each has its own.
+        The number of CPU cores that the threads share; by default each thread has its own.
     others : int
-        How many threads of other programs compete for the cores.
+        The number of threads of other programs that compete for the cores.
     seed : int
-        The seed of the random numbers that the program uses and that, with several processors, decide whose step is
-        next.
+        The seed of the program's random choices and, with several processors, of the order of steps.
     phase : int
-        How often the scheduler had picked a goroutine before the main one. Every 61st time it looks into the global
+        The scheduler's tick count when the main goroutine starts. On every 61st tick, a processor checks the global run
         queue first.
     order : {"go", "notes"}
-        Where a processor without work looks first: in the global queue, as Go does, or in the queues of other
-        processors, as in the lecture notes.
+        Where an idle processor looks for work first: in the global run queue, as Go does, or in the queues of other
+        processors (work stealing), as in the lecture notes.
     costs : mapping of str to duration, optional
-        How long it takes to switch a processor to another ``"goroutine"`` (measured: 0.05 to 0.2 us), to switch a core
-        to another ``"thread"`` (4 us), and to make a ``"step"``. All 0 by default: then only sleeps, ``lab.Work`` and
-        ``lab.IO`` take time.
+        The time to switch a processor to another ``"goroutine"`` (measured: 0.05 to 0.2 us), to switch a core to
+        another ``"thread"`` (4 us), and to take a ``"step"``. All are 0 by default, so that only sleeps, ``lab.Work``
+        and ``lab.IO`` take time.
     races : bool
-        Whether to look for data races.
+        Whether to detect data races.
     go_version : str
         The version of Go. Before ``"1.22"``, all iterations of a loop share one loop variable.
 
     Raises
     ------
     ProgramError
-        If the Go code has an error; it has line and column and, where possible, Go's error message.
+        If the Go code is invalid or not supported. The error has the line, the column and, where possible, Go's
+        message.
     ParameterError
         If an argument is not valid.
 
     Notes
     -----
-    With one processor, a program prints exactly what Go prints. Lecture notes 1.2.2 to 1.2.10.
+    With one processor, goroutines run in the same order as in Go (lecture notes 1.2.2 to 1.2.10).
 
     Examples
     --------
-    Go text:
+    Go source:
 
     >>> import distlab as dl
     >>> run = dl.Goroutines('''
@@ -148,22 +148,22 @@ class Goroutines:
         self.warnings: list[str] = []
         self._program = program
         if isinstance(program, str):
-            shared = _minor(go_version) < 22
-            given = text(program, "program", "Go text, or a generator function main(go)")
+            shared = _minor_version(go_version) < 22
+            given = text(program, "program", "Go source, or a generator function main(go)")
             self._run, found = GoRun.of_text(given, shared, settings)
             self.warnings = [f"line {line}, column {column}: {problem}" for line, column, problem in found]
         elif callable(program):
             self._run = GoRun.of_function(program, settings)
         else:
-            raise ParameterTypeError("program", program, "Go text, or a generator function main(go)")
+            raise ParameterTypeError("program", program, "Go source, or a generator function main(go)")
 
     @classmethod
     def _of(cls, run: GoRun, program: Program, warnings: list[str]) -> Self:
-        made = object.__new__(cls)
-        made._run, made._program, made.warnings = run, program, warnings
-        return made
+        copy = object.__new__(cls)
+        copy._run, copy._program, copy.warnings = run, program, warnings
+        return copy
 
-    # -- time -----------------------------------------------------------------------------------------
+    # -- running --------------------------------------------------------------------------------------
 
     @property
     def now(self) -> float:
@@ -180,7 +180,7 @@ class Goroutines:
         BudgetExceeded
             If the program uses too much memory, prints too much, or does not end although ``until`` is None.
         Exception
-            Any exception that a function written in Python raises, unchanged.
+            Any exception that a goroutine written in Python raises is propagated unchanged.
         """
         until_ns = None if until is None else nanoseconds(until, "until")
         if until_ns is not None and until_ns < self._run.now:
@@ -189,7 +189,7 @@ class Goroutines:
         return self
 
     def run_for(self, duration: Duration) -> Self:
-        """Run for a certain simulated time."""
+        """Run for a duration of simulated time."""
         self._run.go_on(self._run.now + nanoseconds(duration, "duration"))
         return self
 
@@ -221,7 +221,7 @@ class Goroutines:
         self._run.go_on(None, 1)
         return True
 
-    # -- what there is to see -------------------------------------------------------------------------
+    # -- inspection -----------------------------------------------------------------------------------
 
     @property
     def output(self) -> str:
@@ -230,7 +230,7 @@ class Goroutines:
 
     @property
     def printed(self) -> list[Printed]:
-        """The printed texts, each with its time and goroutine."""
+        """The output of each print call, with its time and goroutine."""
         data, begin, found = self._run.output.encode(), 0, []
         for time_ns, goroutine, end in self._run.printed():
             found.append(Printed(seconds(time_ns), goroutine, data[begin:end].decode()))
@@ -251,48 +251,48 @@ class Goroutines:
 
     @property
     def goroutines(self) -> list[GoroutineState]:
-        """The goroutines that currently exist, and what they wait for."""
+        """The live goroutines, each with its position and wait reason."""
         return [findings.state(it) for it in self._run.goroutines()]
 
     @property
     def races(self) -> list[Race]:
-        """The data races so far. A program with data races can have outcomes in Go that no run here shows."""
+        """The data races detected so far. In real Go, a racy program can have outcomes that no run here shows."""
         return [findings.race(it) for it in self._run.races()]
 
     @property
     def deadlocks(self) -> list[Deadlock]:
-        """Goroutines that wait for each other's locks, even if other goroutines continue."""
+        """The cycles of goroutines that wait for each other's locks, even if other goroutines keep running."""
         lines = {it.number: it.line for it in self.goroutines}
         found = [findings.deadlock(it, lines) for it in self._run.deadlocks()]
         return list({tuple((it.goroutine, it.wants) for it in one.members): one for one in found}.values())
 
     @property
     def lock_order(self) -> list[Deadlock]:
-        """Possible deadlocks: locks were taken in conflicting orders, although this run did not block."""
+        """Potential deadlocks: locks that were acquired in conflicting orders, even if this run did not block."""
         return [findings.lock_order(it) for it in self._run.lock_order()]
 
     @property
     def leaks(self) -> list[Leak]:
-        """Goroutines that are blocked for ever."""
+        """The goroutines that are blocked forever."""
         return [findings.leak(it) for it in self._run.leaks()]
 
     @property
     def timeline(self) -> Timeline:
-        """Which goroutine ran when and where, and why it stopped."""
+        """The scheduling timeline: when each goroutine ran on which processor, and why it stopped."""
         return Timeline._of(self._run)
 
     @property
     def fingerprint(self) -> int:
-        """A hash of which goroutine ran when and of the output: equal for equal runs."""
+        """A hash of the schedule and the output. Identical runs have equal fingerprints."""
         return self._run.fingerprint
 
     def raise_if_bad(self, *, races: bool = True) -> Self:
-        """Return the run, or raise an error if something is wrong with it.
+        """Raise an error if the run has shown a concurrency bug or has failed; otherwise return the run.
 
         Raises
         ------
         ConcurrencyError
-            If the program ended other than by returning from its main function, if goroutines are blocked for ever, or
+            If the program ended other than by returning from its main function, if goroutines are blocked forever, or
             (with ``races``) if there was a data race.
         """
         expect(FLAG, races=races)
@@ -310,20 +310,20 @@ class Goroutines:
         """The reason why :meth:`raise_if_bad` has nothing to check; None once the program has begun to run."""
         return "the program has not been run" if self.ended is None and not len(self.timeline) else None
 
-    # -- time travel ----------------------------------------------------------------------------------
+    # -- forking and saving ---------------------------------------------------------------------------
 
     def fork(self, seed: int | None = None) -> Self:
-        """Copy the program in its current state. The copy continues in the same way, unless it gets another ``seed``.
+        """Return a copy in the current state. The copy continues identically, unless it gets another ``seed``.
 
-        Functions written in Python are run again from the start, with the same results of every ``yield``.
+        Goroutines written in Python are replayed from the start, with the same result for every ``yield``.
 
         Raises
         ------
         ProgramError
-            If such a function then yields something else than before.
+            If such a goroutine is not deterministic, and yields a different request in the replay.
         """
-        chance = None if seed is None else seed_of(seed)
-        return self._of(self._run.fork(chance), self._program, self.warnings)
+        new_seed = None if seed is None else seed_of(seed)
+        return self._of(self._run.fork(new_seed), self._program, self.warnings)
 
     def save(self, path: str | os.PathLike[str] | None = None) -> bytes:
         """Return the program and its current state as bytes, and write them to ``path`` if one is given."""
@@ -345,7 +345,7 @@ class Goroutines:
             for ``warnings`` and to show lines.
         """
         if program is not None and not isinstance(program, str) and not callable(program):
-            raise ParameterTypeError("program", program, "the Go text or the generator function that was saved")
+            raise ParameterTypeError("program", program, "the Go source or the generator function that was saved")
         saved = source if isinstance(source, bytes) else path_of(source, "source").read_bytes()
         run = GoRun.load(saved, program if callable(program) else None)
         warnings = Goroutines(program).warnings if isinstance(program, str) and program else []
@@ -354,7 +354,7 @@ class Goroutines:
     def __reduce__(self) -> tuple[Any, ...]:
         return _pickled, (type(self), sealed(type(self).__name__, (self.save(), self._program)))
 
-    # -- all orders -----------------------------------------------------------------------------------
+    # -- model checking -------------------------------------------------------------------------------
 
     def explore(
         self,
@@ -368,10 +368,10 @@ class Goroutines:
         threads: int | None = None,
         progress: Callable[[int, int, int, int, int], object] | None = None,
     ) -> Interleavings:
-        r"""Try every order of steps from the current state, to find all possible outcomes of the program.
+        r"""Model check the program: explore every interleaving of steps from the current state.
 
-        A step is an access to a shared variable, an operation (such as a send or a lock), or a print. ``x = x + 1`` has
-        two steps if ``x`` is shared.
+        A step is an access to a shared variable, a synchronizing operation (such as a send or a lock), or a print.
+        ``x = x + 1`` is two steps if ``x`` is shared.
 
         Parameters
         ----------
@@ -379,34 +379,35 @@ class Goroutines:
             ``"asynchronous"``: a sleep may end before or after any work of other goroutines. ``"synchronous"``: it ends
             only when no other goroutine can continue.
         preemptions : int, optional
-            How often a goroutine that could continue may be interrupted; no limit by default. Few preemptions are
-            enough to find most bugs.
+            The preemption bound: how often a runnable goroutine may be interrupted. There is no limit by default. A
+            small bound is enough to find most bugs.
         max_depth, max_states : int, optional
-            The longest order, in steps, and the most states; no limit by default.
+            The maximum length of an interleaving in steps, and the maximum number of states; no limit by default.
         memory : int or str
-            The most memory for remembered states: a number of bytes, or text such as ``"4GB"``.
+            The memory limit for visited states: a number of bytes, or text such as ``"4GB"``.
         time_limit : duration, optional
-            How long to explore, in real time; no limit by default.
+            The maximum wall-clock time; no limit by default.
         threads : int, optional
-            How many threads explore a program in Go; by default one for each core.
+            The number of threads that explore a program given as Go source; by default one for each core.
         progress : callable, optional
-            Called from time to time with the numbers of distinct and of generated states, the depth, the number of
-            states still to explore, and the bytes of memory used.
+            Called periodically with the numbers of distinct and of generated states, the depth, the number of states
+            still to explore, and the bytes of memory used.
 
         Returns
         -------
         Interleavings
-            All outcomes, races, deadlocks and leaks, each with an order of steps that leads there.
+            All outcomes, races, deadlocks and leaks, each with an interleaving that leads to it.
 
         Raises
         ------
         LivelockError
-            If a function written in Python polls something in a loop until it changes: such a program has infinitely
-            many states. The error has the line.
+            If a goroutine written in Python busy-waits, which gives the program infinitely many states. The error has
+            the line.
 
         Notes
         -----
-        If a program has data races, compilers and processors can cause outcomes that no order of steps explains.
+        The exploration assumes sequential consistency. In a program with data races, compilers and processors can cause
+        outcomes that no interleaving explains.
 
         Examples
         --------
@@ -437,7 +438,7 @@ class Goroutines:
         }
         found = base._run.explore(options, progress)
         more = {name: found[name] for name in ("distinct", "generated", "depth", "stopped")}
-        return Interleavings(**_Found._read(base, found, synchronous), **more)._reported()
+        return Interleavings(**_Findings._read(base, found, synchronous), **more)._reported()
 
     def sample(
         self,
@@ -448,26 +449,26 @@ class Goroutines:
         seed: int = 0,
         max_steps: int = 100_000,
     ) -> Samples:
-        """Try random orders of steps, for programs that have too many to explore.
+        """Run random interleavings, for programs that have too many to explore exhaustively.
 
         Parameters
         ----------
         n : int
-            The number of orders.
+            The number of interleavings.
         timing : {"asynchronous", "synchronous"}
             As for :meth:`explore`.
         depth : int, optional
-            Look for bugs that need this number of steps to happen in a certain order: goroutines get random priorities,
-            which change ``depth - 1`` times. By default, every possible step has the same probability.
+            Use probabilistic concurrency testing (PCT) for bugs that need this many ordering constraints: goroutines
+            get random priorities, which change ``depth - 1`` times. By default, every enabled step is equally likely.
         seed : int
             The seed of the random numbers.
         max_steps : int
-            After how many steps to give up an order.
+            The number of steps after which an interleaving is abandoned.
 
         Notes
         -----
-        With ``depth``, each order finds such a bug with a probability of at least ``1 / (goroutines * steps ** (depth -
-        1))`` (Burckhardt et al. 2010).
+        With ``depth``, each interleaving finds such a bug with a probability of at least
+        ``1 / (goroutines * steps ** (depth - 1))`` (Burckhardt et al. 2010).
 
         Examples
         --------
@@ -486,19 +487,19 @@ class Goroutines:
             "depth": None if depth is None else count(depth, "depth"),
         }
         found = base._run.sample(options)
-        parts = _Found._read(base, found, synchronous)
+        parts = _Findings._read(base, found, synchronous)
         counts = dict(zip(parts["outcomes"], found["counts"], strict=True))
         more = {it: found[it] for it in ("orders", "unfinished", "longest")}
         return Samples(**parts, counts=counts, **more)._reported()
 
-    def _after(self, steps: bytes, synchronous: bool, first: int | None) -> Self:
-        """One that has made these steps, or the first of them."""
+    def _replayed(self, steps: bytes, synchronous: bool, first: int | None) -> Self:
+        """Return the program after replaying ``steps``, or only the ``first`` of them."""
         number = None if first is None else count(first, "steps", least=0)
         run, _ = self._run.after(steps, synchronous, number)
         return self._of(run, self._program, self.warnings)
 
     def _source(self) -> dict[int, str]:
-        """The lines of the program by number, without what they are indented by."""
+        """Return the program's source lines by number, without indentation."""
         if isinstance(self._program, str):
             lines = self._program.splitlines()
         else:
@@ -506,7 +507,7 @@ class Goroutines:
             lines = linecache.getlines(code.co_filename) if code else []
         return {number: line.strip() for number, line in enumerate(lines, start=1)}
 
-    # -- the rest -------------------------------------------------------------------------------------
+    # -- display --------------------------------------------------------------------------------------
 
     def __repr__(self) -> str:
         ended = f"ended by {self.ended}" if self.ended else f"{len(self.goroutines)} goroutines"
@@ -519,7 +520,7 @@ class Goroutines:
 
 
 def must_not_hang(program: Program, **options: Any) -> Interleavings:
-    """Assert that a program cannot hang in any order of its steps. For tests.
+    """Assert that no interleaving makes a program hang. Intended for tests.
 
     Parameters
     ----------
@@ -536,10 +537,10 @@ def must_not_hang(program: Program, **options: Any) -> Interleavings:
     Raises
     ------
     ConcurrencyError
-        If a deadlock, a livelock, or a goroutine that is blocked for ever is possible. The error shows the shortest
-        order of steps that leads to it.
+        If a deadlock, a livelock or a goroutine leak is possible. The error shows the shortest interleaving that leads
+        to it.
     BudgetExceeded
-        If a limit was reached before every order was tried.
+        If a limit was reached before every interleaving was explored.
 
     Examples
     --------
@@ -558,20 +559,20 @@ def must_not_hang(program: Program, **options: Any) -> Interleavings:
     ...     dl.concurrency.must_not_hang(pool.replace("close(jobs)", ""))
     ... except dl.ConcurrencyError as error:
     ...     print(error.problem)
-    deadlock (after it has printed '')
+    deadlock (output so far: '')
     """
     found = Goroutines(program).explore(**options)
     hangs = [
-        (f"{ended} (after it has printed {printed!r})", order)
+        (f"{ended} (output so far: {printed!r})", order)
         for (printed, ended), order in found.outcomes.items()
         if ended in ("deadlock", "livelock")
     ]
-    hangs += [(str(it), order) for them in (found.deadlocks, found.leaks) for it, order in them.items()]
+    hangs += [(str(it), order) for problems in (found.deadlocks, found.leaks) for it, order in problems.items()]
     if hangs:
         problem, order = min(hangs, key=lambda it: len(it[1]._found))
         raise ConcurrencyError(problem, str(order), [it for it, _ in hangs])
     if found.stopped is not None:
-        raise BudgetExceeded(found.stopped, f"{found!r}: whether it can hang is not decided")
+        raise BudgetExceeded(found.stopped, f"{found!r}: the exploration is incomplete, so the program may still hang")
     return found
 
 
@@ -588,8 +589,8 @@ def _costs(costs: Mapping[str, Duration] | None) -> dict[str, int]:
     return {name: nanoseconds((costs or {}).get(name, 0), f"costs[{name!r}]") for name in _COSTS}
 
 
-def _minor(version: Any) -> int:
-    """The second number of a version of Go."""
+def _minor_version(version: Any) -> int:
+    """Return the minor number of a Go version such as ``"1.21"``."""
     major, _, minor = str(version).partition(".")
     if not isinstance(version, str) or major != "1" or not minor.split(".")[0].isdigit():
         raise ParameterError("go_version", version, 'a version of Go, such as "1.21"')

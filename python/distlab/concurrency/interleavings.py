@@ -1,4 +1,4 @@
-"""The possible outcomes of a concurrent program, each with an order of steps (interleaving) that leads to it."""
+"""Results of model checking a concurrent program: its outcomes, each with an interleaving that leads to it."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Interleaving", "Interleavings", "Samples", "Step"]
 
-_SHOWN = 40
-"""How many steps of an interleaving are written out."""
+_MAX_SHOWN_STEPS = 40
+"""The maximum number of steps that the text of an interleaving shows."""
 
 _WITHOUT_STEPS = {0: "the program has already ended", 1: "the only step is the return of the main function"}
 """The reason why a program has nothing to check, by its number of steps."""
@@ -28,7 +28,7 @@ _WITHOUT_STEPS = {0: "the program has already ended", 1: "the only step is the r
 
 @savable
 class Step(NamedTuple):
-    """A step: an access to a shared variable, an operation, or a print. For goroutine 0, a timer that fires."""
+    """A step: a shared memory access, a synchronizing operation or a print. Goroutine 0 stands for a timer."""
 
     goroutine: int
     function: str
@@ -42,7 +42,7 @@ class Step(NamedTuple):
 
 
 class Interleaving(Savable):
-    r"""An order of the steps of goroutines, simplified so that it switches between them only where necessary.
+    r"""A sequence of steps (a schedule), simplified so that it switches goroutines only where necessary.
 
     Examples
     --------
@@ -70,20 +70,20 @@ class Interleaving(Savable):
     @cached_property
     def steps(self) -> list[Step]:
         """The steps, in order."""
-        _, told = self._base._run.after(self._cut, self._synchronous)
-        return [Step(it["goroutine"], it["function"], it["line"], it["what"]) for it in told]
+        _, descriptions = self._base._run.after(self._cut, self._synchronous)
+        return [Step(it["goroutine"], it["function"], it["line"], it["what"]) for it in descriptions]
 
     def replay(self, steps: int | None = None) -> Goroutines:
-        """Return the program after these steps, or after the first ``steps`` of them. You can run it on from there.
+        """Return the program after these steps, or after the first ``steps`` of them. It can continue from there.
 
         Its timeline shows the steps.
         """
         if steps is not None and count(steps, "steps", least=0) > len(self):
             raise ParameterError("steps", steps, f"at most the number of steps, which is {len(self):,}")
-        return self._base._after(self._cut, self._synchronous, steps)
+        return self._base._replayed(self._cut, self._synchronous, steps)
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot which goroutine makes which step: :func:`distlab.plot.interleaving`."""
+        """Plot which goroutine takes each step: :func:`distlab.plot.interleaving`."""
         from .. import plot
 
         return plot.interleaving(self, ax, **options)
@@ -97,11 +97,11 @@ class Interleaving(Savable):
     def __str__(self) -> str:
         lines = self._base._source()
         shown = []
-        for step in self.steps[:_SHOWN]:
+        for step in self.steps[:_MAX_SHOWN_STEPS]:
             code = lines.get(step.line, "") if step.goroutine else ""
             shown.append(f"  {step}{f':  {code}' if code else ''}")
-        if len(self) > _SHOWN:
-            shown.append(f"  ... and {len(self) - _SHOWN:,} more")
+        if len(self) > _MAX_SHOWN_STEPS:
+            shown.append(f"  ... and {len(self) - _MAX_SHOWN_STEPS:,} more")
         return "\n".join(shown)
 
     def __repr__(self) -> str:
@@ -109,23 +109,23 @@ class Interleaving(Savable):
 
 
 @dataclass(frozen=True, repr=False, eq=False)
-class _Found(Savable):
-    """What was found in several orders of steps, each with the shortest order that leads to it.
+class _Findings(Savable):
+    """The outcomes and bugs of a set of interleavings, each with the shortest interleaving that leads to it.
 
     Attributes
     ----------
     outcomes : dict of (str, str) to Interleaving
-        Outcomes as pairs of the printed text and how the program ended: ``"exit"``, ``"deadlock"``, ``"livelock"``, or
-        Go's error message. In a livelock goroutines check for ever for a change that never comes.
+        Each outcome is a pair of the program's output and the way it ended: ``"exit"``, ``"deadlock"``, ``"livelock"``,
+        or Go's error message. In a livelock, goroutines busy-wait for a change that never comes.
     races : dict of Race to Interleaving
         Data races.
     deadlocks : dict of Deadlock to Interleaving
-        Goroutines that wait for each other's locks, even if other goroutines continue.
+        Cycles of goroutines that wait for each other's locks, even if other goroutines keep running.
     leaks : dict of Leak to Interleaving
         Goroutines that are still blocked when the program ends.
     vacuous : str or None
         If no bug was found only because there was nothing to check, the reason: the program has ended or does nothing,
-        or every sampled order was given up. A :class:`distlab.VacuousWarning` is issued then.
+        or every sampled interleaving was abandoned. A :class:`distlab.VacuousWarning` is issued in that case.
     """
 
     outcomes: dict[tuple[str, str], Interleaving]
@@ -148,18 +148,18 @@ class _Found(Savable):
             **{name: {kind(it): order(steps) for it, steps in found[name]} for name, kind in kinds.items()},
         }
 
-    def _bad(self, races: bool) -> Iterator[tuple[str, Interleaving]]:
-        """What is wrong, the worst first."""
+    def _problems(self, races: bool) -> Iterator[tuple[str, Interleaving]]:
+        """Yield each problem with its interleaving: abnormal endings, then deadlocks, leaks and races."""
         for (printed, ended), order in self.outcomes.items():
             if ended != "exit":
-                yield f"{ended} (after it has printed {printed!r})", order
+                yield f"{ended} (output so far: {printed!r})", order
         for problems in (self.deadlocks, self.leaks, self.races if races else {}):
             yield from ((str(problem), order) for problem, order in problems.items())
 
     @property
     def vacuous(self) -> str | None:
-        """If no bug was found only because there was nothing to check, the reason."""
-        return None if any(self._bad(races=True)) else self._vacuity()
+        """The reason why there was nothing to check; None if the check was meaningful or found a bug."""
+        return None if any(self._problems(races=True)) else self._vacuity()
 
     def _vacuity(self) -> str | None:
         raise NotImplementedError
@@ -171,7 +171,7 @@ class _Found(Savable):
         return self
 
     def raise_if_bad(self, *, races: bool = True) -> Self:
-        """Return the result if nothing is wrong in any order, and raise an error otherwise. For tests.
+        """Raise an error if any interleaving shows a bug; otherwise return this result. Intended for tests.
 
         Parameters
         ----------
@@ -181,24 +181,24 @@ class _Found(Savable):
         Raises
         ------
         ConcurrencyError
-            If the program can end other than by returning from its main function, if goroutines can wait for ever, or
-            if there is a data race. The error shows the shortest order of steps that leads to it.
+            If the program can end other than by returning from its main function, if goroutines can block forever, or
+            if there is a data race. The error shows the shortest interleaving that leads to it.
         BudgetExceeded
-            If no bug was found, but an exploration reached a limit before it had tried every order.
+            If no bug was found, but the exploration reached a limit before it was complete.
         """
-        bad = sorted(self._bad(races), key=lambda it: len(it[1]._found))
+        bad = sorted(self._problems(races), key=lambda it: len(it[1]._found))
         if bad:
             problem, order = bad[0]
             raise ConcurrencyError(problem, str(order), [it for it, _ in bad])
-        self._raise_if_short()
+        self._raise_if_incomplete()
         return self
 
-    def _raise_if_short(self) -> None:
-        """Nothing to say: what was wanted was tried."""
+    def _raise_if_incomplete(self) -> None:
+        """Raise an error if the search stopped early. Sampling never does."""
 
 
 @dataclass(frozen=True, repr=False, eq=False)
-class Interleavings(_Found):
+class Interleavings(_Findings):
     """The result of :meth:`Goroutines.explore`.
 
     Attributes
@@ -206,9 +206,10 @@ class Interleavings(_Found):
     distinct, generated : int
         The number of distinct states, and of generated ones, which counts a state every time a step leads to it.
     depth : int
-        The greatest distance of a state from the start, in steps.
+        The greatest distance of a state from the initial state, in steps.
     stopped : str or None
-        If not every order was tried, the reason: ``depth``, ``states``, ``memory``, ``time``, ``cancelled``.
+        The reason why the exploration is incomplete: ``depth``, ``states``, ``memory``, ``time`` or ``cancelled``. None
+        if it is complete.
     """
 
     distinct: int
@@ -218,36 +219,36 @@ class Interleavings(_Found):
 
     @property
     def complete(self) -> bool:
-        """Whether every order was tried."""
+        """Whether every interleaving was explored."""
         return self.stopped is None
 
-    def _raise_if_short(self) -> None:
+    def _raise_if_incomplete(self) -> None:
         if self.stopped is not None:
-            allow = "max_depth=, max_states=, memory= or time_limit=, or try sample()"
-            raise BudgetExceeded(self.stopped, f"{self!r}: allow more with {allow}")
+            limits = "max_depth=, max_states=, memory= or time_limit=, or use sample()"
+            raise BudgetExceeded(self.stopped, f"{self!r}: raise the limit with {limits}")
 
     def _vacuity(self) -> str | None:
         return _WITHOUT_STEPS.get(self.distinct - 1) if self.complete else None
 
     def __repr__(self) -> str:
-        end = "all orders" if self.complete else f"stopped by {self.stopped}, the rest is unknown"
-        return f"<Interleavings: {_counted(self)}; {self.distinct:,} states, {end}>"
+        end = "complete" if self.complete else f"incomplete: stopped by {self.stopped}"
+        return f"<Interleavings: {_summary(self)}; {self.distinct:,} states, {end}>"
 
 
 @dataclass(frozen=True, repr=False, eq=False)
-class Samples(_Found):
+class Samples(_Findings):
     """The result of :meth:`Goroutines.sample`.
 
     Attributes
     ----------
     counts : dict of (str, str) to int
-        How often each outcome happened.
+        The number of interleavings that had each outcome.
     orders : int
-        How many orders were tried.
+        The number of interleavings that were run.
     unfinished : int
-        How many of them were given up after ``max_steps``.
+        The number of interleavings that were abandoned after ``max_steps``.
     longest : int
-        The length of the longest order, in steps.
+        The length of the longest interleaving, in steps.
     """
 
     counts: dict[tuple[str, str], int]
@@ -257,14 +258,14 @@ class Samples(_Found):
 
     def _vacuity(self) -> str | None:
         if self.unfinished == self.orders:
-            return "no order reached the end of the program within max_steps"
+            return "no interleaving reached the end of the program within max_steps"
         return _WITHOUT_STEPS.get(self.longest)
 
     def __repr__(self) -> str:
-        return f"<Samples: {_counted(self)}; {self.orders:,} orders>"
+        return f"<Samples: {_summary(self)}; {self.orders:,} interleavings>"
 
 
-def _counted(found: _Found) -> str:
+def _summary(found: _Findings) -> str:
     if found.vacuous:
         return f"vacuous: {found.vacuous}"
     names = ("outcomes", "races", "deadlocks", "leaks")

@@ -37,7 +37,7 @@ def amdahl(parallel: float, workers: int) -> float:
 
 
 def gustafson(parallel: float, workers: int) -> float:
-    """Return how many times more work several workers do in the same time: Gustafson's law.
+    """Return the scaled speedup, the factor by which the work done in a fixed time grows: Gustafson's law.
 
     Parameters
     ----------

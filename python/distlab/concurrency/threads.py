@@ -18,7 +18,7 @@ _BURSTS = 'bursts such as ("cpu", 1) or ("io", "20ms")'
 
 @savable
 class TaskRun(NamedTuple):
-    """A time during which a task ran on a core without a break; ``start`` and ``end`` in seconds."""
+    """An interval in which a task ran on a core without interruption; ``start`` and ``end`` are in seconds."""
 
     task: str
     core: int
@@ -27,7 +27,7 @@ class TaskRun(NamedTuple):
 
 
 class Threads(Savable):
-    """A schedule of tasks that share cores: which task runs where and when, and how long everything takes.
+    """A schedule of tasks on shared cores, with each task's completion time and the makespan.
 
     Parameters
     ----------
@@ -39,23 +39,23 @@ class Threads(Savable):
     after : mapping of str to list of str, optional
         For a task, the tasks that must finish before it can start.
     on : mapping of str to int, optional
-        For a task, the only core on which it can run, from 0.
+        For a task, the core to which it is pinned, counted from 0.
     policy : {"fair", "list"}
-        Which ready task a free core runs next. ``"fair"``: the one that has been ready for longest; after each burst a
-        task goes to the end of the queue. ``"list"``: the first in the order of ``tasks``.
+        The ready task that a free core runs next. ``"fair"``: the one that has been ready longest; after each burst a
+        task goes to the back of the queue. ``"list"``: the first in the order of ``tasks`` (list scheduling).
     order : str or list of str, optional
         A fixed order of bursts by their tasks, such as ``"ABBAAAB"``. It replaces the policy.
     switch : duration
-        How long a core takes to switch to another task.
+        The cost of a context switch: the time that a core takes to switch to another task.
 
     Attributes
     ----------
     makespan : float
-        When the last task finishes, in seconds.
+        The completion time of the last task, in seconds.
     finish : dict of str to float
-        When each task finishes, in seconds.
+        The completion time of each task, in seconds.
     runs : list of TaskRun
-        Which task ran on which core, and when.
+        The CPU bursts, each with its task, core and times.
     utilization : float
         The fraction of the cores' time that tasks spent computing, until the last one finished.
 
@@ -97,30 +97,30 @@ class Threads(Savable):
             raise ParameterError("tasks", tasks, "at least one task")
         cores = count(cores, "cores", most=10_000)
         names = list(tasks)
-        places = {name: place for place, name in enumerate(names)}
+        indices = {name: index for index, name in enumerate(names)}
 
-        def place(name: Any, parameter: str) -> int:
-            if name not in places:
+        def index_of(name: Any, parameter: str) -> int:
+            if name not in indices:
                 raise ParameterError(parameter, name, f"a task: {', '.join(map(str, names[:20]))}")
-            return places[name]
+            return indices[name]
 
-        befores = {
-            place(task, "after"): listed(befores, f"after[{task!r}]", "a list of tasks")
-            for task, befores in (after or {}).items()
+        predecessors = {
+            index_of(task, "after"): listed(predecessors, f"after[{task!r}]", "a list of tasks")
+            for task, predecessors in (after or {}).items()
         }
-        cores_of = {place(task, "on"): _core_of(core, cores, f"on[{task!r}]") for task, core in (on or {}).items()}
+        cores_of = {index_of(task, "on"): _core_of(core, cores, f"on[{task!r}]") for task, core in (on or {}).items()}
         work = {
             "tasks": [
                 {
                     "bursts": _bursts(bursts, f"tasks[{task!r}]"),
-                    "after": [place(it, f"after[{task!r}]") for it in befores.get(at, ())],
+                    "after": [index_of(it, f"after[{task!r}]") for it in predecessors.get(at, ())],
                     "on": cores_of.get(at),
                 }
                 for at, (task, bursts) in enumerate(tasks.items())
             ],
             "cores": cores,
             "policy": {"fair": "fifo", "list": "list"}[choice(policy, "policy", ("fair", "list"))],
-            "order": [place(it, "order") for it in order or ()],
+            "order": [index_of(it, "order") for it in order or ()],
             "switch": nanoseconds(switch, "switch"),
         }
         try:
@@ -135,7 +135,7 @@ class Threads(Savable):
 
     @property
     def makespan(self) -> float:
-        """When the last task finishes, in seconds."""
+        """The completion time of the last task, in seconds."""
         return max(self.finish.values())
 
     @property
@@ -145,7 +145,7 @@ class Threads(Savable):
         return sum(it.end - it.start for it in self.runs) / total if total else float("nan")
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot which task runs where and when: :func:`distlab.plot.tasks`."""
+        """Plot the schedule as a Gantt chart: :func:`distlab.plot.tasks`."""
         from .. import plot
 
         return plot.tasks(self, ax, **options)

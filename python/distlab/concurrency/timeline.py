@@ -1,4 +1,4 @@
-"""Which goroutine ran when and where, as columns."""
+"""The scheduling timeline of a run of goroutines, as NumPy columns."""
 
 from __future__ import annotations
 
@@ -17,30 +17,31 @@ __all__ = ["Timeline"]
 
 @dataclass(frozen=True, repr=False, eq=False)
 class Timeline(Savable):
-    """When each goroutine ran on which processor, and each thread on which core.
+    """The intervals in which each goroutine ran on a processor, and each thread on a core.
 
-    A turn is a time during which one goroutine runs on a processor without a break. The first 100,000 turns are kept.
+    A turn is an interval in which one goroutine runs on a processor without interruption. The first 100,000 turns are
+    kept.
 
     Attributes
     ----------
     goroutine, processor, thread : numpy.ndarray of uint32
         The numbers of the goroutine, processor and thread of each turn.
     start, end : numpy.ndarray of float64
-        When each turn began and ended, in seconds of simulated time.
+        The start and end of each turn, in seconds of simulated time.
     first, last : numpy.ndarray of uint64
-        How many turns had begun or ended before this one began, and before it ended: they order turns that took no
-        time. In a replay they count its steps.
+        The values of a logical clock at the start and end of each turn. They order turns that took no simulated time.
+        In a replay they count the steps.
     why : numpy.ndarray of str
-        Why the turn ended: the goroutine ``"ended"``, ``"waits"`` for another one, ``"sleeps"`` or waits for the
-        network, ``"yielded"``, was ``"preempted"``, ``"calls"`` the system, or still ``"runs"``; the program
-        ``"exited"``; or, in a replay, the next step was another goroutine's (``"stepped"``).
+        The reason why the turn ended: the goroutine returned (``"ended"``), blocked (``"waits"``), slept or waited for
+        the network (``"sleeps"``), ``"yielded"``, was ``"preempted"``, made a system call (``"calls"``), or is still
+        running (``"runs"``); the program ``"exited"``; or a replay switched to another goroutine (``"stepped"``).
     line : numpy.ndarray of uint32
-        The line at which the goroutine was when the turn ended.
+        The goroutine's source line at the end of the turn.
     cores : dict of str to numpy.ndarray
-        If the threads share cores: which thread ran on which core when, as columns ``core, thread, start, end``. Thread
-        -1 belongs to another process.
+        If the threads share cores, their time slices as the columns ``core, thread, start, end``. Thread -1 belongs to
+        another process.
     functions : dict of int to str
-        The function with which each goroutine was started, by its number.
+        The entry function of each goroutine, by its number.
     """
 
     goroutine: NDArray[np.uint32]
@@ -68,7 +69,7 @@ class Timeline(Savable):
         return len(self.goroutine)
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot which goroutine ran where and when: :func:`distlab.plot.goroutines`."""
+        """Plot the timeline: :func:`distlab.plot.goroutines`."""
         from .. import plot
 
         return plot.goroutines(self, ax, **options)

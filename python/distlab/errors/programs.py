@@ -70,7 +70,7 @@ class ConcurrencyError(DistlabError, AssertionError):
     ...     dl.Goroutines("func main() { c := make(chan int); c <- 1 }").explore().raise_if_bad()
     ... except dl.ConcurrencyError as error:
     ...     print(error.problem)
-    deadlock (after it has printed '')
+    deadlock (output so far: '')
     """
 
     __module__ = "distlab"

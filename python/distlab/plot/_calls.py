@@ -1,4 +1,4 @@
-"""Plots of calls: the TCP segments between two hosts, and the layers of a remote procedure call."""
+"""Plots of the TCP segments between two hosts, and of the layers of a remote procedure call."""
 
 from __future__ import annotations
 
@@ -18,35 +18,35 @@ if TYPE_CHECKING:
 
 __all__ = ["call_stack", "segments"]
 
-#: How much further down something is that leaves in the same instant as the segment before it.
-STEP = 0.42
+#: The vertical offset between segments that a host sends at the same instant.
+STAGGER = 0.42
 
-#: The longest wait that is drawn to scale, in times that a segment is under way.
-LONGEST = 1.3
+#: The longest pause that is drawn to scale, as a multiple of the one-way delay.
+MAX_PAUSE = 1.3
 
-#: Above this, nobody could read what stands beside the arrows.
-MOST = 200
+#: The maximum number of segments; with more, the labels are unreadable.
+MAX_SEGMENTS = 200
 
 
 @literal_text
 def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | None = None) -> Axes:
-    """Plot TCP segments between two hosts. Time runs down, and lost segments end in a cross.
+    """Plot TCP segments between two hosts as a sequence diagram. Time runs down; lost segments end in a cross.
 
-    Long waits are drawn shortened. The time of each segment stands beside it.
+    Long pauses are drawn shortened. Each segment is labeled with the time at which it was sent.
 
     Parameters
     ----------
     segments : sequence of Segment
         From :attr:`distlab.Tcp.segments`: at most 200, between two hosts.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     seed : int, optional
         The seed of the run, for the caption.
 
     Returns
     -------
     matplotlib.axes.Axes
-        ``ax``, or the new one.
+        The axes that were drawn on.
 
     Examples
     --------
@@ -56,21 +56,21 @@ def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | Non
     expect(LIST, segments=segments)
     given.check_common(ax, seed)
     hosts = sorted({name for it in segments for name in (it.src, it.dst)})
-    if len(hosts) != 2 or len(segments) > MOST:
+    if len(hosts) != 2 or len(segments) > MAX_SEGMENTS:
         found = f"{len(segments)} between {len(hosts)} hosts"
-        raise ParameterError("segments", found, f"1 to {MOST} segments between two hosts")
-    places = _places(segments)
-    ax = style.axes(ax, (6.4, 0.6 + 0.34 * max(places.values()) / STEP))
-    took = [it.arrived - it.time for it in segments if it.arrived == it.arrived]
-    usual = float(np.median(took)) if took else 1.0
+        raise ParameterError("segments", found, f"1 to {MAX_SEGMENTS} segments between two hosts")
+    positions = _positions(segments)
+    ax = style.axes(ax, (6.4, 0.6 + 0.34 * max(positions.values()) / STAGGER))
+    delays = [it.arrived - it.time for it in segments if it.arrived == it.arrived]
+    median_delay = float(np.median(delays)) if delays else 1.0
     rank: dict[tuple[str, float], int] = {}
     for it in segments:
         turn = rank[it.src, it.time] = rank.get((it.src, it.time), -1) + 1
         left = it.src == hosts[0]
         begin, end = (0.0, 1.0) if left else (1.0, 0.0)
         lost = it.arrived != it.arrived
-        top = places[it.time] + turn * STEP
-        below = places[it.time] + 1.0 if lost else places[it.arrived] + turn * STEP
+        top = positions[it.time] + turn * STAGGER
+        below = positions[it.time] + 1.0 if lost else positions[it.arrived] + turn * STAGGER
         part = 0.55 if lost else 1.0
         tip = (begin + part * (end - begin), top + part * (below - top))
         colour = (
@@ -90,31 +90,31 @@ def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | Non
             (-6 if left else 6, 0),
             **where,
         )
-    bottom = max(places.values()) + 1.0
+    bottom = max(positions.values()) + 1.0
     ax.vlines([0, 1], -0.3, bottom, color=style.BLACK, linewidth=1)
     ax.set(xlim=(-0.75, 1.75), ylim=(bottom, -0.9), xticks=[0, 1], xticklabels=hosts, yticks=[])
     ax.xaxis.tick_top()
     ax.tick_params(length=0)
     ax.spines[:].set_visible(False)
-    style.caption(ax, f"each {style.duration(usual)} under way", style.seed_text(seed))
+    style.caption(ax, f"median one-way delay {style.duration(median_delay)}", style.seed_text(seed))
     return ax
 
 
-def _places(segments: Sequence[Any]) -> dict[float, float]:
-    """How far down each instant is: so far apart that a segment under way takes 1, and long waits little more."""
+def _positions(segments: Sequence[Any]) -> dict[float, float]:
+    """Return the vertical position of each instant. The one-way delay is one unit, and long pauses are shortened."""
     times = sorted({time for it in segments for time in (it.time, it.arrived) if time == time})
-    took = [it.arrived - it.time for it in segments if it.arrived == it.arrived]
-    unit = float(np.median(took)) if took else max(times[-1], 1e-9)
+    delays = [it.arrived - it.time for it in segments if it.arrived == it.arrived]
+    unit = float(np.median(delays)) if delays else max(times[-1], 1e-9)
     leaving: dict[float, dict[str, int]] = {}
     for it in segments:
         at = leaving.setdefault(it.time, {})
         at[it.src] = at.get(it.src, 0) + 1
-    places, place = {}, 0.0
+    positions, position = {}, 0.0
     for before, time in zip([times[0], *times], times, strict=False):
-        crowd = STEP * (max(leaving.get(before, {"": 1}).values()) - 1) if time > before else 0.0
-        place += max(min((time - before) / unit, LONGEST), crowd)
-        places[time] = place
-    return places
+        crowd = STAGGER * (max(leaving.get(before, {"": 1}).values()) - 1) if time > before else 0.0
+        position += max(min((time - before) / unit, MAX_PAUSE), crowd)
+        positions[time] = position
+    return positions
 
 
 @literal_text
@@ -126,31 +126,32 @@ def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None
     stack : CallStack
         From :attr:`distlab.RpcCall.stack`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     seed : int, optional
         The seed of the run, for the caption.
 
     Returns
     -------
     matplotlib.axes.Axes
-        ``ax``, or the new one.
+        The axes that were drawn on.
 
     Examples
     --------
     >>> import distlab as dl
     >>> rpc = dl.Rpc("arith", latency="10ms", compute="50ms")
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
-    >>> ax = dl.plot.call_stack(rpc.run().client("ann") and call.stack)
+    >>> _ = rpc.run()
+    >>> ax = dl.plot.call_stack(call.stack)
     """
     expect(LIST, stack=stack)
     given.check_common(ax, seed)
     ax = style.axes(ax, (6.4, 3.2))
     colours = {"client": style.BLUE, "server": style.ORANGE}
-    for place, it in enumerate(stack):
+    for position, it in enumerate(stack):
         if it.end == it.end:
             strong = it.layer == "application"
             ax.barh(
-                place,
+                position,
                 (it.end - it.start) * 1e3,
                 left=it.start * 1e3,
                 height=0.7,
@@ -162,12 +163,12 @@ def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None
             word = "waits" if it.side == "client" else "computes"
             middle = (it.start + it.end) * 500
             style.write(
-                ax, f"{word} {style.duration(it.end - it.start)}", (middle, place), (0, 0), ha="center", va="center"
+                ax, f"{word} {style.duration(it.end - it.start)}", (middle, position), (0, 0), ha="center", va="center"
             )
     rows = {(it.side, it.layer): (at, it) for at, it in enumerate(stack)}
     client, server = rows["client", "network"], rows["server", "network"]
-    ways = [(client, server, "start", client[1].bytes), (server, client, "end", server[1].bytes)]
-    for (begin, one), (end, other), edge, size in ways:
+    arrows = [(client, server, "start", client[1].bytes), (server, client, "end", server[1].bytes)]
+    for (begin, one), (end, other), edge, size in arrows:
         ends = [(getattr(one, edge) * 1e3, begin), (getattr(other, edge) * 1e3, end)]
         if np.isnan(ends).any():
             continue

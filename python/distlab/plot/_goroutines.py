@@ -19,44 +19,44 @@ if TYPE_CHECKING:
     from ..concurrency import Interleaving, TaskRun, Threads, Timeline
 
 _ENDS = {
-    "waits": (style.VERMILLION, "s", "waits for another one"),
+    "waits": (style.VERMILLION, "s", "blocks"),
     "sleeps": (style.SKY, "o", "sleeps"),
-    "calls": (style.PURPLE, "^", "calls the system"),
-    "yielded": (style.GREEN, ">", "lets others go first"),
-    "preempted": (style.ORANGE, "<", "had its time"),
-    "ended": (style.BLACK, "|", "has ended"),
-    "exited": (style.BLACK, "X", "the program ends"),
+    "calls": (style.PURPLE, "^", "system call"),
+    "yielded": (style.GREEN, ">", "yields"),
+    "preempted": (style.ORANGE, "<", "preempted"),
+    "ended": (style.BLACK, "|", "returns"),
+    "exited": (style.BLACK, "X", "program exits"),
 }
-"""Why a turn ends: colour, mark, words."""
+"""The color, marker and legend label for each reason why a turn ends."""
 
-_MOST_NAMES = 60
-"""The most rows and the most names within bars: more cannot be read."""
+_MAX_LABELS = 60
+"""The maximum number of rows, and of labels inside bars; more would be unreadable."""
 
-_MOST_STEPS = 30
-"""The most steps side by side."""
+_MAX_STEPS = 30
+"""The maximum number of steps in the plot of an interleaving."""
 
 
 @literal_text
 def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None, title: str | None = None) -> Axes:
-    """Plot which goroutine ran when: a row for each goroutine, processor, thread or core.
+    """Plot the scheduling timeline, with a row for each goroutine, processor, thread or core.
 
-    With a row for each goroutine, a thin line shows when it is paused.
+    With a row for each goroutine, a thin line shows when it is blocked or waiting for a processor.
 
     Parameters
     ----------
     found : Timeline
         From :attr:`distlab.Goroutines.timeline`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     by : {"goroutine", "processor", "thread", "core"}, optional
-        What the rows are; by default processors if there are several, and goroutines otherwise.
+        The meaning of the rows; by default processors if there are several, and goroutines otherwise.
     title : str, optional
-        Written above the axes.
+        The title of the axes.
 
     Returns
     -------
     matplotlib.axes.Axes
-        ``ax``, or the new one. If no simulated time passed, the horizontal axis counts turns instead of seconds.
+        The axes that were drawn on. If no simulated time passed, the horizontal axis counts turns instead of seconds.
 
     Examples
     --------
@@ -76,33 +76,35 @@ def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None
     if by == "core":
         return _cores(found, ax, title)
     rows = getattr(found, by)
-    kinds = np.unique(rows)[:_MOST_NAMES]
+    kinds = np.unique(rows)[:_MAX_LABELS]
     ax = given.axes(ax, (6.8, 1.1 + 0.3 * max(len(kinds), 1)))
     timeless = not len(found) or float(found.end.max()) == 0.0 or bool((found.why == "stepped").any())
     start, end = (found.first, found.last) if timeless else (found.start, found.end)
     span = float(end.max()) if len(found) else 1.0
     for row, kind in enumerate(kinds):
-        mine = rows == kind
-        widths = np.maximum((end[mine] - start[mine]).astype(float), span / 400)
-        colours = [style.PALETTE[int(it) % len(style.PALETTE)] for it in found.goroutine[mine]]
+        in_row = rows == kind
+        widths = np.maximum((end[in_row] - start[in_row]).astype(float), span / 400)
+        colours = [style.PALETTE[int(it) % len(style.PALETTE)] for it in found.goroutine[in_row]]
         ax.broken_barh(
-            list(zip(start[mine].tolist(), widths.tolist(), strict=True)), (row - 0.32, 0.64), facecolors=colours
+            list(zip(start[in_row].tolist(), widths.tolist(), strict=True)), (row - 0.32, 0.64), facecolors=colours
         )
-        if by != "goroutine" and mine.sum() <= _MOST_NAMES:
-            for at, width, goroutine in zip(start[mine].tolist(), widths.tolist(), found.goroutine[mine], strict=True):
+        if by != "goroutine" and in_row.sum() <= _MAX_LABELS:
+            for at, width, goroutine in zip(
+                start[in_row].tolist(), widths.tolist(), found.goroutine[in_row], strict=True
+            ):
                 if width > span / 40:
                     middle = (at + width / 2, row)
                     style.write(ax, str(goroutine), middle, (0, 0), ha="center", va="center", color="white")
         for why, (colour, mark, words) in _ENDS.items():
-            ended = mine & (found.why == why)
+            ended = in_row & (found.why == why)
             if ended.any() and len(found) <= 2_000:
-                options: dict[str, Any] = {"label": words} if _is_new(ax, words) else {}
+                options: dict[str, Any] = {"label": words} if _is_new_label(ax, words) else {}
                 ax.plot(end[ended], np.full(int(ended.sum()), row), mark, color=colour, markersize=4, mew=1, **options)
         if by == "goroutine" and len(found) <= 2_000:
-            _pauses(ax, row, start[mine], end[mine], found.why[mine], span)
+            _pauses(ax, row, start[in_row], end[in_row], found.why[in_row], span)
     names = [_name(found, by, int(it)) for it in kinds]
     ax.set_yticks(range(len(kinds)), names)
-    label = "steps" if (found.why == "stepped").any() else "turns, in their order" if timeless else "time (s)"
+    label = "steps" if (found.why == "stepped").any() else "turns (logical time)" if timeless else "time (s)"
     ax.set(xlabel=label, ylim=(max(len(kinds), 1) - 0.4, -0.6), xlim=(0 if timeless else -span / 100, span * 1.02 or 1))
     ax.tick_params(axis="y", length=0)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
@@ -112,14 +114,14 @@ def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None
 
 
 def _pauses(ax: Axes, row: int, start: NDArray[Any], end: NDArray[Any], why: NDArray[np.str_], span: float) -> None:
-    """A thin line for as long as a goroutine does not run, though it has not ended."""
+    """Draw a thin line over each interval in which a live goroutine does not run."""
     until = np.append(start[1:], span)
     paused = np.isin(why, ["waits", "sleeps", "calls", "yielded", "preempted"]) & (until > end)
     colours = [_ENDS[it][0] for it in why[paused].tolist()]
     ax.hlines(np.full(len(colours), row), end[paused], until[paused], colors=colours, linewidth=1.2, zorder=0.5)
 
 
-def _is_new(ax: Axes, words: str) -> bool:
+def _is_new_label(ax: Axes, words: str) -> bool:
     return words not in ax.get_legend_handles_labels()[1]
 
 
@@ -128,16 +130,16 @@ def _name(found: Timeline, by: str, number: int) -> str:
 
 
 def _cores(found: Timeline, ax: Axes | None, title: str | None) -> Axes:
-    """Which thread was on which core."""
+    """Plot the time slices of threads, with a row for each core."""
     if not found.cores:
-        raise ParameterError("by", "core", "something else: threads share cores only with cores= or others=")
+        raise ParameterError("by", "core", "'goroutine', 'processor' or 'thread'; 'core' needs cores= or others=")
     columns = found.cores
     kinds = np.unique(columns["core"])
     ax = given.axes(ax, (6.8, 1.1 + 0.3 * len(kinds)))
     for row, kind in enumerate(kinds):
-        mine = columns["core"] == kind
-        start, end = columns["start"][mine], columns["end"][mine]
-        threads = columns["thread"][mine].tolist()
+        in_row = columns["core"] == kind
+        start, end = columns["start"][in_row], columns["end"][in_row]
+        threads = columns["thread"][in_row].tolist()
         colours = [style.PALE if it < 0 else style.PALETTE[it % len(style.PALETTE)] for it in threads]
         ax.broken_barh(
             list(zip(start.tolist(), (end - start).tolist(), strict=True)), (row - 0.36, 0.72), facecolors=colours
@@ -156,21 +158,21 @@ def _cores(found: Timeline, ax: Axes | None, title: str | None) -> Axes:
 
 @literal_text
 def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | None = None) -> Axes:
-    r"""Plot which goroutine makes each step: a row for each goroutine, a column for each step.
+    r"""Plot which goroutine takes each step: a row for each goroutine, and a column for each step.
 
     Parameters
     ----------
     found : Interleaving
         The interleaving. Only its first 30 steps are drawn.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     title : str, optional
-        Written above the axes.
+        The title of the axes.
 
     Returns
     -------
     matplotlib.axes.Axes
-        ``ax``, or the new one.
+        The axes that were drawn on.
 
     Examples
     --------
@@ -184,16 +186,16 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
 
     given.an(Interleaving, found, "found")
     title = given.words(title, "title")
-    steps = found.steps[:_MOST_STEPS]
+    steps = found.steps[:_MAX_STEPS]
     functions = found.replay().timeline.functions
     rows = {number: row for row, number in enumerate(sorted({it.goroutine for it in steps}))}
     ax = given.axes(ax, (min(1.4 + 0.82 * max(len(steps), 3), 13), 0.8 + 0.42 * max(len(rows), 1)))
-    for place, step in enumerate(steps):
+    for column, step in enumerate(steps):
         row, colour = rows[step.goroutine], style.PALETTE[step.goroutine % len(style.PALETTE)]
-        ax.broken_barh([(place + 0.53, 0.94)], (row - 0.42, 0.84), facecolors=colour if step.goroutine else style.GREY)
+        ax.broken_barh([(column + 0.53, 0.94)], (row - 0.42, 0.84), facecolors=colour if step.goroutine else style.GREY)
         words = step.what.replace(" ", "\n", 1)
-        style.write(ax, words, (place + 1, row), (0, 0), ha="center", va="center", color="white", fontsize=7)
-    names = [f"{number} {functions.get(number, '')}".strip() if number else "time" for number in rows]
+        style.write(ax, words, (column + 1, row), (0, 0), ha="center", va="center", color="white", fontsize=7)
+    names = [f"{number} {functions.get(number, '')}".strip() if number else "timers" for number in rows]
     ax.set_yticks(range(len(rows)), names)
     ax.set(xlabel="step", xlim=(0.5, max(len(steps), 1) + 0.5), ylim=(max(len(rows), 1) - 0.4, -0.6))
     ax.set_xticks(range(1, len(steps) + 1))
@@ -207,21 +209,21 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
 
 @literal_text
 def tasks(found: Threads, ax: Axes | None = None, *, title: str | None = None) -> Axes:
-    """Plot which task ran on which core, over time.
+    """Plot a schedule of tasks as a Gantt chart, with a row for each core.
 
     Parameters
     ----------
     found : Threads
         The tasks and their schedule.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     title : str, optional
-        Written above the axes.
+        The title of the axes.
 
     Returns
     -------
     matplotlib.axes.Axes
-        ``ax``, or the new one.
+        The axes that were drawn on.
 
     Examples
     --------
@@ -244,7 +246,7 @@ def tasks(found: Threads, ax: Axes | None = None, *, title: str | None = None) -
         bars = [(run.start, run.end - run.start) for run in runs]
         faces = [colours[run.task] for run in runs]
         ax.broken_barh(bars, (core - 0.36, 0.72), facecolors=faces, edgecolor="white")
-    for run in found.runs if len(found.runs) <= _MOST_NAMES else ():
+    for run in found.runs if len(found.runs) <= _MAX_LABELS else ():
         middle = ((run.start + run.end) / 2, run.core)
         style.write(ax, run.task, middle, (0, 0), ha="center", va="center", color="white")
     ax.set_yticks(range(found.cores), [f"core {it}" for it in range(found.cores)])

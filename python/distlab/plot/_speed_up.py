@@ -1,4 +1,4 @@
-"""Plot of how much faster a program is on more machines."""
+"""Plot of a parallel program's speedup over the number of machines."""
 
 from __future__ import annotations
 
@@ -24,51 +24,56 @@ def speed_up(
     published: Mapping[int, float] | None = None,
     seed: int | None = None,
 ) -> Axes:
-    """Plot the speed-up of a program over the number of machines, beside the ideal one.
+    """Plot the speedup of a program over the number of machines, together with the ideal linear speedup.
 
     Parameters
     ----------
     found : SpeedUp
-        What :func:`distlab.dsm.speed_up` returned.
+        The result of :func:`distlab.dsm.speed_up`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise. Several programs can share one.
+        The axes to draw on; by default a new figure. Several programs can share the same axes.
     label : str, optional
-        The name of the line; by default that of the program.
+        The label of the line; by default the name of the program.
     published : mapping of int to float, optional
-        Published speed-ups by number of machines, drawn as crosses.
+        Published speedups by number of machines, drawn as crosses.
     seed : int, optional
         The seed of the runs, for the caption.
 
     Returns
     -------
     matplotlib.axes.Axes
-        ``ax``, or the new one.
+        The axes that were drawn on.
 
     Examples
     --------
     >>> import distlab as dl
     >>> found = dl.dsm.speed_up("sum", nodes=[1, 2], sizes={"count": 1_000, "thousand": "1s"})
     >>> dl.plot.speed_up(found).get_ylabel()
-    'times as fast as on one machine'
+    'speedup over one machine'
     """
     expect(TEXT, NONE, label=label)
     expect(MAPPING, NONE, published=published)
     given.check_common(ax, seed)
     if not hasattr(found, "speed_ups"):
-        raise ParameterTypeError("found", found, "what distlab.dsm.speed_up returned")
+        raise ParameterTypeError("found", found, "the result of distlab.dsm.speed_up")
     is_new = ax is None or not ax.lines
     ax = given.axes(ax, (5.2, 3.8))
-    most = max(found.machines)
+    max_machines = max(found.machines)
     number = len([it for it in ax.lines if str(it.get_gid()) == "speed-up"])
     colour = style.PALETTE[number % len(style.PALETTE)]
     if is_new:
-        ax.plot([1, most], [1, most], color=style.GREY, linestyle="--", linewidth=1, label="ideal")
+        ax.plot([1, max_machines], [1, max_machines], color=style.GREY, linestyle="--", linewidth=1, label="ideal")
     ax.plot(
         found.machines, found.speed_ups, "o-", color=colour, markersize=4, label=label or found.program, gid="speed-up"
     )
     if published:
         ax.plot([*published], [*published.values()], "x", color=colour, markersize=8, markeredgewidth=2)
-    ax.set(xlabel="machines", ylabel="times as fast as on one machine", xlim=(0.8, most + 0.2), ylim=(0, most + 0.4))
+    ax.set(
+        xlabel="machines",
+        ylabel="speedup over one machine",
+        xlim=(0.8, max_machines + 0.2),
+        ylim=(0, max_machines + 0.4),
+    )
     legend(ax, frameon=False, loc="upper left")
     style.caption(ax, "crosses: published" if published else None, style.seed_text(seed))
     return ax

@@ -23,17 +23,17 @@ def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = N
     Parameters
     ----------
     found : Timetable
-        What :meth:`distlab.memory.Mmu.schedule` returned.
+        The result of :meth:`distlab.memory.Mmu.schedule`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     title : str, optional
-        Written above the axes.
+        The title of the axes.
 
     Returns
     -------
     matplotlib.axes.Axes
-        ``ax``, or the new one. Blue: a process runs; grey: the processor waits for a transfer. Only the turns that
-        ``schedule`` recorded are drawn.
+        The axes that were drawn on. Blue bars show a running process, and grey bars show the processor waiting for a
+        page transfer. Only the turns that ``schedule`` recorded are drawn.
 
     Examples
     --------
@@ -41,7 +41,7 @@ def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = N
     >>> jobs = {0: range(0, 1 << 14, 64), 1: range(0, 1 << 14, 64)}
     >>> ax = dl.memory.Mmu(processes=2, S="20us").schedule(jobs).plot()
     >>> [label.get_text() for label in ax.get_yticklabels()]
-    ['process 0', 'process 1', 'nobody']
+    ['process 0', 'process 1', 'idle']
     """
     from ..memory import Timetable
 
@@ -52,13 +52,13 @@ def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = N
     unit, scale = _unit(found.total_ns)
     ax = given.axes(ax, (6.4, 1.0 + 0.34 * len(names)))
     for row, name in enumerate(names):
-        mine = columns["process"] == (-1 if name is None else name)
+        in_row = columns["process"] == (-1 if name is None else name)
         for waiting, colour in ((False, style.BLUE), (True, style.PALE)):
-            chosen = mine & (columns["waiting"] == waiting)
+            chosen = in_row & (columns["waiting"] == waiting)
             begin, end = columns["begin_ns"][chosen] / scale, columns["end_ns"][chosen] / scale
             bars = list(zip(begin.tolist(), (end - begin).tolist(), strict=True))
             ax.broken_barh(bars, (row - 0.36, 0.72), facecolors=colour, linewidth=0)
-    ax.set_yticks(range(len(names)), ["nobody" if it is None else f"process {it}" for it in names])
+    ax.set_yticks(range(len(names)), ["idle" if it is None else f"process {it}" for it in names])
     ax.set(xlabel=f"time ({unit})", ylim=(len(names) - 0.4, -0.6), xlim=(0, max(found.total_ns / scale, 1e-9)))
     ax.tick_params(axis="y", length=0)
     for label, colour in (("runs", style.BLUE), ("waits for a transfer", style.PALE)):
@@ -71,7 +71,7 @@ def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = N
 
 
 def _unit(total_ns: float) -> tuple[str, float]:
-    """A unit in which times have few digits, and how many nanoseconds it has."""
+    """Return a suitable time unit for a total duration, and its length in nanoseconds."""
     for name, scale in (("s", 1e9), ("ms", 1e6), ("µs", 1e3)):
         if total_ns >= scale:
             return name, scale

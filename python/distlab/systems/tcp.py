@@ -1,4 +1,4 @@
-"""TCP between two hosts, segment by segment (notes 1.2.1; RFC 9293)."""
+"""TCP between two hosts, segment by segment (RFC 9293; lecture notes 1.2.1)."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpa
 import numpy as np
 
 from .. import units
+from .._aliases import aliases
 from .._core import World, nanoseconds
 from .._saved import Savable, savable
 from ..checkers.records import Trace
@@ -25,7 +26,7 @@ from ..units import Duration, Size
 __all__ = ["Segment", "Segments", "Tcp", "captured"]
 
 Program = Sequence[Any]
-"""Steps such as ``("send", 67)``; a step without an argument may be its name alone."""
+"""A list of steps such as ``("send", 67)``. A step without an argument may be given by its name alone."""
 
 STEPS: Mapping[str, str] = {
     "connect": "",
@@ -36,50 +37,50 @@ STEPS: Mapping[str, str] = {
     "close": "",
     "wait": "time",
 }
-"""The steps of a program, and the argument of each."""
+"""The name of each step's argument; empty for a step without one."""
 
 _CLIENT: Program = [("connect",), ("send", 1), ("recv", 1), ("send", 1), ("eof",), ("close",)]
 _SERVER: Program = [("listen",), ("recv", 1), ("send", 1), ("recv", 1), ("close",)]
 
-#: Figure 1.9 of the lecture notes, where nothing travels that is only an acknowledgement.
-_DRAWN: tuple[Program, Program] = (
+#: The programs of figure 1.9 of the lecture notes, in which every acknowledgment is piggybacked on data.
+_FIGURE_PROGRAMS: tuple[Program, Program] = (
     [("connect",), ("recv", 1), ("send", 1), ("recv", 1), ("send", 1), ("eof",), ("close",)],
     [("listen",), ("send", 1), ("recv", 1), ("send", 1), ("recv", 1), ("close",)],
 )
 
-_ROUGH = Network(latency=("20ms", "60ms"), loss=0.05, duplicate=0.05)
+_LOSSY_NETWORK = Network(latency=("20ms", "60ms"), loss=0.05, duplicate=0.05)
 
-_MUCH: Mapping[str, Any] = {
+_LOSSY_TRANSFER: Mapping[str, Any] = {
     "a": [("connect",), ("send", 60_000), ("close",)],
     "b": [("listen",), ("recv", 60_000), ("eof",), ("close",)],
-    "network": _ROUGH,
+    "network": _LOSSY_NETWORK,
 }
-"""Many segments, of which some are lost, some come twice, and some overtake others."""
+"""A transfer of many segments over a network that loses, duplicates and reorders some of them."""
 
 _TRANSFER: Mapping[str, Any] = {
     "a": [("connect",), ("send", 300_000), ("eof",), ("close",)],
     "b": [("listen",), ("recv", 300_000), ("close",)],
 }
-"""One end waits until the other one has closed."""
+"""A long transfer whose sender waits until the receiver has closed."""
 
 _UNREAD: Mapping[str, Any] = {
     "a": [("connect",), ("send", 60_000)],
     "b": [("listen",), ("wait", "1s"), ("recv", 60_000)],
 }
-"""More than there is room for, until the program reads it."""
+"""A transfer that exceeds the receive window until the receiver starts to read."""
 
-_MOST_ROUNDS = 1_000
-"""The most requests that ``endure`` appends to the default programs."""
+_MAX_ROUNDS = 1_000
+"""The maximum number of requests that ``endure`` appends to the default programs."""
 
 _OUTLASTS = 60 * units.SECOND
-"""A host that retransmits for this many nanoseconds is taken to outlast any random fault."""
+"""A host that keeps retransmitting for this many nanoseconds is assumed to outlast any random fault."""
 
 _ERRORS = {"refused": "refused", "timed_out": "timed out", "reset": "reset", "ended": "ended early"}
 
 _TCPDUMP = {"S": "S", "SA": "S.", "A": ".", "F": "F", "FA": "F.", "R": "R", "RA": "R."}
 
 
-class _Numbers(NamedTuple):
+class _SegmentFields(NamedTuple):
     time: float
     src: str
     flags: str
@@ -89,13 +90,13 @@ class _Numbers(NamedTuple):
 
 
 @savable
-class Segment(_Numbers):
+class Segment(_SegmentFields):
     """A TCP segment, as it was sent; a tuple of ``time, src, flags, seq, ack, bytes``.
 
     Attributes
     ----------
     time : float
-        When it was sent, in seconds.
+        The time at which it was sent, in seconds.
     src, dst : str
         The names of the sending and the receiving host.
     flags : str
@@ -103,13 +104,13 @@ class Segment(_Numbers):
     seq : int
         The sequence number of its first byte, or of the SYN or FIN.
     ack : int or None
-        The sequence number that its sender expects next; None if it acknowledges nothing.
+        The sequence number that its sender expects next; None if the segment acknowledges nothing.
     bytes : int
-        How many bytes of data it carries.
+        The number of data bytes.
     window : int
         The receive window of its sender, in bytes; in segments with ``counts="segments"``.
     arrived : float
-        When it arrived, in seconds; nan if it never did.
+        The time at which it arrived, in seconds; nan if it never arrived.
     """
 
     dst: str = ""
@@ -169,7 +170,7 @@ def captured(trace: Trace) -> Segments:
     found: list[tuple[float, str, int, Segment]] = []
     heads: dict[int, tuple[str, int]] = {}
     waiting: dict[int, list[tuple[str, int, int]]] = {}
-    under_way: dict[int, Segment] = {}
+    in_flight: dict[int, Segment] = {}
     for kind, label, node, peer, number, time in zip(*taken, strict=True):
         word = labels[label]
         if kind == remark and word in _TCPDUMP:
@@ -181,19 +182,19 @@ def captured(trace: Trace) -> Segments:
             ack = None if flags in ("S", "R") else numbers & 0xFFFF_FFFF
             segment = Segment(time, names[node], flags, numbers >> 32, ack, rest & 0xFFFF_FFFF)
             segment.dst, segment.window = names[peer], rest >> 32
-            under_way[number] = segment
+            in_flight[number] = segment
             found.append((time, segment.src, len(found), segment))
-        elif kind == deliver and number in under_way:
-            under_way.pop(number).arrived = time
+        elif kind == deliver and number in in_flight:
+            in_flight.pop(number).arrived = time
         elif kind == crash:
-            waiting.pop(node, None)  # what waited for its disk never leaves
+            waiting.pop(node, None)  # segments held back for a disk write are never sent
     return Segments(it for *_, it in sorted(found, key=lambda it: it[:3]))
 
 
 class Tcp(Cluster):
-    """Two hosts, ``a`` and ``b``, whose programs communicate over TCP; every segment can be predicted.
+    """Two hosts, ``a`` and ``b``, whose programs communicate over TCP. Every segment is predictable.
 
-    By default the programs are those of figure 1.9 of the lecture notes.
+    The default programs exchange single bytes, as in figure 1.9 of the lecture notes.
 
     Parameters
     ----------
@@ -202,49 +203,51 @@ class Tcp(Cluster):
         ``("recv", bytes)``, ``("eof",)`` (read until the other end has closed), ``("close",)``, ``("wait",
         duration)``.
     nodes : int
-        How many hosts: always 2, called ``a`` and ``b``.
+        The number of hosts, which is always 2.
     latency : duration
-        How long every segment takes, by default 50 ms; for other settings use ``network``.
+        The one-way delay of every segment, 50 ms by default. Use ``network`` for other settings.
     isn : pair of int, or mapping
         The initial sequence numbers of ``a`` and of ``b``.
     mss : int or str
-        The most bytes of data in a segment (maximum segment size).
+        The maximum segment size, in bytes of data.
     window : int
-        The most full segments under way: a fixed window, or the initial one with ``congestion="reno"``.
+        The window in full segments: a fixed window, or the initial congestion window with ``congestion="reno"``.
     congestion : {"none", "reno"}
         The congestion control: none, or slow start, congestion avoidance, fast retransmit and fast recovery (RFC 5681).
     counts : {"bytes", "segments"}
-        What sequence numbers count: bytes, SYN and FIN, as in TCP; or segments, as in the figures of the lecture notes.
-        There, a lost acknowledgement is not sent again, although its number is missing; so ``tolerance`` has no losses.
-    least, most : duration
-        The shortest and the longest retransmission timeout. Before the first round trip is measured, it is 1 s.
-    tries, repeats : int
-        How often at most a SYN, and any other segment, is retransmitted. A host that gives up does not tell the other
-        one, which may wait for ever. If that can happen within a minute, ``tolerance`` has only duplicates.
+        The unit of sequence numbers: bytes, as in TCP, or segments, as in the figures of the lecture notes. With
+        segments, a pure ACK uses a number but is never retransmitted, so ``tolerance`` excludes message loss.
+    min_rto, max_rto : duration
+        The minimum and maximum retransmission timeout (RTO). Until the first round trip is measured, the RTO is 1 s.
+    syn_retries, retries : int
+        The maximum number of retransmissions of a SYN, and of any other segment. A host that gives up does not notify
+        its peer, which may wait forever. If that can happen within a minute, ``tolerance`` allows only duplicates.
     keep_alive : duration, optional
-        After this time without a segment from the other end, the host sends up to 9 probes at the same interval. By
-        default it sends none.
+        The idle time after which a host sends up to 9 keep-alive probes, at the same interval. By default it sends
+        none.
     time_wait : duration
-        How long the host that closes first stays in the state TIME-WAIT.
+        The time for which the host that closes first stays in TIME-WAIT.
     mutant : str, optional
-        A rule that both hosts break, for mutation tests: one of ``Tcp.mutants``.
+        A deliberate bug in both hosts, for mutation testing: one of ``Tcp.mutants``.
     trace : {"full", "summary", "off"}
-        What to record. ``segments`` needs a full trace.
+        The trace level. ``segments`` needs a full trace.
     **options
         As for :class:`distlab.Cluster`.
+    least, most, tries, repeats
+        The old names of ``min_rto``, ``max_rto``, ``syn_retries`` and ``retries``.
 
     Raises
     ------
     ParameterError
-        If a program is not possible: a ``recv`` after ``close``, a ``send`` before there is a connection, ...; by
-        :meth:`run`, if a program waits for more than the other one sends.
+        If a program is invalid, such as one with ``recv`` after ``close`` or ``send`` before ``connect``. :meth:`run`
+        raises it if a program waits for more bytes than its peer sends.
 
     Notes
     -----
-    Data is acknowledged at once, by a separate segment; a FIN by any segment that is sent at the same time. One
-    retransmission timer covers the oldest unacknowledged segment (RFC 6298). Each new acknowledgement restarts it. Each
-    time it expires, its timeout doubles, until the round trip of a segment that was sent only once is measured. The
-    third duplicate acknowledgement causes the first missing segment to be retransmitted.
+    Data is acknowledged at once by a pure ACK. The ACK of a FIN is piggybacked on any segment that is sent at the same
+    time. One retransmission timer covers the oldest unacknowledged segment (RFC 6298), and each new acknowledgment
+    restarts it. Its timeout doubles on each expiry, until the round trip of a segment that was sent only once is
+    measured. The third duplicate ACK triggers a fast retransmit.
 
     Examples
     --------
@@ -265,20 +268,23 @@ class Tcp(Cluster):
     _limit = Limit(("crash",), within=("lossy",), options=_TRANSFER)
 
     tolerance = Tolerance(
-        hazards=(*DELAYS, *LOSSES, "duplicates", *CLOCKS),  # who crashes has forgotten its connection
+        hazards=(*DELAYS, *LOSSES, "duplicates", *CLOCKS),  # a crashed host loses its connection
         most_down=ALL,
-        heals="2h",  # without congestion control each lost segment waits for its own, doubled timeout
+        heals="2h",  # without congestion control, each lost segment waits for its own, doubled timeout
         idle=("steps",),
-        load={"rate": 4.0},  # requests and responses that follow the default programs; yours get none
+        load={"rate": 4.0},  # request rate appended to the default programs; custom programs get none
     )
     _kept = ("_has_default_programs",)
     _has_default_programs = False
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
     _provoked: ClassVar[Mapping[str, Provocation]] = {
-        **dict.fromkeys(("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early"), Provocation(_MUCH, within=())),
+        **dict.fromkeys(
+            ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early"), Provocation(_LOSSY_TRANSFER, within=())
+        ),
         "ignore_window": Provocation(_UNREAD, within=()),
     }
 
+    @aliases(least="min_rto", most="max_rto", tries="syn_retries", repeats="retries")
     def __init__(
         self,
         a: Program | None = None,
@@ -291,10 +297,10 @@ class Tcp(Cluster):
         window: int = 10,
         congestion: Literal["none", "reno"] = "none",
         counts: Literal["bytes", "segments"] = "bytes",
-        least: Duration = "1s",
-        most: Duration = "120s",
-        tries: int = 6,
-        repeats: int = 15,
+        min_rto: Duration = "1s",
+        max_rto: Duration = "120s",
+        syn_retries: int = 6,
+        retries: int = 15,
         keep_alive: Duration | None = None,
         time_wait: Duration = "60s",
         mutant: str | None = None,
@@ -304,37 +310,37 @@ class Tcp(Cluster):
         if options.get("network") is None:
             options["network"] = Network(latency="50ms" if latency is None else latency)
         elif latency is not None:
-            raise ParameterError("latency", latency, "None beside a network, which says how long messages take")
+            raise ParameterError("latency", latency, "None if network is given, because the network sets the latency")
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         config: dict[str, Any] = {
             "mss": units.size(mss, "mss", most=10**6),
-            "window": units.whole(window, "window", "a whole number from 1 to 1,000", least=1, most=1000),
+            "window": units.whole(window, "window", "an integer from 1 to 1,000", least=1, most=1000),
             "congestion": units.choice(congestion, "congestion", ("none", "reno")),
             "counts": units.choice(counts, "counts", ("bytes", "segments")),
-            "least": units.positive(least, "least"),
-            "most": units.positive(most, "most"),
-            "tries": units.whole(tries, "tries", "a whole number from 0 to 1,000", most=1000),
-            "repeats": units.whole(repeats, "repeats", "a whole number from 0 to 1,000", most=1000),
+            "least": units.positive(min_rto, "min_rto"),
+            "most": units.positive(max_rto, "max_rto"),
+            "tries": units.whole(syn_retries, "syn_retries", "an integer from 0 to 1,000", most=1000),
+            "repeats": units.whole(retries, "retries", "an integer from 0 to 1,000", most=1000),
             "keep_alive": None if keep_alive is None else _keep_alive(keep_alive),
             "linger": nanoseconds(time_wait, "time_wait"),
             "mutant": mutant,
         }
         if config["most"] < config["least"]:
-            raise ParameterError("most", most, f"no less than least ({least})")
-        usual = _DRAWN if counts == "segments" else (_CLIENT, _SERVER)
-        programs = {"a": usual[0] if a is None else a, "b": usual[1] if b is None else b}
+            raise ParameterError("max_rto", max_rto, f"at least min_rto ({min_rto})")
+        defaults = _FIGURE_PROGRAMS if counts == "segments" else (_CLIENT, _SERVER)
+        programs = {"a": defaults[0] if a is None else a, "b": defaults[1] if b is None else b}
         if (a is None) != (b is None):
             raise ParameterError("b" if b is None else "a", None, "a program for both hosts, or for neither")
         steps = {name: _steps(it, name) for name, it in programs.items()}
         options.setdefault("trace", "full")
-        first = _first_numbers(isn)
+        first = _initial_sequence_numbers(isn)
         hosts = {name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps}
         super().__init__(hosts, **options)
         for name, program in steps.items():
             for step in program:
                 self.call(name, {"tcp": step})
-        self._deeds.clear()  # the programs are part of making it
+        self._deeds.clear()  # the programs belong to the constructor, not to the journal
         self._has_default_programs = a is None
         if (tolerance := _narrowed(self.tolerance, config)) != self.tolerance:
             self.tolerance = tolerance
@@ -343,7 +349,7 @@ class Tcp(Cluster):
         """Append a second connection to the default programs, which end before most faults begin."""
         if not self._has_default_programs or self.tolerance.load is None:
             return
-        rounds = min(math.ceil((until - start) * units.rate(self.tolerance.load["rate"], "rate")), _MOST_ROUNDS)
+        rounds = min(math.ceil((until - start) * units.rate(self.tolerance.load["rate"], "rate")), _MAX_ROUNDS)
         wait, request, response = ("wait", (until - start) / max(rounds, 1)), 2_500, 100
         programs = {
             "a": [("connect",), *[("send", request), ("recv", response), wait] * rounds, ("eof",), ("close",)],
@@ -359,7 +365,7 @@ class Tcp(Cluster):
         Raises
         ------
         ParameterError
-            With None, if at the end a program still waits for something that the other one never does.
+            With None, if a program is still blocked at the end, waiting for something that its peer never does.
 
         Examples
         --------
@@ -367,28 +373,28 @@ class Tcp(Cluster):
         >>> dl.Tcp(a=[("connect",), ("recv", 35)], b=[("listen",), ("send", 34)]).run()
         Traceback (most recent call last):
         ...
-        distlab.ParameterError: a: waits for ever: a is at ('recv', 35) with 34 bytes, b is done
+        distlab.ParameterError: a: is blocked forever: a is at ('recv', 35) with 34 bytes, b is done
         """
         units.flag(progress, "progress")
-        if until is None and self._is_kept_alive():
-            self._run_to_rest()
+        if until is None and self._has_keep_alive():
+            self._run_until_idle()
         else:
             super().run(until, progress=progress)
         if until is None:
-            self._complain()
+            self._raise_if_blocked()
         return self
 
-    def _run_to_rest(self) -> None:
-        """Runs until only the probes of silent connections are left, and somebody answers them."""
+    def _run_until_idle(self) -> None:
+        """Run until only keep-alive probes remain, and the peers answer them."""
         while True:
             due = _due(self._world)
             probes = [it["at_ns"] for it in self._world.pending(False)]
-            if not due and not (probes and self._is_silent(probes[0])):
+            if not due and not (probes and self._probe_goes_unanswered(probes[0])):
                 return
             self._run((due or probes)[0], False)
 
-    def _is_silent(self, time_ns: int) -> bool:
-        """Whether a probe that is sent at that time gets no answer."""
+    def _probe_goes_unanswered(self, time_ns: int) -> bool:
+        """Return whether a keep-alive probe sent at ``time_ns`` would go unanswered."""
         trial = self._world.fork(None)
         trial.run_until(time_ns)
         while due := _due(trial):
@@ -396,21 +402,21 @@ class Tcp(Cluster):
         unanswered = _probes(trial)
         return any(unanswered) or len(unanswered) < len(_probes(self._world))
 
-    def _is_kept_alive(self) -> bool:
+    def _has_keep_alive(self) -> bool:
         states = [self._world.state(name, {"state": {"tcp": {"host": {"config": True}}}})[0] for name in "ab"]
         return any(it is not None and it["tcp"]["host"]["config"]["keep_alive"] is not None for it in states)
 
-    def _complain(self) -> None:
-        """Says who waits in vain, if nothing has gone wrong that would explain it."""
+    def _raise_if_blocked(self) -> None:
+        """Raise an error if a program is blocked forever, and no crash or broken connection explains it."""
         history = self._world.outcomes()
         left = {name: int(np.sum((history["node"] == i) & (history["replied_ns"] < 0))) for i, name in enumerate("ab")}
         status = {name: self.status(name) if self.up(name) else {} for name in left}
         crashed = any(status[name].get("steps") != count for name, count in left.items())
         if crashed or self.errors or not any(left.values()):
             return
-        at = {name: _place(status[name]) for name in left}
-        who = next(name for name in left if left[name])
-        raise ParameterError(who, left[who], "", f"waits for ever: a is {at['a']}, b is {at['b']}")
+        at = {name: _describe_position(status[name]) for name in left}
+        blocked = next(name for name in left if left[name])
+        raise ParameterError(blocked, left[blocked], "", f"is blocked forever: a is {at['a']}, b is {at['b']}")
 
     @property
     def segments(self) -> Segments:
@@ -419,7 +425,7 @@ class Tcp(Cluster):
 
     @property
     def steps(self) -> dict[str, list[Op]]:
-        """The steps of each program as operations, which have the times when they began and ended.
+        """The steps of each program as operations, with their start and completion times.
 
         Examples
         --------
@@ -427,8 +433,11 @@ class Tcp(Cluster):
         >>> [step.completed for step in dl.Tcp().run().steps["a"]]
         [0.1, 0.1, 0.2, 0.2, 0.3, 0.3]
         """
-        asked = self._world.outcomes()["node"].tolist()
-        return {name: [Op(self, number) for number, node in enumerate(asked) if "ab"[node] == name] for name in "ab"}
+        hosts_of_steps = self._world.outcomes()["node"].tolist()
+        return {
+            name: [Op(self, number) for number, node in enumerate(hosts_of_steps) if "ab"[node] == name]
+            for name in "ab"
+        }
 
     @property
     def states(self) -> dict[str, list[str]]:
@@ -438,9 +447,9 @@ class Tcp(Cluster):
 
     @property
     def errors(self) -> dict[str, str]:
-        """Why programs failed, by host: ``"refused"``, ``"timed out"``, ``"reset"`` or ``"ended early"``.
+        """The connection error of each host: ``"refused"``, ``"timed out"``, ``"reset"`` or ``"ended early"``.
 
-        Also if the connection broke after the last step, and bytes may not have arrived.
+        This includes a connection that broke after the last step, if data may have been lost.
         """
         found: dict[str, str] = {}
         for number in range(len(self._world.outcomes()["node"])):
@@ -463,10 +472,10 @@ class Tcp(Cluster):
         return self.segments.plot(ax, **options)
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
-        """Explore as :meth:`distlab.Cluster.explore` does, with clocks that stand still: round trips take no time.
+        """Model check as :meth:`distlab.Cluster.explore` does, with frozen clocks, so that round trips take no time.
 
-        By default nothing is retransmitted while segments are under way (``timing="synchronous"``): otherwise there is
-        no end of copies. To explore timers that expire too early, limit their number as well:
+        By default no timer fires while segments are in flight (``timing="synchronous"``), because unlimited
+        retransmissions make the state space infinite. To explore premature timeouts, bound their number:
         ``timing="asynchronous", faults=dl.Budget(timeouts=1)``.
 
         Examples
@@ -480,25 +489,25 @@ class Tcp(Cluster):
 
 
 def _narrowed(tolerance: Tolerance, config: Mapping[str, Any]) -> Tolerance:
-    """Return the part of the fault model under which both programs end, with these options."""
+    """Return the subset of the fault model under which both programs finish with this configuration."""
 
     def persists(first: int, retransmissions: int) -> bool:
         return bool(sum(min(first << it, config["most"]) for it in range(retransmissions + 1)) >= _OUTLASTS)
 
     if not persists(units.SECOND, config["tries"]) or not persists(config["least"], config["repeats"]):
-        return replace(tolerance, hazards=("duplicates",))  # a host that gives up does not tell the other one
+        return replace(tolerance, hazards=("duplicates",))  # a host that gives up does not notify its peer
     if config["counts"] == "segments":
         return replace(tolerance, hazards=tuple(it for it in tolerance.hazards if it not in LOSSES))
     return tolerance
 
 
 def _due(world: World) -> list[int]:
-    """When anything happens but a probe of a silent connection, in order."""
+    """Return the times of all pending events except keep-alive timers, in order."""
     return [it["at_ns"] for it in world.pending(False) if it["label"] != "silence"]
 
 
 def _probes(world: World) -> list[int]:
-    """How many probes nobody has answered, for each end of a connection that has not broken."""
+    """Return the number of unanswered keep-alive probes for each endpoint that is not closed."""
     states = [world.state(name, {"state": {"tcp": {"host": {"connections": True}}}})[0] for name in "ab"]
     ends = [it for state in states if state for it in state["tcp"]["host"]["connections"].values()]
     return [it["probes"] for it in ends if it["state"] != "closed"]
@@ -509,8 +518,8 @@ def _keep_alive(every: Duration) -> dict[str, Any]:
     return {"idle": {"min": span, "max": span}, "every": {"min": span, "max": span}, "probes": 9}
 
 
-def _first_numbers(isn: Any) -> dict[str, int]:
-    allowed = "the first numbers of a and of b, from 0 to 2**32 - 1"
+def _initial_sequence_numbers(isn: Any) -> dict[str, int]:
+    allowed = "the initial sequence numbers of a and b, from 0 to 2**32 - 1"
     if isinstance(isn, Mapping):
         if set(isn) != {"a", "b"}:
             raise ParameterError("isn", dict(isn), allowed)
@@ -523,13 +532,13 @@ def _first_numbers(isn: Any) -> dict[str, int]:
 
 
 def _steps(program: Any, name: str) -> list[Any]:
-    """A program as data: ``("send", 67)`` is ``{"send": {"bytes": 67}}``."""
+    """Validate a program and convert it to data: ``("send", 67)`` becomes ``{"send": {"bytes": 67}}``."""
     if isinstance(program, str | bytes | Mapping) or not isinstance(program, Iterable):
         raise ParameterTypeError(name, program, "a list of steps, such as ('send', 67)")
     connected = False
     steps: list[Any] = []
-    for place, given in enumerate(units.listed(program, name, "a list of steps")):
-        parameter = f"{name}[{place}]"
+    for index, given in enumerate(units.listed(program, name, "a list of steps")):
+        parameter = f"{name}[{index}]"
         step = (given,) if isinstance(given, str) else given
         if not isinstance(step, list | tuple) or not step or not isinstance(step[0], str):
             raise ParameterTypeError(parameter, given, "a step, such as ('send', 67)")
@@ -541,7 +550,7 @@ def _steps(program: Any, name: str) -> list[Any]:
         if kind in ("connect", "listen"):
             connected = True
         elif kind != "wait" and not connected:
-            allowed = f"'connect' or 'listen' before '{kind}'" + (", since it has closed" if steps else "")
+            allowed = f"'connect' or 'listen' before '{kind}'" + (", because the connection is closed" if steps else "")
             raise ParameterError(parameter, given, allowed)
         elif kind == "close":
             connected = False
@@ -557,8 +566,8 @@ def _step(kind: str, field: str, rest: Sequence[Any], parameter: str, other: str
     return {kind: {"time": nanoseconds(rest[0], parameter)}} if field else kind
 
 
-def _place(status: Mapping[str, Any]) -> str:
-    """Where a program is."""
+def _describe_position(status: Mapping[str, Any]) -> str:
+    """Describe the step at which a program is blocked, for an error message."""
     if not status.get("steps"):
         return "done"
     read = status["read"]

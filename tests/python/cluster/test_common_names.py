@@ -133,8 +133,8 @@ def test_timeout_and_tries_of_rpc_set_its_retry_policy():
     for options, message in [
         ({"timeout": 0}, "timeout: "),
         ({"timeout": "1s", "transport": "tcp"}, "timeout: expected None over TCP"),
-        ({"tries": 3}, "tries: expected None, since calls are sent until they are answered"),
-        ({"tries": 3, "retry": dl.Retry("1s")}, "tries: expected None beside retry"),
+        ({"tries": 3}, "tries: expected None, since calls are retried until a reply arrives"),
+        ({"tries": 3, "retry": dl.Retry("1s")}, "tries: expected None if retry is given"),
     ]:
         with pytest.raises(dl.ParameterError, match=f"^{message}"):
             dl.Rpc(**options)

@@ -1,4 +1,4 @@
-"""Every case of concurrency: what real Go printed, all that programs can do, plans drawn by hand, closed forms."""
+"""Known answers: the output of real Go, complete sets of outcomes, schedules worked out on paper, and formulas."""
 
 import json
 from collections import defaultdict

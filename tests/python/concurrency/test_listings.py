@@ -1,4 +1,4 @@
-"""Every listing of the notes about concurrency runs as it is printed, or says what Go says of it."""
+"""Every concurrency listing of the lecture notes either runs as printed or gets Go's error message."""
 
 import pytest
 
@@ -139,7 +139,7 @@ func main() {
         "3\n3 <nil>\n0 division by zero\n",
     ),
 }
-SAYS = {
+ERRORS = {
     "1.2 alone": ("func main() {\n    countUp(5)\n}\n", 2, "undefined: countUp"),
     "1.4": ('import "runtime"\n\nruntime.GOMAXPROCS(n) // n = number of cores to use\n', 3, "undefined: n"),
     "1.7": (
@@ -158,20 +158,20 @@ def test_listings_run_as_printed(name):
     assert (run.output, run.ended) == (prints, "exit")
 
 
-@pytest.mark.parametrize("name", SAYS)
-def test_listings_that_are_no_programs_say_what_go_says(name):
-    text, line, problem = SAYS[name]
+@pytest.mark.parametrize("name", ERRORS)
+def test_invalid_listings_get_the_error_message_of_go(name):
+    text, line, problem = ERRORS[name]
     with pytest.raises(dl.ProgramError, match=problem) as raised:
         dl.Goroutines(text)
     assert raised.value.line == line
 
 
-def test_what_go_refuses_and_is_clear_all_the_same_is_a_warning():
+def test_unused_import_is_only_a_warning():
     run = dl.Goroutines(RUNS["1.1"][0])
     assert run.warnings == ['line 5, column 5: "time" imported and not used']
 
 
-def test_the_counter_of_the_notes_needs_several_processors_to_lose_something():
+def test_racy_counter_loses_updates_only_on_several_processors():
     counts = {dl.Goroutines(COUNTER + COUNTING, processors=4, seed=seed).run().output for seed in range(5)}
     assert all(100 < int(it.split()[1]) < 1000 for it in counts) and len(counts) > 1
     assert {it.variable for it in dl.Goroutines(COUNTER + COUNTING).run().races} == {"counter"}

@@ -253,7 +253,7 @@ def test_a_timetable_shows_who_had_the_processor():
     mmu = memory.Mmu(processes=2, S="20us", tlb=None, t=0)
     found = mmu.schedule({0: [0, 4096], 1: [0, 4096]})
     ax = found.plot(title="two processes")
-    assert [it.get_text() for it in ax.get_yticklabels()] == ["process 0", "process 1", "nobody"]
+    assert [it.get_text() for it in ax.get_yticklabels()] == ["process 0", "process 1", "idle"]
     columns = found.columns()
     for row, process in enumerate((0, 1, -1)):
         spans = [

@@ -1,4 +1,4 @@
-"""Swarms of RPC, TCP, mutual exclusion and the bank, with options drawn from the seed."""
+"""Randomized fault injection for RPC, TCP, mutual exclusion and the bank, with options drawn from the seed."""
 
 import pytest
 
@@ -30,23 +30,23 @@ def rpc(seed):
 def tcp(seed):
     draw = Draw(seed)
     size, rounds = draw.of(1, 999, 5_000), draw.of(1, 10)
-    talk = {
+    programs = {
         "a": [("connect",), *[("send", size), ("recv", 7), ("wait", "200ms")] * rounds, ("close",)],
         "b": [("listen",), *[("recv", size), ("send", 7)] * rounds, ("eof",), ("close",)],
     }
     counts = draw.of("bytes", "bytes", "segments")
     tries, repeats = draw.of((6, 15), (6, 15), (100, 100), (0, 2))
     return dl.Tcp(
-        **draw.of({}, talk, talk),
+        **draw.of({}, programs, programs),
         isn=draw.of((100, 300), (2**32 - 3, 2**32 - 1), (0, 0)),
         mss=draw.of(1000, 100, 10**6),
         window=draw.of(10, 1, 1000),
         congestion=draw.of("none", "reno"),
         counts=counts,
-        least=draw.of("1s", "10ms"),
-        most=draw.of("120s", "20s"),
-        tries=tries,
-        repeats=repeats,
+        min_rto=draw.of("1s", "10ms"),
+        max_rto=draw.of("120s", "20s"),
+        syn_retries=tries,
+        retries=repeats,
         keep_alive=draw.of(None, None, "1s"),
         time_wait=draw.of("60s", 0),
         trace="summary",
@@ -95,7 +95,7 @@ def test_endure_adds_nothing_to_given_programs_of_tcp():
 
 
 @pytest.mark.parametrize("window", [1, 10])
-def test_acknowledgements_that_take_numbers_do_not_fill_the_window(window):
+def test_numbered_pure_acks_do_not_fill_the_window(window):
     a = [("connect",), *[("send", 5_000), ("recv", 7)] * 5, ("close",)]
     b = [("listen",), *[("recv", 5_000), ("send", 7)] * 5, ("eof",), ("close",)]
     network = dl.Network(latency=("1ms", "20ms"))

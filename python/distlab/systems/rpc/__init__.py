@@ -1,4 +1,4 @@
-"""Remote procedure calls with four call semantics, and each call layer by layer (notes 1.2.1, 1.4.2)."""
+"""Remote procedure calls with four delivery semantics, traced layer by layer (lecture notes 1.2.1 and 1.4.2)."""
 
 from ... import _moved
 from .cluster import Rpc, RpcCall, RpcClient

@@ -1,4 +1,4 @@
-"""The class ``Rpc``: a cluster of a server and its clients, and their calls."""
+"""The ``Rpc`` cluster, its clients and their calls."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ __all__ = ["Rpc", "RpcCall", "RpcClient"]
 SEMANTICS = ("maybe", "at-least-once", "at-most-once", "exactly-once")
 
 BUILT_IN: Mapping[str, tuple[str, Any]] = {"arith": ("ArithService", "arith"), "counter": ("Counter", {"counter": 0})}
-"""The built-in services: their names, and their data for the simulator."""
+"""The service name and initial state of each built-in service."""
 
 BUILT_IN_METHODS: Mapping[str, Sequence[str]] = {
     "arith": ["ArithService.Multiply", "ArithService.Divide"],
@@ -46,15 +46,15 @@ USUAL: Mapping[str, list[Any]] = {
     "ArithService": ["ArithService.Multiply", {"A": 7, "B": 8}],
     "Counter": ["Counter.Add", 1],
 }
-"""A call of each built-in service."""
+"""The default call of each built-in service."""
 
 SHAPES: Mapping[type, str] = {bool: "bool", int: "int", float: "float", str: "text", list: "list", dict: "map"}
-"""The types that a result can be expected to have."""
+"""The result types that ``reply=`` accepts, with their names in the native module."""
 
 INSISTING = ("at_least_once", "exactly_once")
-"""Where calls are sent until they are answered, as the core has it."""
+"""The semantics that retry until a reply arrives, by their names in the native module."""
 
-_TRIES = 5  # as gRPC has it
+_DEFAULT_TRIES = 5  # the limit in gRPC
 
 
 class RpcCall(Op):
@@ -63,35 +63,36 @@ class RpcCall(Op):
     Attributes
     ----------
     status : str
-        ``"pending"``; ``"ok"``; ``"fail"``: it had no effect and will have none; ``"info"``: unknown if it had one.
+        ``"pending"``; ``"ok"``; ``"fail"`` if the call had no effect and never will; or ``"info"`` if its outcome is
+        unknown.
     result : object
-        What the method returned; None while there is no result.
+        The method's return value; None while there is no result.
     error : str or None
-        Why the call failed: the message of the method's exception, ``"timeout"``, ``"deadline"``, ``"cancelled"``,
-        ``"restarted"`` (the server restarted and does not know whether the method ran), ``"unexpected EOF"`` (the
-        connection broke), ...
+        The reason for a failure or an unknown outcome: the message of the method's exception, ``"timeout"``,
+        ``"deadline"``, ``"cancelled"``, ``"restarted"`` (the server restarted and lost its reply cache),
+        ``"unexpected EOF"`` (the connection broke), and so on.
     attempts : int
-        How many requests were sent so far.
+        The number of requests sent so far.
     stack : CallStack
         The layers that the call passed through, with times and bytes.
     """
 
     _cluster: Rpc
 
-    def _ended(self) -> dict[str, Any]:
+    def _reply_fields(self) -> dict[str, Any]:
         return {} if self.reply is None else dict(next(iter(self.reply["rpc"].values())))
 
     @property
     def result(self) -> Any:
-        return self._ended().get("result")
+        return self._reply_fields().get("result")
 
     @property
     def error(self) -> str | None:
-        return self._ended().get("error")
+        return self._reply_fields().get("error")
 
     @property
     def attempts(self) -> int:
-        ended = self._ended()
+        ended = self._reply_fields()
         if ended:
             return int(ended["attempts"])
         state, _ = self._cluster._world.state(self._row["node"], {"state": {"rpc": {"caller": {"open": True}}}})
@@ -122,7 +123,7 @@ class RpcCall(Op):
             self.number,
             (self.invoked, self.completed),
             cluster._costs,
-            lambda number: cluster._around(number, method, self.status == "fail"),
+            lambda number: cluster._framing_bytes(number, method, self.status == "fail"),
             method,
         )
 
@@ -152,10 +153,10 @@ class RpcClient:
         *args
             Its arguments: None, bool, int, float, str, and lists and dicts with string keys of these.
         deadline : duration, optional
-            The most time for the whole call, retries included. Then the client stops waiting, but the method may still
-            run. Calls that the method itself makes must end by then, too.
+            The time limit for the whole call, including retries. When it expires the client stops waiting, but the
+            method may still run. The deadline propagates to the method's nested calls.
         timeout : duration, optional
-            How long each request waits for an answer. The next one follows after the wait that ``retry`` sets.
+            The timeout of each attempt. The next attempt follows after the backoff that ``retry`` sets.
         reply : {bool, int, float, str, list, dict}, optional
             The expected type of the result. If it has another type, the call ends with ``"info"``, since the method has
             run; over TCP the client then reads nothing more from this connection, as in Go.
@@ -170,15 +171,15 @@ class RpcClient:
         >>> rpc.run_until(call), call.status, call.error
         (True, 'fail', 'divide by zero')
         """
-        wanted: dict[str, Any] = {
+        request: dict[str, Any] = {
             "method": units.text(method, "method", "'Service.method'"),
-            "params": [plain(it, f"args[{place}]") for place, it in enumerate(args)],
+            "params": [plain(it, f"args[{index}]") for index, it in enumerate(args)],
             "deadline": None if deadline is None else units.positive(deadline, "deadline"),
             "attempt": None if timeout is None else units.positive(timeout, "timeout"),
         }
         if reply is not None:
-            wanted["wants"] = _shape(reply)
-        return RpcCall(self._cluster, self._cluster.call(self.name, {"rpc": {"call": wanted}}).number)
+            request["wants"] = _shape(reply)
+        return RpcCall(self._cluster, self._cluster.call(self.name, {"rpc": {"call": request}}).number)
 
     go = call
 
@@ -187,7 +188,7 @@ class RpcClient:
 
 
 class Rpc(Cluster):
-    """Remote procedure calls: clients, and servers with services.
+    """Remote procedure calls between clients and servers, with timeouts, retries and a choice of delivery semantics.
 
     Parameters
     ----------
@@ -196,33 +197,33 @@ class Rpc(Cluster):
         (``Counter.Add`` and ``.Read``), or your own :class:`Service`. A single one runs on the node ``server``. Several
         run on one node each, named by the key of the mapping, or by the service's name in lower case.
     nodes : int or list of str
-        How many clients (``c0, c1, ...``; at most 100,000), or their names; ``client(name)`` adds more. The servers
-        follow from ``services``.
+        The number of clients (``c0, c1, ...``; at most 100,000), or their names. ``client(name)`` adds more. The
+        servers follow from ``services``.
     semantics : {"exactly-once", "at-most-once", "at-least-once", "maybe"}
-        How often a method may run for one call. With ``"maybe"`` a request is sent only once.
+        The delivery semantics: how often a method may execute for one call. With ``"maybe"`` a request is sent only
+        once.
     timeout : duration, optional
-        How long a client waits for the response to its first datagram: by default 100 ms. Each further wait is twice as
-        long. Over TCP, give each call its own ``timeout`` instead.
+        The timeout of the first datagram, 100 ms by default. It doubles with each retry (exponential backoff). Over
+        TCP, give each call its own ``timeout`` instead.
     tries : int, optional
-        The most requests for one call, with the semantics ``"at-most-once"``; 5 by default.
+        The maximum number of requests for one call under ``"at-most-once"``; 5 by default.
     retry : Retry, optional
-        Instead of ``timeout`` and ``tries``: a policy that also sets backoff, jitter, hedging and a retry budget.
+        A retry policy with backoff, jitter, hedging and a retry budget. It replaces ``timeout`` and ``tries``.
     transport : {"datagrams", "tcp"}
-        What carries the messages. TCP with ``semantics="maybe"`` behaves like Go's ``net/rpc``: nothing is sent again,
-        there is no timeout, and a client whose connection has broken never connects again; so
-        ``tolerance`` then has no crashes.
+        The transport. TCP with ``semantics="maybe"`` behaves like Go's ``net/rpc``: there are no retries and no
+        timeout, and a client whose connection has broken never reconnects, so ``tolerance`` excludes crashes.
     codec : {"json", "compact"}
-        The format of messages: the same bytes as Go's ``net/rpc/jsonrpc``, or a shorter one.
+        The wire format: the same bytes as Go's ``net/rpc/jsonrpc``, or a compact binary format.
     compute : duration, pair of durations, or mapping
-        How long methods take; by default no time. A mapping sets it by method, with ``"*"`` for all others.
+        The execution time of methods; 0 by default. A mapping sets it by method, with ``"*"`` for all others.
     costs : mapping of str to duration
         The time that the layers ``"stub"``, ``"library"`` and ``"network"`` take in each direction; none by default.
     latency : duration, optional
-        How long every message takes; for other settings use ``network``.
+        The one-way delay of every message. Use ``network`` for other settings.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``Rpc.mutants``.
+        A deliberate bug, for mutation testing: one of ``Rpc.mutants``.
     trace : {"full", "summary", "off"}
-        What to record. Without a full trace, calls have no ``stack``.
+        The trace level. ``RpcCall.stack`` needs a full trace.
     **options
         As for :class:`distlab.Cluster`.
     clients
@@ -231,11 +232,11 @@ class Rpc(Cluster):
     Raises
     ------
     ParameterError
-        If ``retry`` contradicts ``semantics``, such as a number of tries where requests are sent until answered, ...
+        If ``retry`` contradicts ``semantics``, for example by limiting the tries of an exactly-once call.
     ParameterTypeError
         If a method of a service is defined with ``async def``.
     SerializationError
-        If a service has attributes that are not data.
+        If a service has attributes that cannot be serialized.
 
     Notes
     -----
@@ -249,7 +250,7 @@ class Rpc(Cluster):
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
     >>> rpc.run_until(call), call.result, call.status, call.attempts, call.latency
     (True, 56, 'ok', 2, 0.12)
-    >>> rpc.executions  # the second request was answered from memory
+    >>> rpc.executions  # the retry was answered from the reply cache
     1
     """
 
@@ -257,12 +258,12 @@ class Rpc(Cluster):
     _counts_from_trace = True
     _limit = Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3})
     _kept = ("_config", "_costs", "_usual", "_faults_until")
-    _faults_until = 0  # the time of the last one that is planned
-    _usual: list[Any] | None = None  # a method and its arguments, which clients call unless something else is said
+    _faults_until = 0  # the time of the last planned fault, in nanoseconds
+    _usual: list[Any] | None = None  # the default method and arguments of workloads
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         most_down=ALL,
-        heals="20min",  # a connection may notice only then that nobody is there
+        heals="20min",  # TCP may take this long to detect a dead peer
         idle=("running", "open"),
         load={"rate": 40.0},
     )
@@ -299,17 +300,19 @@ class Rpc(Cluster):
     ) -> None:
         if latency is not None:
             if options.get("network") is not None:
-                raise ParameterError("latency", latency, "None beside a network, which says how long messages take")
+                raise ParameterError(
+                    "latency", latency, "None if network is given, because the network sets the latency"
+                )
             options["network"] = Network(latency=latency)
         units.choice(semantics, "semantics", SEMANTICS)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         if timeout is not None and units.choice(transport, "transport", ("datagrams", "tcp")) == "tcp":
             raise ParameterError("timeout", timeout, "None over TCP, which retransmits by itself: use call(timeout=)")
-        offers = _offers(services)
-        names = client_names(nodes, KEY_ENTRIES * len(offers), "nodes")
-        if taken := [name for name in names if name in offers]:
-            raise ParameterError("nodes", names, f"no server's name ({taken[0]})")
+        by_node = _services_by_node(services)
+        names = client_names(nodes, KEY_ENTRIES * len(by_node), "nodes")
+        if taken := [name for name in names if name in by_node]:
+            raise ParameterError("nodes", names, f"names that no server has ({taken[0]} is a server)")
         if not isinstance(costs, Mapping | None):
             raise ParameterTypeError("costs", costs, "a mapping of layers to durations")
         self._costs = {
@@ -321,16 +324,16 @@ class Rpc(Cluster):
             "retry": _retry(retry, timeout, tries, semantics),
             "codec": units.choice(codec, "codec", ("json", "compact")),
             "transport": units.choice(transport, "transport", ("datagrams", "tcp")),
-            "services": {name: node for node, (name, _) in offers.items()},
-            "server": next(iter(offers)),
-            "compute": _compute(compute, _callable(services)),
+            "services": {name: node for node, (name, _) in by_node.items()},
+            "server": next(iter(by_node)),
+            "compute": _compute(compute, _method_names(services)),
             "cost": sum(nanoseconds(it, "costs") for it in (costs or {}).values()),
             "tcp": {"congestion": "reno", "least": units.SECOND // 5, "keep_alive": {}},
             "mutant": mutant,
         }
-        self._usual = next((USUAL[it[0]] for it in offers.values() if it in BUILT_IN.values()), None)
+        self._usual = next((USUAL[it[0]] for it in by_node.values() if it in BUILT_IN.values()), None)
         options.setdefault("trace", "full")
-        servers = {node: {"rpc": {"config": self._config, "service": offer}} for node, (_, offer) in offers.items()}
+        servers = {node: {"rpc": {"config": self._config, "service": entry}} for node, (_, entry) in by_node.items()}
         super().__init__({**servers, **{name: {"rpc": {"config": self._config}} for name in names}}, **options)
         if (semantics, transport) == ("maybe", "tcp"):
             hazards = tuple(it for it in self.tolerance.hazards if it not in CRASHES)
@@ -338,7 +341,7 @@ class Rpc(Cluster):
 
     @property
     def servers(self) -> list[str]:
-        """The names of the nodes that offer services."""
+        """The names of the server nodes."""
         return list(self._config["services"].values())
 
     @property
@@ -352,7 +355,7 @@ class Rpc(Cluster):
         """Return the client with this name. The first call with a name adds it to the cluster."""
         units.text(name, "name", "the name of a client")
         if not name or name in self.servers:
-            raise ParameterError("name", name, "the name of a client, which no server has")
+            raise ParameterError("name", name, "a non-empty name that no server has")
         if not self._world.has_node(name):
             self._join({name: {"rpc": {"config": self._config}}})
         return RpcClient(self, name)
@@ -363,7 +366,7 @@ class Rpc(Cluster):
         Raises
         ------
         ParameterError
-            With None, if calls wait for ever: they are sent until answered, to a server that nobody brings back.
+            With None, if a call would be retried forever because its server never becomes reachable again.
 
         Examples
         --------
@@ -373,7 +376,7 @@ class Rpc(Cluster):
         >>> rpc.run()
         Traceback (most recent call last):
         ...
-        distlab.ParameterError: c0: waits for ever for server, which is down
+        distlab.ParameterError: c0: retries forever to reach server, which is down
         >>> rpc.recover("server").run_until(call)
         True
         """
@@ -386,8 +389,8 @@ class Rpc(Cluster):
                 if waiting.can_happen(self.servers):
                     self._world.run_while(waiting.goes_on, None)
                 if waiting.found is not None:
-                    who, whom = waiting.found
-                    raise ParameterError(who, None, "", f"waits for ever for {whom}")
+                    caller, server = waiting.found
+                    raise ParameterError(caller, None, "", f"retries forever to reach {server}")
         return super().run(until, progress=progress)
 
     def _plan_faults(self, plan: Plan) -> None:
@@ -398,7 +401,7 @@ class Rpc(Cluster):
     def workload(  # type: ignore[override]
         self, method: str | None = None, *args: Any, clients: Clients = None, **options: Unpack[WorkloadOptions]
     ) -> Load:
-        """Start a workload: clients call a method again and again.
+        """Start a workload in which clients call a method repeatedly.
 
         Parameters
         ----------
@@ -407,7 +410,7 @@ class Rpc(Cluster):
         *args
             Its arguments.
         clients : int or list of str, optional
-            How many clients, or their names; by default all that exist.
+            The number of clients, or their names; by default all existing clients.
         **options
             As for :class:`distlab.Workload`.
 
@@ -421,7 +424,7 @@ class Rpc(Cluster):
         """
         if method is None:
             if self._usual is None or args:
-                raise ParameterError("method", method, "'Service.method': which method of your service is meant?")
+                raise ParameterError("method", method, "'Service.method', to specify which method the workload calls")
             method, args = self._usual[0], tuple(self._usual[1:])
         command = (units.text(method, "method", "'Service.method'"), *(json.dumps(plain(it, "args")) for it in args))
         names = self.clients if clients is None else client_names(clients, KEY_ENTRIES * len(self.servers))
@@ -438,23 +441,23 @@ class Rpc(Cluster):
             method, *args = self._usual
             self.workload(method, *args, **load, start=start, until=until)
         elif not self._agenda and not len(self.history):
-            raise ParameterError("workload", None, "a workload, or calls: which method of your service is meant?")
+            raise ParameterError("workload", None, "a workload or a call, to specify which method the clients call")
         return None
 
     @property
     def executions(self) -> int:
-        """How many method executions all servers have completed, including those that raised an exception."""
+        """The number of method executions on all servers, including those that raised an exception."""
         return sum(int(self.status(name)["executions"]) for name in self.servers)
 
     def service_state(self, server: str = "server") -> Any:
-        """Return the state of a service on disk: the number of a counter, or the attributes of your own service.
+        """Return the durable state of a service: the value of a counter, or the attributes of a custom service.
 
-        Attributes of its class are included if the methods may change them.
+        Class attributes are included if the methods may change them.
         """
         if self._known(server) not in self.servers:
             raise ParameterError("server", server, f"a node with a service: {', '.join(self.servers)}")
         _, disk = self._world.state(server, {"disk": {"rpc": {"service": True}}})
-        return _shown(disk["rpc"]["service"])
+        return _service_state(disk["rpc"]["service"])
 
     @property
     def segments(self) -> Segments:
@@ -462,20 +465,20 @@ class Rpc(Cluster):
         return captured(self._recorded("segments", "full"))
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
-        """Explore the pending calls as :meth:`distlab.Cluster.explore` does, with clocks that stand still.
+        """Model check the pending calls as :meth:`distlab.Cluster.explore` does, with frozen clocks.
 
-        If there are none, and ``calls`` are not given, the first client makes one: the last one of :meth:`workload`, or
-        one that changes something, with the argument 1. Over TCP, nothing is retransmitted by default while segments
-        are under way: see :meth:`distlab.Tcp.explore`.
+        If no call is pending and ``calls`` is not given, the first client makes one: the call of the last
+        :meth:`workload`, or else a call that changes the state, with 1 for each argument. Over TCP, no timer fires by
+        default while segments are in flight: see :meth:`distlab.Tcp.explore`.
 
-        Calls that are sent until they are answered could be repeated without end. So for these, and for a call that the
-        exploration makes itself, only one timer expires, unless ``faults=dl.Budget(timeouts=...)``, ``depth``,
-        ``max_states`` or ``time_limit`` is given.
+        At-least-once and exactly-once calls could be retried forever. So for these, and for a call that the exploration
+        makes itself, only one timer fires, unless ``faults=dl.Budget(timeouts=...)``, ``depth``, ``max_states`` or
+        ``time_limit`` is given.
 
         Raises
         ------
         ParameterError
-            If there is no call, and no method of your own service can be called with whole numbers.
+            If there is no call, and no method of a custom service can be called with integer arguments.
 
         Examples
         --------
@@ -489,35 +492,35 @@ class Rpc(Cluster):
         options = {"clock": "frozen", "timing": timing, **options}
         if depth is not None:
             options["max_depth"] = units.count(depth, "depth")
-        has_none = not options.get("calls") and bool(self.clients) and not has_calls(self._world)
-        if has_none:
+        needs_example = not options.get("calls") and bool(self.clients) and not has_calls(self._world)
+        if needs_example:
             method, *args = self._example()
-            wanted = {"method": method, "params": [plain(it, "args") for it in args]}
-            options["calls"] = {self.clients[0]: [{"rpc": {"call": wanted}}]}
-        if has_none or self._config["semantics"] in INSISTING:
+            request = {"method": method, "params": [plain(it, "args") for it in args]}
+            options["calls"] = {self.clients[0]: [{"rpc": {"call": request}}]}
+        if needs_example or self._config["semantics"] in INSISTING:
             options = ends(options)
         return super().explore(**options)
 
     def _example(self) -> list[Any]:
-        """A method and its arguments, for who has not said what to call."""
-        offers = [self._world.state(it, {"disk": {"rpc": {"service": True}}})[1] for it in self.servers]
-        own = (it["rpc"]["service"]["custom"] for it in offers if "custom" in it["rpc"]["service"])
+        """Return a method and its arguments, for an exploration that was given no calls."""
+        by_node = [self._world.state(it, {"disk": {"rpc": {"service": True}}})[1] for it in self.servers]
+        own = (it["rpc"]["service"]["custom"] for it in by_node if "custom" in it["rpc"]["service"])
         found = self._usual or next(filter(None, map(example, own)), None)
         if found is None:
-            raise ParameterError("calls", None, "the calls to explore: which method of your service is meant?")
+            raise ParameterError("calls", None, "the calls to explore, to specify which method the clients call")
         return found
 
-    def _around(self, number: int, method: str, failed: bool) -> tuple[int, int]:
-        """How many bytes of a request, and of a reply, are neither arguments nor results."""
+    def _framing_bytes(self, number: int, method: str, failed: bool) -> tuple[int, int]:
+        """Return the framing overhead of a request and of a reply: the bytes that are not arguments or results."""
         if self._config["codec"] == "compact":
             size = max(1, -(-number.bit_length() // 7))
             return size + 2 + len(method.encode()), size + failed
         reply = '{{"id":{},"result":null,"error":}}\n' if failed else '{{"id":{},"result":,"error":null}}\n'
-        return len(f'{{"method":,"params":[],"id":{number}}}\n') + _size(method), len(reply.format(number))
+        return len(f'{{"method":,"params":[],"id":{number}}}\n') + _json_size(method), len(reply.format(number))
 
 
-def _size(text: str) -> int:
-    """How many bytes a text takes in Go's JSON, where some characters are written by their numbers."""
+def _json_size(text: str) -> int:
+    """Return the size in bytes of a string in Go's JSON, which escapes some additional characters."""
     written = json.dumps(text, ensure_ascii=False)
     return len(written.encode()) + sum(5 * (it in "<>&") + 3 * (it in "\u2028\u2029") for it in written)
 
@@ -528,24 +531,24 @@ def _shape(reply: Any) -> str:
     return SHAPES[reply]
 
 
-def _offers(service: Any) -> dict[str, tuple[str, Any]]:
-    """By node, what a service is called and what it is as data."""
+def _services_by_node(service: Any) -> dict[str, tuple[str, Any]]:
+    """Return the name and initial state of each service, keyed by the name of its node."""
     if isinstance(service, Mapping):
-        offers = {node: _offer(it, f"services[{node!r}]") for node, it in service.items()}
+        by_node = {node: _service_data(it, f"services[{node!r}]") for node, it in service.items()}
     elif isinstance(service, Sequence) and not isinstance(service, str):
-        offers = {}
-        for place, it in enumerate(service):
-            offer = _offer(it, f"services[{place}]")
-            offers[offer[0].lower()] = offer
+        by_node = {}
+        for index, it in enumerate(service):
+            entry = _service_data(it, f"services[{index}]")
+            by_node[entry[0].lower()] = entry
     else:
-        return {"server": _offer(service, "services")}
+        return {"server": _service_data(service, "services")}
     count = len(service)
-    if not offers or len({name for name, _ in offers.values()}) != count or len(offers) != count:
-        raise ParameterError("services", service, "services with different names, at least one")
-    return offers
+    if not by_node or len({name for name, _ in by_node.values()}) != count or len(by_node) != count:
+        raise ParameterError("services", service, "at least one service, and distinct service names")
+    return by_node
 
 
-def _offer(service: Any, parameter: str) -> tuple[str, Any]:
+def _service_data(service: Any, parameter: str) -> tuple[str, Any]:
     if isinstance(service, str):
         return BUILT_IN[units.choice(service, parameter, tuple(BUILT_IN))]
     if not isinstance(service, Service):
@@ -554,7 +557,7 @@ def _offer(service: Any, parameter: str) -> tuple[str, Any]:
     kind = type(service)
     refuse_async(kind, parameter)
     if not methods(kind):
-        raise ParameterError(parameter, service, "a service with a method that can be called")
+        raise ParameterError(parameter, service, "a service with at least one public method")
     try:
         state = encode(attributes(service))
         name = state_machine(kind, state)
@@ -566,7 +569,7 @@ def _offer(service: Any, parameter: str) -> tuple[str, Any]:
     return kind.__name__, {"custom": {"name": kind.__name__, "kind": name, "state": state}}
 
 
-def _shown(service: Any) -> Any:
+def _service_state(service: Any) -> Any:
     if isinstance(service, str):
         return None
     ((kind, content),) = service.items()
@@ -574,7 +577,7 @@ def _shown(service: Any) -> Any:
 
 
 def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> dict[str, Any]:
-    """Return the retry policy as data for the simulator; refuse one that contradicts the delivery semantics."""
+    """Return the retry policy as data for the simulator. Reject a policy that contradicts the semantics."""
     prefix = "" if retry is None else "retry."
     if retry is None:
         if timeout is not None:
@@ -585,24 +588,26 @@ def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> dict[str, An
         raise ParameterTypeError("retry", retry, "a distlab.Retry; timeout= takes a duration")
     elif timeout is not None or tries is not None:
         name, given = ("tries", tries) if timeout is None else ("timeout", timeout)
-        raise ParameterError(name, given, "None beside retry, which sets that itself")
+        raise ParameterError(name, given, "None if retry is given, because retry sets it")
     data = cast("dict[str, Any]", retry.to_data())
-    insists = semantics in ("at-least-once", "exactly-once")
-    for name in ("tries", "budget") if insists else ("hedge", "budget") if semantics == "maybe" else ():
+    retries_forever = semantics in ("at-least-once", "exactly-once")
+    for name in ("tries", "budget") if retries_forever else ("hedge", "budget") if semantics == "maybe" else ():
         if data[name] is not None:
             why = (
-                f"calls are sent until they are answered ({semantics})" if insists else "nothing is sent again (maybe)"
+                f"calls are retried until a reply arrives ({semantics})"
+                if retries_forever
+                else "requests are never retried (maybe)"
             )
             raise ParameterError(prefix + name, getattr(retry, name), f"None, since {why}")
     if semantics == "maybe" and data["tries"] not in (None, 1):
-        raise ParameterError(f"{prefix}tries", retry.tries, "None, since nothing is sent again (maybe)")
+        raise ParameterError(f"{prefix}tries", retry.tries, "None, since requests are never retried (maybe)")
     if semantics == "at-most-once" and data["tries"] is None:
-        data["tries"] = _TRIES
+        data["tries"] = _DEFAULT_TRIES
     return data
 
 
-def _callable(services: Any) -> list[str]:
-    """All methods that clients can call, as ``Service.method``; the services are known to be right."""
+def _method_names(services: Any) -> list[str]:
+    """Return all methods that clients can call, as ``Service.method``. ``services`` must already be validated."""
     if isinstance(services, str | Service):
         services = [services]
     found: list[str] = []

@@ -1,4 +1,4 @@
-"""When a request is sent again."""
+"""The retry policy of remote procedure calls."""
 
 from __future__ import annotations
 
@@ -18,26 +18,26 @@ _THOUSAND = 1_000
 
 @dataclass(frozen=True)
 class Retry(Setting):
-    """When a request is sent again, and how often.
+    """A retry policy: exponential backoff, jitter, hedged requests and a retry budget.
 
     Parameters
     ----------
     first : duration
-        The time from the first request to the second, if no answer comes. Over TCP, and for calls with ``timeout=``, it
-        is the time from the failure of the first request to the second.
+        The initial backoff: the time from the first request to the second if no reply arrives. Over TCP, and for calls
+        with ``timeout=``, it is counted from the failure of the first request.
     factor : float
-        The ratio of each wait to the one before.
+        The factor by which the backoff grows after each attempt.
     most : duration, optional
-        The longest wait; unlimited by default.
+        The maximum backoff; unlimited by default.
     tries : int, optional
-        The most requests for one call, with the semantics ``"at-most-once"``; 5 by default.
+        The maximum number of requests for one call under ``"at-most-once"``; 5 by default.
     jitter : float
-        By what fraction, from 0 to 1, a wait is at most lengthened or shortened at random; gRPC uses 0.2.
+        The largest fraction, from 0 to 1, by which a backoff is randomly lengthened or shortened. gRPC uses 0.2.
     hedge : duration, optional
-        After this time without an answer, a second request is sent in parallel; never by default.
+        The delay after which a second, hedged request is sent if no reply has arrived; no hedging by default.
     budget : float or (float, float), optional
-        A limit on retries: the size of a budget, and how much each answer puts back (0.1 by default). Each request that
-        fails takes 1 out of it. While no more than half is left, requests that fail are not sent again.
+        A token bucket that throttles retries: its size, and the tokens that each reply adds (0.1 by default). Each
+        failed request removes one token. No request is retried while the bucket is half full or less.
 
     Examples
     --------
@@ -55,7 +55,7 @@ class Retry(Setting):
     budget: float | tuple[float, float] | None = None
 
     def waits(self, count: int) -> list[float]:
-        """Return the waits of the first ``count`` requests (at most 1,000,000), in seconds, without jitter."""
+        """Return the first ``count`` backoff intervals (at most 1,000,000) in seconds, without jitter."""
         data, waits = self.to_data(), []
         wait = data["first"]
         for _ in range(units.count(count, "count", least=0, most=10**6)):
@@ -70,7 +70,7 @@ class Retry(Setting):
         first = units.positive(self.first, "retry.first")
         most = None if self.most is None else units.positive(self.most, "retry.most")
         if most is not None and most < first:
-            raise ParameterError("retry.most", self.most, f"no less than the first wait ({self.first})")
+            raise ParameterError("retry.most", self.most, f"at least retry.first ({self.first})")
         return {
             "first": first,
             "factor": round(factor * _THOUSAND),
@@ -86,7 +86,7 @@ class Retry(Setting):
     def _budget(self) -> dict[str, int] | None:
         if self.budget is None:
             return None
-        allowed = "how many failures, above 0 and at most 1,000,000, or a pair with what an answer gives back"
+        allowed = "a number of tokens above 0 and at most 1,000,000, or a pair of that and the tokens per reply"
         full, gain = self.budget if isinstance(self.budget, Sequence) and len(self.budget) == 2 else (self.budget, 0.1)
         full, gain = (units.real(it, "retry.budget", allowed, most=1e6) for it in (full, gain))
         if not full:

@@ -1,4 +1,4 @@
-"""The base class for your own services, and how their methods call other services."""
+"""The base class for custom services, and the execution of their methods and nested calls."""
 
 from __future__ import annotations
 
@@ -23,16 +23,16 @@ from ...units import Duration
 
 __all__ = ["Question", "Service", "attributes", "methods", "plain", "refuse_async", "state_of"]
 
-_DEEPEST = 100
+_MAX_DEPTH = 100
 _ALLOWED = "None, bool, int of 64 bits, finite float, str, or a list or a dict with string keys of these"
 
 
 class Question:
-    """A call to another service, which a method yields."""
+    """A nested call to another service. :meth:`Service.call` returns it, and the method yields it."""
 
     def __init__(self, method: str, params: Sequence[Any], deadline: Duration | None, attempt: Duration | None) -> None:
         self.method = method
-        self.params = [plain(it, f"params[{place}]") for place, it in enumerate(params)]
+        self.params = [plain(it, f"params[{position}]") for position, it in enumerate(params)]
         self.deadline = None if deadline is None else nanoseconds(deadline, "deadline")
         self.attempt = None if attempt is None else nanoseconds(attempt, "timeout")
 
@@ -40,10 +40,10 @@ class Question:
         return f"self.call({', '.join(map(repr, [self.method, *self.params]))})"
 
 
-class _Asks(NamedTuple):
-    """A question of a method, and which of its questions it is."""
+class _PendingCall(NamedTuple):
+    """The nested call that a method is waiting for, and its position among the method's nested calls."""
 
-    place: int
+    position: int
     question: Question
 
 
@@ -54,11 +54,11 @@ class Service:
     names begin with an underscore cannot be called. If a method raises an exception, its changes are undone, and the
     caller gets the message of the exception.
 
-    A method that is a generator can call other services: ``reply = yield self.call("Bank.pay", 5)``. If such a call
-    fails, :class:`distlab.CallFailed` is raised at the ``yield``. With each reply the method runs again from its
-    beginning, and only the changes of its last run are kept. Methods run concurrently, and each has the effect of
-    running alone: if one has used attributes that methods change, and then waits for another service, others that do
-    the same, or that would change what it has asked, wait until it ends. Like a node's handlers, a method must not use
+    A generator method can call other services: ``reply = yield self.call("Bank.pay", 5)``. If such a nested call fails,
+    :class:`distlab.CallFailed` is raised at the ``yield``. The method is re-executed from its start with each reply,
+    and only the changes of its last execution are kept. Methods run concurrently but are isolated from each other: a
+    method that uses mutable attributes before a nested call locks the service's state until it ends. Other such
+    methods, and methods that would change its nested calls, wait for it. Like a node's handlers, a method must not use
     clocks, random numbers or globals, and must not be ``async def``.
 
     Examples
@@ -75,7 +75,7 @@ class Service:
     (True, 5)
     """
 
-    _copies_lists = True  # each service has its own copy of the lists of its class: see attributes()
+    _copies_lists = True  # each instance gets its own copy of mutable class attributes: see attributes()
 
     @aliases(attempt="timeout")
     def call(
@@ -90,27 +90,27 @@ class Service:
         *args
             Its arguments.
         deadline : duration, optional
-            The most time for the whole call; never more than the caller of this method has left.
+            The time limit for the whole call. It is capped by the remaining deadline of this method's own caller.
         timeout : duration, optional
-            How long each request waits for an answer.
+            The timeout of each attempt.
         attempt
             The old name of ``timeout``.
         """
         return Question(method, args, deadline, timeout)
 
     def __apply__(self, command: Sequence[str]) -> list[str]:
-        """Run a method, for the simulator. The command is its name, its arguments, and the replies it has received."""
-        name, params, told = command
+        """Execute a method for the simulator. The command holds its name, its arguments and its nested calls so far."""
+        name, params, completed = command
         if not _is_method(type(self), name):
             return ["refused", f"rpc: can't find method {type(self).__name__}.{name}"]
         try:
             result = getattr(self, name)(*json.loads(params))
             if inspect.isgenerator(result):
-                result, uses = _noting(self, lambda: _go_on(result, json.loads(told)))
-                if isinstance(result, _Asks):
-                    place, it = result
-                    return ["asks", json.dumps([place, it.method, it.params, it.deadline, it.attempt, uses])]
-            if inspect.iscoroutine(result):  # of a private method, or behind a decorator
+                result, uses = _run_tracked(self, lambda: _replay(result, json.loads(completed)))
+                if isinstance(result, _PendingCall):
+                    position, it = result
+                    return ["asks", json.dumps([position, it.method, it.params, it.deadline, it.attempt, uses])]
+            if inspect.iscoroutine(result):  # from a private method, or hidden by a decorator
                 result.close()
                 raise ParameterTypeError(f"{name}()", result.__qualname__, "a result: `async def` is not supported")
             if isinstance(result, Question):
@@ -119,10 +119,10 @@ class Service:
         except CallFailed as error:
             return ["raised" if error.status == "fail" else "stuck", str(error)]
         except Exception as error:
-            return ["raised", _said(error)]
+            return ["raised", _error_message(error)]
 
     def apply(self, command: Sequence[str]) -> list[str]:
-        """Run a method, for the simulator."""
+        """Execute a method for the simulator."""
         return self.__apply__(command)
 
 
@@ -137,7 +137,7 @@ def refuse_async(service: type, parameter: str) -> None:
         if any(is_async(it) for it in (method, inspect.unwrap(method)) for is_async in _ASYNC):
             allowed = "a plain method; to call another service, write `reply = yield self.call(...)` instead of `await`"
             problem = (
-                f"{service.__name__}.{name} is defined with `async def`, which never runs here: expected {allowed}"
+                f"{service.__name__}.{name} is defined with `async def`, which is not supported: expected {allowed}"
             )
             raise ParameterTypeError(parameter, method, allowed, problem)
 
@@ -146,23 +146,23 @@ _ASYNC = (inspect.iscoroutinefunction, inspect.isasyncgenfunction)
 
 
 def _is_method(service: type, name: str) -> bool:
-    """Whether clients can call it: also one whose name this package uses for something else."""
+    """Return whether clients can call ``name``. A method that overrides one of ``Service`` counts too."""
     found = None if name.startswith("_") else getattr(service, name, None)
     return inspect.isfunction(found) and found is not getattr(Service, name, None)
 
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
-"""Where an object happens to be, which is elsewhere in each process."""
+"""Matches the memory address in a default repr, which differs between processes."""
 
 
-def _said(error: Exception) -> str:
-    """What the caller is told of an exception."""
+def _error_message(error: Exception) -> str:
+    """Return the error message that the caller receives for an exception."""
     name, text = type(error).__name__, _ADDRESS.sub("", str(error))
     return f"{name}: {text}" if text and isinstance(error, KeyError) else text or name
 
 
 def attributes(service: Service) -> dict[str, Any]:
-    """Return the attributes of a service, also lists and the like of its class, which all clusters would share."""
+    """Return the attributes of a service, including mutable class attributes, which clusters would otherwise share."""
     kind = type(service)
     names = {name: None for it in reversed(kind.__mro__) for name in vars(it) if not name.startswith("__")}
     of_class = {name: inspect.getattr_static(kind, name) for name in names}
@@ -170,57 +170,57 @@ def attributes(service: Service) -> dict[str, Any]:
 
 
 def state_of(kind: type | None, changed: dict[str, Any]) -> dict[str, Any]:
-    """Return the attributes that the methods of a service may change, of which some have changed."""
+    """Return the ``changed`` attributes of a service, and the class attributes that its methods may assign."""
     if kind is None:
         return changed
     assigned = _assigned(kind)
     own = [it for it in reversed(kind.__mro__) if it not in (Service, object)]
     names = [name for it in own for name in vars(it) if not name.startswith("__")]
     of_class = {name: inspect.getattr_static(kind, name) for name in names if assigned is None or name in assigned}
-    return {name: it for name, it in of_class.items() if isinstance(it, (*_FIXED, tuple, frozenset))} | changed
+    return {name: it for name, it in of_class.items() if isinstance(it, (*_IMMUTABLE, tuple, frozenset))} | changed
 
 
-def _go_on(method: Generator[Any, Any, Any], told: list[Any]) -> Any:
-    """The result of a method that has been told something, or its next question and which one that is."""
+def _replay(method: Generator[Any, Any, Any], completed: list[Any]) -> Any:
+    """Replay ``completed`` nested calls into a generator method. Return its result, or its next nested call."""
     try:
         question = next(method)
-        for place, (asked, params, status, answer) in enumerate([*told, ("", None, "", "")]):
+        for position, (called, params, status, answer) in enumerate([*completed, ("", None, "", "")]):
             if not isinstance(question, Question):
                 raise ParameterTypeError("yield", question, "self.call(...)")
-            if (question.method, question.params) != (asked, params):
+            if (question.method, question.params) != (called, params):
                 method.close()
-                return _Asks(place, question)
-            failed = None if status == "ok" else CallFailed(asked, status, answer)
+                return _PendingCall(position, question)
+            failed = None if status == "ok" else CallFailed(called, status, answer)
             question = method.send(answer) if failed is None else method.throw(failed)
     except StopIteration as end:
         return end.value
     return None
 
 
-class _Notes(threading.local):
-    """Whether the method that runs in this thread has used attributes that methods change."""
+class _ReadTracker(threading.local):
+    """Records whether the method that runs in this thread has read a mutable attribute."""
 
     uses = False
 
 
-_notes = _Notes()
-_FIXED = (type(None), bool, int, float, str, bytes)
+_tracker = _ReadTracker()
+_IMMUTABLE = (type(None), bool, int, float, str, bytes)
 
 
-def _noting(service: Service, run: Callable[[], Any]) -> tuple[Any, bool]:
-    """Run something, and note whether it uses attributes of a service that methods change."""
+def _run_tracked(service: Service, run: Callable[[], Any]) -> tuple[Any, bool]:
+    """Call ``run``. Return its result, and whether it read a mutable attribute of the service."""
     kind: Any = type(service)
-    _notes.uses = False
-    service.__class__ = _noticing(kind)
+    _tracker.uses = False
+    service.__class__ = _tracking_subclass(kind)
     try:
-        return run(), _notes.uses
+        return run(), _tracker.uses
     finally:
         service.__class__ = kind
 
 
 @lru_cache(maxsize=256)
-def _noticing(kind: Any) -> Any:
-    """A class that is like another one, and notes what is read of its objects."""
+def _tracking_subclass(kind: Any) -> Any:
+    """Return a subclass of ``kind`` that records reads of mutable attributes."""
     changing = _assigned(kind)
 
     def read(self: Service, name: str) -> Any:
@@ -229,10 +229,10 @@ def _noticing(kind: Any) -> Any:
         try:
             value = kind.__getattribute__(self, name)
         except AttributeError:
-            _notes.uses = True  # that there is none may change, too
+            _tracker.uses = True  # a missing attribute may be added later
             raise
-        if not inspect.isroutine(value) and (changing is None or name in changing or type(value) not in _FIXED):
-            _notes.uses = True
+        if not inspect.isroutine(value) and (changing is None or name in changing or type(value) not in _IMMUTABLE):
+            _tracker.uses = True
         return value
 
     names = {"__getattribute__": read, "__module__": kind.__module__, "__qualname__": kind.__qualname__}
@@ -241,16 +241,16 @@ def _noticing(kind: Any) -> Any:
 
 @lru_cache(maxsize=256)
 def _assigned(kind: type) -> set[str] | None:
-    """The attributes that the methods of a class assign; None if that cannot be said."""
+    """Return the names of the attributes that the methods of a class assign, or None if they cannot be determined."""
     members = [it for base in kind.__mro__ if base not in (Service, object) for it in vars(base).items()]
     if any(isinstance(it, property) for _, it in members):
         return None
     functions = [it for name, it in members if inspect.isfunction(it) and name != "__init__"]
-    if any(_hands_on(inspect.unwrap(it).__code__) for it in functions):
+    if any(_self_escapes(inspect.unwrap(it).__code__) for it in functions):
         return None
     codes = [it.__code__ for outer in functions for it in {outer, inspect.unwrap(outer)}]
     found: set[str] = set()
-    for code in codes:  # which grows by the functions inside
+    for code in codes:  # the list grows by the nested functions
         if {"setattr", "delattr", "vars", "__dict__", "__setattr__"} & set(code.co_names):
             return None
         found |= {it.argval for it in dis.get_instructions(code) if it.opname in ("STORE_ATTR", "DELETE_ATTR")}
@@ -261,17 +261,17 @@ def _assigned(kind: type) -> set[str] | None:
 _SAFE = ("type", "isinstance", "print", "repr", "str")
 
 
-def _hands_on(code: CodeType, own: str = "") -> bool:
-    """Whether a method hands its object to others, who may change it. ``own`` is the name of the object, outside."""
+def _self_escapes(code: CodeType, own: str = "") -> bool:
+    """Return whether ``self`` escapes to code that may mutate it. ``own`` is its name in the enclosing method."""
     own = own or next(iter(code.co_varnames[: code.co_argcount]), "")
     if not own:
-        return True  # it is one of *args
+        return True  # self is part of *args
     shared = own in code.co_cellvars + code.co_freevars
     loads = ("LOAD_DEREF",) if shared else ("LOAD_FAST", "STORE_FAST_LOAD_FAST")
     skipped = ("CACHE", "COPY", "EXTENDED_ARG", "NOP", "PUSH_NULL")
     steps = [it for it in dis.get_instructions(code) if it.opname not in skipped]
     for before, it, after in zip([None, *steps], steps, steps[1:], strict=False):
-        loaded = it.argval if isinstance(it.argval, tuple) else (it.argval,)  # some load two at once
+        loaded = it.argval if isinstance(it.argval, tuple) else (it.argval,)  # some instructions load two variables
         if not it.opname.startswith(loads) or own not in loaded:
             continue
         is_used = loaded[-1] == own and after.opname.endswith(("_ATTR", "_METHOD"))
@@ -279,11 +279,11 @@ def _hands_on(code: CodeType, own: str = "") -> bool:
         if own in loaded[:-1] or not (is_used or is_safe):
             return True
     inner = [it for it in code.co_consts if inspect.iscode(it) and own in it.co_freevars]
-    return any(_hands_on(it, own) for it in inner)
+    return any(_self_escapes(it, own) for it in inner)
 
 
 def plain(value: Any, parameter: str, depth: int = 0) -> Any:
-    """Return a value in the form in which it is sent; raise an error that names the parameter if it cannot be."""
+    """Return a value as plain JSON data, or raise an error that names the parameter."""
     if isinstance(value, str):
         return units.text(value, parameter)
     if value is None or isinstance(value, bool):
@@ -292,8 +292,8 @@ def plain(value: Any, parameter: str, depth: int = 0) -> Any:
         return plain(held, parameter, depth)
     if (isinstance(value, int) and -(2**63) <= value < 2**63) or (isinstance(value, float) and math.isfinite(value)):
         return value
-    if depth < _DEEPEST and isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
+    if depth < _MAX_DEPTH and isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
         return {key: plain(it, f"{parameter}[{key!r}]", depth + 1) for key, it in value.items()}
-    if depth < _DEEPEST and isinstance(value, list | tuple):
-        return [plain(it, f"{parameter}[{place}]", depth + 1) for place, it in enumerate(value)]
+    if depth < _MAX_DEPTH and isinstance(value, list | tuple):
+        return [plain(it, f"{parameter}[{position}]", depth + 1) for position, it in enumerate(value)]
     raise ParameterTypeError(parameter, value, _ALLOWED)

@@ -1,4 +1,4 @@
-"""One call, layer by layer: figures 1.6 and 1.7 of the lecture notes."""
+"""The path of one call through the layers of client and server (lecture notes, figures 1.6 and 1.7)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ...errors import ParameterError
 __all__ = ["LAYERS", "CallStack", "Layer", "traced"]
 
 LAYERS = ("application", "stub", "library", "network")
-"""The layers, from the program down to the network."""
+"""The layers, from the application down to the network."""
 
 _ROUNDING = 1e-10  # less than a nanosecond
 
@@ -29,13 +29,13 @@ class Layer(NamedTuple):
     side : str
         ``"client"`` or ``"server"``.
     layer : str
-        ``"application"``, ``"stub"`` (converts values to bytes and back), ``"library"`` (puts these bytes into
+        ``"application"``, ``"stub"`` (marshals values to bytes and back), ``"library"`` (frames those bytes as
         messages) or ``"network"``.
     start, end : float
-        When the call entered and left the layer, in seconds; nan if it never got there.
+        The times at which the call entered and left the layer, in seconds; nan if it never reached the layer.
     bytes : int or None
-        How many bytes it passes on: of the request on the client's side, of the reply on the server's. None for the
-        application, which passes on values.
+        The size at this layer: of the request on the client, and of the reply on the server. None for the application,
+        which handles values.
     """
 
     side: str
@@ -46,7 +46,7 @@ class Layer(NamedTuple):
 
 
 class CallStack(Savable, list[Layer]):
-    """The layers that a call passed through: the client's from the program down, the server's from the network up."""
+    """The layers that a call passed through: first the client's from the top, then the server's from the bottom."""
 
     def __init__(self, rows: Sequence[Layer], name: str) -> None:
         super().__init__(rows)
@@ -89,63 +89,63 @@ def traced(
 ) -> CallStack:
     """Return the stack of an operation, read from a full trace.
 
-    ``times`` are those of the call and of its answer. ``around``, given the number of the call, returns how many bytes
-    of the request, and of the reply, are neither arguments nor results.
+    ``times`` holds the call's invocation and completion times. ``around`` maps the call number to the framing overhead
+    in bytes of the request and of the reply.
 
-    If the request was repeated, the server's rows are those of the execution that the answer came from; its network
-    sends the reply that arrived, which may be a repeated one.
+    If the request was retried, the server's rows describe the execution that produced the result. The server's network
+    row describes the reply that arrived, which may be a resent one.
     """
-    marks = _Marks(trace, number)
-    asked, told = times
-    # It went up through the layers since, and others may have arrived meanwhile.
-    answered = marks.last("reply arrives", told - sum(costs.values()) + _ROUNDING)
-    left = marks.sender(answered) if answered is not None else None
+    call_rows = _CallRows(trace, number)
+    invoked, completed = times
+    # Subtract the time in the client's layers, during which other replies may have arrived.
+    answered = call_rows.last("reply arrives", completed - sum(costs.values()) + _ROUNDING)
+    left = call_rows.sender(answered) if answered is not None else None
     if left is None:
-        left = marks.last("reply leaves", marks.time(answered))
-    ended = marks.last("method ends", marks.time(left))
-    begun = marks.begun(ended)
-    arrived = marks.last("request arrives", marks.time(left)) if begun is None else begun
-    more = around(marks.number)
-    request, reply = (marks.size(it) for it in (marks.last("request leaves", told), left))
+        left = call_rows.last("reply leaves", call_rows.time(answered))
+    ended = call_rows.last("method ends", call_rows.time(left))
+    begun = call_rows.begun(ended)
+    arrived = call_rows.last("request arrives", call_rows.time(left)) if begun is None else begun
+    more = around(call_rows.number)
+    request, reply = (call_rows.size(it) for it in (call_rows.last("request leaves", completed), left))
     sizes = [None if it is None else it - other for it, other in zip((request, reply), more, strict=True)]
     rows, above = [], 0.0
     for layer in LAYERS:
         bytes_ = {"application": None, "stub": sizes[0]}.get(layer, request)
-        rows.append(Layer("client", layer, asked + above, told - above, bytes_))
+        rows.append(Layer("client", layer, invoked + above, completed - above, bytes_))
         above += costs.get(layer, 0.0)
     below = 0.0
     for layer in reversed(LAYERS):
         inside = layer in ("application", "stub")
-        start = np.nan if inside and begun is None and ended is None else marks.time(arrived) + below
-        end = marks.time(ended if inside else left) - below
+        start = np.nan if inside and begun is None and ended is None else call_rows.time(arrived) + below
+        end = call_rows.time(ended if inside else left) - below
         bytes_ = {"application": None, "stub": None if ended is None else sizes[1]}.get(layer, reply)
         rows.append(Layer("server", layer, start, end, bytes_))
         below += costs.get(layer, 0.0)
     return CallStack(rows, method)
 
 
-class _Marks:
-    """What a trace says about one call, as rows of the trace."""
+class _CallRows:
+    """The trace rows that belong to one call. Methods take and return row indices."""
 
     def __init__(self, trace: Trace, number: int) -> None:
         self._column = trace.columns
         column, self._kinds = self._column, list(self._column["kinds"])
-        asked = np.flatnonzero((column["kind"] == self._kinds.index("call")) & (column["id"] == number))
-        marks = np.flatnonzero(column["kind"] == self._kinds.index("remark"))
-        causes = column["cause"][asked]
-        named = [row for row in marks if column["cause"][row] in causes and self._label(row) == "call"]
+        invoked = np.flatnonzero((column["kind"] == self._kinds.index("call")) & (column["id"] == number))
+        remarks = np.flatnonzero(column["kind"] == self._kinds.index("remark"))
+        causes = column["cause"][invoked]
+        named = [row for row in remarks if column["cause"][row] in causes and self._label(row) == "call"]
         if not named and trace.dropped:
-            allowed = "limits that let it keep all rows: the way of a call is read from it"
+            allowed = "trace limits that keep all rows, because a call's stack is read from the trace"
             raise ParameterError("trace", trace.level, allowed)
-        name = column["id"][named[0]] if named else None  # None: the client has not begun yet
-        self._own = marks[column["id"][marks] == name] if named else marks[:0]
+        name = column["id"][named[0]] if named else None  # None: the client has not started the call yet
+        self._own = remarks[column["id"][remarks] == name] if named else remarks[:0]
         self.number = 0 if name is None else int(name) & 0xFF_FFFF_FFFF
 
     def _label(self, row: Any) -> str:
         return str(self._column["labels"][self._column["label"][row]])
 
     def _next(self, row: int, label: str) -> int | None:
-        """The number of the mark behind one, if it has this label."""
+        """Return the id of the row after ``row`` if it has this label, and None otherwise."""
         follows = row + 1 < len(self._column["id"]) and self._label(row + 1) == label
         return int(self._column["id"][row + 1]) if follows else None
 
@@ -153,20 +153,20 @@ class _Marks:
         return np.nan if row is None else float(self._column["time"][row])
 
     def size(self, row: int | None) -> int | None:
-        """How many bytes the message has that leaves there."""
+        """Return the size in bytes of the message that is sent at ``row``."""
         return None if row is None else self._next(row, "bytes")
 
     def last(self, label: str, until: float) -> int | None:
-        """Where something happened to the call the last time up to then; nan: at all."""
+        """Return the call's last row with this label up to the time ``until``, or at any time if that is nan."""
         found = [row for row in self._own if self._label(row) == label and not self._column["time"][row] > until]
         return int(found[-1]) if found else None
 
     def sender(self, answered: int) -> int | None:
-        """Where the reply left that arrives there; None if that cannot be told, as with segments that were repeated."""
+        """Return the row that sent the reply received at ``answered``; None if unknown, as after a retransmission."""
         column = self._column
         leaves = {int(column["cause"][row]): int(row) for row in self._own if self._label(row) == "reply leaves"}
         sends, cause = column["kind"] == self._kinds.index("send"), int(column["cause"][answered])
-        for _ in range(3):  # a copy names the message that it is of
+        for _ in range(3):  # a duplicate names its original as the cause
             sent = np.flatnonzero(sends & (column["id"] == cause))
             if not len(sent):
                 return None
@@ -176,18 +176,18 @@ class _Marks:
         return None
 
     def begun(self, ended: int | None) -> int | None:
-        """Where the request arrived whose method ends there; None: whose method still runs."""
+        """Return the arrival of the request whose method ends at row ``ended``, or is still running if that is None."""
         arrivals = [int(row) for row in self._own if self._label(row) == "request arrives"]
         methods = {row: method for row in arrivals if (method := self._next(row, "method")) is not None}
         if ended is not None:
             own = self._next(ended, "method")
-            # One that went on after a crash has another number there.
+            # A method that resumed after a crash has a different id.
             found = [row for row, method in methods.items() if row < ended and method == own] or arrivals[:1]
             return found[-1] if found else None
         column = self._column
-        lives = [self._kinds.index(it) for it in ("start", "crash") if it in self._kinds]
+        restarts = [self._kinds.index(it) for it in ("start", "crash") if it in self._kinds]
         for row in methods:
-            later = (column["node"][row:] == column["node"][row]) & np.isin(column["kind"][row:], lives)
+            later = (column["node"][row:] == column["node"][row]) & np.isin(column["kind"][row:], restarts)
             if not later.any():
                 return row
         return None

@@ -1,4 +1,4 @@
-"""Methods of services are not `async def`: a simulation has no event loop to run them."""
+"""Service methods must not be ``async def``, because a simulation has no event loop to run them."""
 
 import functools
 

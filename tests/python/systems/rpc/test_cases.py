@@ -1,4 +1,4 @@
-"""Calls and connections against cases with known numbers: tests/cases/rpc.json says in ``about`` what they mean."""
+"""RPC and TCP against known answers. The ``about`` entry of tests/cases/rpc.json explains the cases."""
 
 import json
 import math
@@ -16,7 +16,7 @@ def cases(kind):
 
 
 def ms(time):
-    """Milliseconds as seconds."""
+    """Convert milliseconds to seconds."""
     return time / 1000
 
 
@@ -30,7 +30,7 @@ def retry_of(given):
 
 
 def delivered(case):
-    """The calls of a case, one after the other, and the cluster that has come to rest."""
+    """Make the calls of a case one after another. Return the idle cluster and the calls."""
     rpc = dl.Rpc(
         "counter",
         clients=["ann"],
@@ -68,7 +68,7 @@ def test_delivery_cases(case):
 
 
 def connected(case):
-    """The connection of a case, after all that happens to it."""
+    """Run the TCP connection of a case to its end, and return the cluster."""
     if "a" not in case:
         return dl.Tcp(counts=case["counts"]).run()
     options = {name: case[name] for name in ("mss", "window", "isn", "tries", "counts") if name in case}
@@ -90,7 +90,7 @@ def connected(case):
 def test_segments_cases(case):
     tcp = connected(case)
     segments = [[round(it.time * 1000, 6), it.src, it.flags, it.seq, it.ack, it.bytes] for it in tcp.segments]
-    if case["segments"][0][0] is None:  # drawn without times
+    if case["segments"][0][0] is None:  # the figure has no times
         segments = [[None, *it[1:5]] for it in segments]
     assert segments == case["segments"]
     if "states" in case:
@@ -114,14 +114,14 @@ def test_timers_cases(case):
 
 @cases("retransmissions")
 def test_retransmissions_cases(case):
-    """A host writes to one that has vanished; what a round trip takes does not matter beside the first wait."""
+    """A host writes to a dead peer. The round-trip time is negligible compared with the minimum timeout."""
     tcp = dl.Tcp(
         a=[("connect",), ("wait", 1), ("send", 1), ("recv", 1)],
         b=[("listen",)],
         latency="1us",
-        least=case["first"],
-        most=case["most"],
-        repeats=case["times"],
+        min_rto=case["first"],
+        max_rto=case["most"],
+        retries=case["times"],
     )
     tcp.at(0.5).crash("b")
     first, *again = [it.time for it in tcp.run().segments if it.bytes]
@@ -138,14 +138,14 @@ def test_transfers_cases(case):
         latency=ms(case["latency"]),
         **{name: case[name] for name in ("mss", "window", "congestion")},
     ).run()
-    there = tcp.steps["b"][-1].completed
-    assert there == pytest.approx(ms(case["all_there"]))
-    assert there / ms(2 * case["latency"]) == pytest.approx(case["round_trips_with_handshake"])
+    completed = tcp.steps["b"][-1].completed
+    assert completed == pytest.approx(ms(case["all_there"]))
+    assert completed / ms(2 * case["latency"]) == pytest.approx(case["round_trips_with_handshake"])
 
 
 @pytest.mark.parametrize(("size", "rounds"), [(70_000, 3), (70_001, 4)])
 def test_a_window_doubles_with_every_round(size, rounds):
-    """10, 20 and 40 segments of 1000 bytes in three rounds; one byte more takes another one."""
+    """Three round trips carry 10, 20 and 40 segments of 1000 bytes; one more byte needs a fourth."""
     options = {"mss": 1_000, "window": 10, "congestion": "reno", "latency": "50ms"}
     tcp = dl.Tcp([("connect",), ("send", size)], [("listen",), ("recv", size)], **options).run()
     assert tcp.steps["b"][-1].completed == pytest.approx(0.05 + 0.1 * rounds)
@@ -169,7 +169,7 @@ def test_calls_cases(case):
 
 
 def close_to(count, calls, expected, spread):
-    """Whether a count is what chance makes of so many calls, within four standard deviations."""
+    """Return whether the mean count per call is within four standard errors of ``expected``."""
     return abs(count / calls - expected) < 4 * spread / math.sqrt(calls)
 
 
@@ -183,19 +183,19 @@ def lossy(case, semantics, calls, **retry):
 
 
 def hops(layers, tries):
-    """Services in a row, each of which asks the next, and the name of the last."""
+    """Return a chain of services, each of which calls the next, and the name of the last one's node."""
 
     class Hop(dl.Service):
         following = None
-        patience = None
+        timeout = None
 
         def get(self):
-            return (yield self.call(f"{self.following}.get", attempt=self.patience))
+            return (yield self.call(f"{self.following}.get", attempt=self.timeout))
 
     row = []
     for layer in range(layers):
         hop = type(f"Hop{layer}", (Hop,), {"__module__": __name__, "__qualname__": f"Hop{layer}"})()
-        hop.following, hop.patience = f"Hop{layer + 1}", 0.01 * (2 * tries) ** (layers - layer)
+        hop.following, hop.timeout = f"Hop{layer + 1}", 0.01 * (2 * tries) ** (layers - layer)
         row.append(hop)
     return row, f"hop{layers - 1}"
 

@@ -1,4 +1,4 @@
-"""What calls promise beyond one answer: second requests, cancelled calls, deadlines, layers that take time, Go's ends."""
+"""RPC guarantees: hedging, cancellation, deadlines, layer costs, Go's failure behavior, and TCP under faults."""
 
 import itertools
 import re
@@ -34,31 +34,31 @@ def requests(rpc):
 # -- hedging --------------------------------------------------------------------------------------------------
 
 
-def test_a_second_request_goes_out_beside_a_slow_first_one():
+def test_hedged_request_overtakes_a_slow_first_one():
     retry = dl.Retry("1s", hedge="50ms")
     rpc = dl.Rpc("counter", clients=["ann"], retry=retry, latency="10ms", check_invariants=True)
     rpc.fates("ann", "server", ["300ms"])
     call = rpc.client("ann").call("Counter.Add", 1)
     assert rpc.run_until(call)
     assert (call.result, call.attempts, round(call.latency, 6)) == (1, 2, 0.07)
-    assert rpc.run().executions == 1  # the late copy finds its reply
+    assert rpc.run().executions == 1  # the late duplicate finds the cached reply
 
 
-def test_nobody_is_asked_twice_who_answers_in_time():
+def test_no_hedged_request_if_the_reply_is_in_time():
     rpc = dl.Rpc("counter", retry=dl.Retry("1s", hedge="50ms"), latency="10ms")
     call = rpc.client("ann").call("Counter.Add", 1)
     assert rpc.run_until(call) and call.attempts == 1
     assert requests(rpc.run()) == 1
 
 
-def test_the_last_request_is_waited_for_as_long_as_any_other():
+def test_last_hedged_request_gets_a_full_timeout():
     retry = dl.Retry("100ms", tries=2, hedge="90ms")
     rpc = dl.Rpc("counter", semantics="at-most-once", retry=retry, latency="10ms").fates("c0", "server", ["lost"])
     call = rpc.client("c0").call("Counter.Add", 1)
     assert rpc.run_until(call) and (call.status, round(call.latency, 6)) == ("ok", 0.11)
 
 
-def test_a_second_request_cuts_the_tail_of_latencies():
+def test_hedging_cuts_tail_latency():
     def slowest(hedge):
         network = dl.Network(latency="1ms", loss=0.05)
         rpc = dl.Rpc("counter", clients=5, seed=3, retry=dl.Retry("200ms", hedge=hedge), network=network, trace="off")
@@ -94,7 +94,7 @@ def test_a_cancelled_call_stops_its_method_and_those_that_it_waits_for():
 
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
-def test_all_that_runs_for_a_cancelled_call_stops(semantics):
+def test_cancellation_stops_every_execution_of_the_call(semantics):
     rpc = dl.Rpc("counter", latency="10ms", compute="1s", semantics=semantics).fates("c0", "server", ["twice"])
     call = rpc.client("c0").call("Counter.Add", 1)
     rpc.run_for("90ms" if semantics == "maybe" else "500ms")
@@ -102,7 +102,7 @@ def test_all_that_runs_for_a_cancelled_call_stops(semantics):
     assert rpc.run().service_state() == rpc.executions == 0
 
 
-def test_who_cancels_too_late_has_his_answer_and_nothing_changes():
+def test_cancelling_a_completed_call_has_no_effect():
     rpc = dl.Rpc("counter", latency="10ms")
     call = rpc.client("ann").call("Counter.Add", 1)
     assert rpc.run_until(call)
@@ -110,7 +110,7 @@ def test_who_cancels_too_late_has_his_answer_and_nothing_changes():
     assert rpc.run().service_state() == 1 and (call.status, call.result) == ("ok", 1)
 
 
-def test_a_deadline_travels_along_and_ends_the_waiting_everywhere():
+def test_deadline_propagates_to_nested_calls():
     class Stock(dl.Service):
         def count(self):
             return 12
@@ -126,15 +126,15 @@ def test_a_deadline_travels_along_and_ends_the_waiting_everywhere():
     assert asked and max(asked) < 1.0
 
 
-def test_each_try_has_a_time_of_its_own():
+def test_each_attempt_has_its_own_timeout():
     rpc = dl.Rpc("counter", retry=dl.Retry("100ms"), latency="10ms").crash("server")
     call = rpc.client("ann").call("Counter.Add", 1, attempt="30ms", deadline="300ms")
     assert rpc.run_until(call)
     sent = [round(row["time"], 6) for row in rpc.trace.rows("send", "request")]
-    assert sent == [0.0, 0.13, 0.26]  # 30 ms for the answer, then 100 ms of rest
+    assert sent == [0.0, 0.13, 0.26]  # a timeout of 30 ms, then a backoff of 100 ms
 
 
-def test_without_a_retry_it_is_100_ms_doubled_and_five_tries_where_they_count():
+def test_default_backoff_doubles_from_100_ms_for_five_tries():
     rpc = dl.Rpc("counter", semantics="at-most-once", latency="10ms").crash("server")
     call = rpc.client("ann").call("Counter.Add", 1)
     assert rpc.run_until(call) and (call.attempts, call.error) == (5, "timeout")
@@ -142,7 +142,7 @@ def test_without_a_retry_it_is_100_ms_doubled_and_five_tries_where_they_count():
 
 
 def test_waits_are_spread_by_the_jitter():
-    """As gRPC does: up to 20 % more or less."""
+    """As in gRPC, each backoff varies by up to 20 %."""
     waits = []
     for seed in range(100):
         rpc = dl.Rpc("counter", latency="10ms", retry=dl.Retry("1s", jitter=0.2), seed=seed)
@@ -152,7 +152,7 @@ def test_waits_are_spread_by_the_jitter():
     assert 0.8 <= min(waits) < 0.83 and 1.17 < max(waits) <= 1.2
 
 
-# -- what is certain ------------------------------------------------------------------------------------------
+# -- definite failures ----------------------------------------------------------------------------------------
 
 
 class Till(dl.Service):
@@ -168,7 +168,7 @@ class Till(dl.Service):
 @pytest.mark.parametrize(
     ("semantics", "to_server", "to_client", "status"),
     [
-        ("at-least-once", [], ["lost"], "info"),  # it has paid, and then there is not enough
+        ("at-least-once", [], ["lost"], "info"),  # the first execution pays, and the retry finds too little cash
         ("at-least-once", ["twice"], ["lost"], "info"),
         ("maybe", ["twice"], ["lost"], "info"),
         ("exactly-once", ["twice"], ["lost"], "ok"),
@@ -184,7 +184,7 @@ def test_a_call_that_has_paid_never_fails(semantics, to_server, to_client, statu
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
 def test_a_call_that_has_failed_never_pays(semantics):
-    """A copy of its request arrives when there is enough, also after a restart."""
+    """A duplicate of the failed request arrives when there is enough cash, with or without a restart."""
     for crashes in (False, True):
         rpc = dl.Rpc(Till(), clients=["ann", "bob"], semantics=semantics, latency="10ms", check_invariants=True)
         call = rpc.fates("ann", "server", ["twice"]).client("ann").call("Till.pay", 12)
@@ -197,7 +197,7 @@ def test_a_call_that_has_failed_never_pays(semantics):
 
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
-def test_a_method_that_raises_fails_and_the_state_survives_a_crash_in_all_promises(semantics):
+def test_raising_method_fails_and_state_survives_a_crash_under_all_semantics(semantics):
     rpc = dl.Rpc(Till(), clients=["ann"], semantics=semantics, latency="10ms", check_invariants=True)
     pays, raises = (rpc.client("ann").call("Till.pay", it) for it in (7, 7))
     rpc.run()
@@ -207,8 +207,8 @@ def test_a_method_that_raises_fails_and_the_state_survives_a_crash_in_all_promis
     assert rpc.run_until(missing) and missing.status == ("info" if semantics == "at-most-once" else "fail")
 
 
-def test_a_method_that_outlasts_the_client_s_patience_runs_twice_at_least_once():
-    """Nothing is lost: the second request goes out after 100 ms, and the work takes 250."""
+def test_method_slower_than_the_timeout_runs_twice_under_at_least_once():
+    """No message is lost, but the retry is sent after 100 ms and the method takes 250 ms."""
     rpc = dl.Rpc(
         "counter", latency="10ms", semantics="at-least-once", compute="250ms", retry=dl.Retry("100ms", factor=2)
     )
@@ -216,7 +216,7 @@ def test_a_method_that_outlasts_the_client_s_patience_runs_twice_at_least_once()
     assert rpc.run().executions == 2 and (call.result, call.attempts) == (1, 2) and rpc.service_state() == 2
 
 
-def test_a_client_that_connects_anew_hears_of_a_method_that_still_runs():
+def test_reconnected_client_gets_the_result_of_a_running_method():
     rpc = dl.Rpc("counter", clients=["ann"], latency="10ms", compute="10min", transport="tcp", check_invariants=True)
     call = rpc.client("ann").call("Counter.Add", 1)
     rpc.run_for("1s")
@@ -227,7 +227,7 @@ def test_a_client_that_connects_anew_hears_of_a_method_that_still_runs():
 # -- layers that take time ------------------------------------------------------------------------------------
 
 
-def test_layers_take_what_they_cost_each_way_on_both_sides():
+def test_layer_costs_apply_in_both_directions_on_both_sides():
     costs = {"stub": "1ms", "library": "2ms", "network": "3ms"}
     rpc = dl.Rpc("arith", latency="10ms", compute="50ms", costs=costs)
     call = rpc.client("ann").call(*MULTIPLY)
@@ -241,7 +241,7 @@ def test_layers_take_what_they_cost_each_way_on_both_sides():
 
 
 def server(call):
-    """Start and end of the server's network and application, in milliseconds."""
+    """Return the start and end of the server's network and application layers, in milliseconds."""
     rows = [call.stack.layer("server", it) for it in ("network", "application")]
     return [None if time != time else round(time * 1000) for it in rows for time in (it.start, it.end)]
 
@@ -253,20 +253,20 @@ def test_the_stack_of_a_repeated_request_shows_the_method_that_answered():
         call = rpc.client("ann").call(*MULTIPLY)
         assert server(call) == [None] * 4  # nothing has happened yet
         rpc.run_for("120ms")
-        assert server(call) == [10, None, 10, None]  # it still runs
+        assert server(call) == [10, None, 10, None]  # the method is still running
         rpc.run()
         assert server(call) == [10, 260, 10, 260]
     rpc = dl.Rpc("arith", **options).fates("server", "ann", ["lost"])
     call = rpc.client("ann").call(*MULTIPLY)
     rpc.run()
-    assert server(call) == [10, 110, 10, 10]  # the reply was repeated, the work was not
+    assert server(call) == [10, 110, 10, 10]  # the reply was resent, but the method ran once
     rpc = dl.Rpc("arith", semantics="at-least-once", **options).fates("server", "ann", ["95ms"])
     call = rpc.client("ann").call(*MULTIPLY)
     rpc.run()
-    assert server(call) == [10, 10, 10, 10] and round(call.latency * 1000) == 115  # the first reply comes first
+    assert server(call) == [10, 10, 10, 10] and round(call.latency * 1000) == 115  # the first reply wins
 
 
-def test_the_stack_shows_the_reply_that_was_taken_though_another_came_before_the_program_had_it():
+def test_stack_shows_the_accepted_reply_when_another_arrives_meanwhile():
     retry = dl.Retry("1s", hedge="4ms")
     rpc = dl.Rpc("arith", latency="10ms", costs={"stub": "30ms"}, semantics="at-least-once", retry=retry)
     call = rpc.client("ann").call(*MULTIPLY)
@@ -291,10 +291,10 @@ def test_the_stub_passes_on_as_many_bytes_as_arguments_and_results_have(codec):
     assert sizes[0] == [1, 1] and sizes[1][0] == 1
 
 
-# -- as Go's package ------------------------------------------------------------------------------------------
+# -- compatibility with Go's net/rpc --------------------------------------------------------------------------
 
 
-def test_a_result_of_another_type_ends_a_client_for_good_as_in_go():
+def test_result_of_the_wrong_type_shuts_the_client_down_as_in_go():
     rpc = dl.Rpc("arith", latency="10ms", compute={"ArithService.Divide": "1s"}, **GO)
     ann = rpc.client("ann")
     divides = ann.call("ArithService.Divide", {"A": 7, "B": 8})
@@ -304,7 +304,7 @@ def test_a_result_of_another_type_ends_a_client_for_good_as_in_go():
     assert (divides.status, divides.error) == ("info", problem)
     later = ann.call(*MULTIPLY)
     assert rpc.run_until(later) and (later.status, later.error) == ("fail", "connection is shut down")
-    assert rpc.run().executions == 2  # both methods have run to their ends
+    assert rpc.run().executions == 2  # both methods ran to completion
     other = rpc.client("bob").call(*MULTIPLY, reply=int)
     assert rpc.run_until(other) and other.result == 56
 
@@ -319,7 +319,7 @@ def test_a_result_of_another_type_ends_only_its_call_where_clients_connect_again
         assert (right.status, right.result) == ("ok", 2)
 
 
-def test_a_reply_type_that_nobody_knows_is_refused():
+def test_unsupported_reply_type_is_rejected():
     for reply in (set, 5, "int"):
         with pytest.raises(dl.ParameterTypeError, match="reply"):
             dl.Rpc("arith").client("ann").call(*MULTIPLY, reply=reply)
@@ -356,14 +356,14 @@ def test_a_server_that_vanishes_is_noticed_after_150_seconds():
 
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
-def test_a_run_over_connections_comes_to_rest(semantics):
+def test_run_over_tcp_becomes_idle(semantics):
     rpc = dl.Rpc("counter", clients=3, transport="tcp", semantics=semantics, latency="10ms", check_invariants=True)
     load = rpc.workload("Counter.Add", 1, limit=50)
     assert rpc.run().service_state() == 50 and load.counts()["ok"] == 50
-    assert rpc.now < 16  # nothing is tried on silent connections for which nobody waits
+    assert rpc.now < 16  # idle connections without pending calls send no keep-alive probes
 
 
-def test_with_data_under_way_a_vanished_server_is_noticed_after_924_seconds():
+def test_with_data_in_flight_a_dead_server_is_detected_after_924_seconds():
     rpc = dl.Rpc("counter", latency="10ms", **GO)
     ann = rpc.client("ann")
     assert rpc.run_until(ann.call("Counter.Add", 1))
@@ -381,7 +381,7 @@ def test_calls_of_one_connection_overtake_each_other():
     assert fast.completed < 0.1 < 1 < slow.completed
 
 
-# -- damaged bytes, exploration -------------------------------------------------------------------------------
+# -- corrupt messages and model checking ----------------------------------------------------------------------
 
 
 def test_damaged_bytes_are_answered_with_an_error():
@@ -398,7 +398,7 @@ def test_damaged_bytes_are_answered_with_an_error():
 
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
-def test_a_damaged_request_says_nothing_about_its_call(semantics):
+def test_corrupt_request_does_not_fail_its_call(semantics):
     rpc = dl.Rpc("counter", clients=["ann"], latency="10ms", semantics=semantics, check_invariants=True)
     call = rpc.client("ann").call("Counter.Add", 1)
     (message,) = rpc.run(until="5ms").messages
@@ -409,7 +409,7 @@ def test_a_damaged_request_says_nothing_about_its_call(semantics):
     assert rpc.service_state() == 1 and call.status == ("info" if semantics == "maybe" else "ok")
 
 
-def test_what_the_codec_writes_takes_room_on_the_way():
+def test_encoded_size_uses_bandwidth():
     def latency(codec):
         network = dl.Network(latency="10ms", bandwidth=1000)
         rpc = dl.Rpc("arith", codec=codec, network=network)
@@ -421,13 +421,13 @@ def test_what_the_codec_writes_takes_room_on_the_way():
     assert latency("compact") < 0.08
 
 
-def test_a_service_whose_attributes_are_no_data_is_refused_by_name():
+def test_unserializable_attribute_is_named_in_the_error():
     class Shop(dl.Service):
         def show(self):
             return 1
 
     shop = Shop()
-    shop.door = open  # a function is no data
+    shop.door = open  # a function cannot be serialized
     with pytest.raises(dl.SerializationError, match="door"):
         dl.Rpc(shop)
 
@@ -441,7 +441,7 @@ def test_both_ends_may_close_at_once():
 
 
 @pytest.mark.parametrize("semantics", ["at-most-once", "exactly-once"])
-def test_promises_hold_in_every_order_of_events(semantics):
+def test_semantics_hold_under_model_checking(semantics):
     rpc = dl.Rpc("counter", clients=["ann"], semantics=semantics, retry=dl.Retry("1s"))
     rpc.client("ann").call("Counter.Add", 1)
     faults = dl.Budget(crashes=1, drops=1, duplicates=1, timeouts=1)
@@ -449,17 +449,17 @@ def test_promises_hold_in_every_order_of_events(semantics):
     assert found.ok and found.distinct > 100
 
 
-def test_a_call_over_a_connection_keeps_its_promise_in_every_order_of_events():
+def test_semantics_over_tcp_hold_under_model_checking():
     rpc = dl.Rpc("counter", clients=["ann"], semantics="at-most-once", transport="tcp", check_invariants=True)
     rpc.client("ann").call("Counter.Add", 1)
     for budget in ({"drops": 1}, {"duplicates": 1}, {"crashes": 1}):
-        faults = dl.Budget(timeouts=1, **budget)  # else a timer could go off, and something be sent again, without end
+        faults = dl.Budget(timeouts=1, **budget)  # bounds the retransmissions
         found = rpc.explore(faults=faults, crashable=["server"])
         assert found.ok and found.complete and found.distinct > 100
 
 
 @pytest.mark.parametrize("mutant", [it for it in dl.Rpc.mutants if it not in ("forget_early", "two_writes")])
-def test_every_rule_that_is_broken_shows_in_some_order(mutant):
+def test_model_checking_finds_each_mutant(mutant):
     semantics = "at-most-once" if mutant in ("ignore_lives", "assume_done", "assume_failed") else "exactly-once"
     retry = dl.Retry("1s", tries=2) if semantics == "at-most-once" else None
     rpc = dl.Rpc("counter", clients=["ann"], semantics=semantics, retry=retry, mutant=mutant)
@@ -470,12 +470,12 @@ def test_every_rule_that_is_broken_shows_in_some_order(mutant):
 
 
 @pytest.mark.parametrize("transport", ["datagrams", "tcp"])
-def test_who_begins_to_look_after_the_first_calls_blames_nobody(transport):
+def test_monitor_started_late_reports_no_false_violation(transport):
     def counter():
         rpc = dl.Rpc("counter", clients=["ann"], latency="10ms", transport=transport)
         return rpc, rpc.client("ann").call("Counter.Add", 1)
 
-    for begun in (None, "0s", "5ms", "15ms", "31ms"):  # the reply is under way, or the connection is new
+    for begun in (None, "0s", "5ms", "15ms", "31ms"):  # including a reply in flight and a new connection
         rpc, _ = counter()
         rpc = rpc.run() if begun is None else rpc.run_for(begun)
         assert rpc.fork().explore().ok
@@ -509,29 +509,31 @@ def test_the_exploration_of_a_call_ends(semantics, transport):
     for faults in (None, dl.Budget(crashes=1)):
         found = rpc.explore(faults=faults)
         assert found.ok and found.complete
-    assert rpc.explore(max_states=500, faults=dl.Budget(crashes=1)).distinct == 500  # as far as that goes
+    assert (
+        rpc.explore(max_states=500, faults=dl.Budget(crashes=1)).distinct == 500
+    )  # max_states replaces the timer bound
 
 
-# -- who waits for ever ---------------------------------------------------------------------------------------
+# -- endless retries ------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("transport", ["datagrams", "tcp"])
 @pytest.mark.parametrize("semantics", ["at-least-once", "exactly-once"])
-def test_a_call_that_nobody_can_answer_is_named(semantics, transport):
+def test_call_to_an_unreachable_server_is_reported(semantics, transport):
     options = {"semantics": semantics, "transport": transport, "latency": "10ms"}
     for retry, trouble in itertools.product((None, dl.Retry("100ms")), ("crash", "pause", "partition")):
         rpc = dl.Rpc("counter", clients=["ann"], retry=retry, **options)
         call = rpc.client("ann").call("Counter.Add", 1)
         later = rpc.at("5ms")
         _ = later.partition(["ann"], ["server"]) if trouble == "partition" else getattr(later, trouble)("server")
-        with pytest.raises(dl.ParameterError, match="ann: waits for ever for server, which"):
+        with pytest.raises(dl.ParameterError, match="ann: retries forever to reach server, which"):
             rpc.run()
         assert rpc.now < 5
         _ = rpc.heal() if trouble == "partition" else {"crash": rpc.recover, "pause": rpc.resume}[trouble]("server")
         assert rpc.run_until(call, timeout="1h") and rpc.run().service_state() == 1
 
 
-def test_who_waits_behind_somebody_who_waits_for_ever_does_too():
+def test_blocked_nested_call_is_reported():
     class Front(dl.Service):
         def add(self):
             return (yield self.call("Counter.Add", 1))
@@ -539,12 +541,12 @@ def test_who_waits_behind_somebody_who_waits_for_ever_does_too():
     rpc = dl.Rpc({"front": Front(), "back": "counter", "other": "arith"}, latency="10ms").crash("back")
     rpc.client("ann").call("Front.add")
     load = rpc.workload(*MULTIPLY, clients=2, limit=500)
-    with pytest.raises(dl.ParameterError, match="front: waits for ever for back, which is down"):
+    with pytest.raises(dl.ParameterError, match="front: retries forever to reach back, which is down"):
         rpc.run()
     assert load.counts()["ok"] == 500
 
 
-def test_a_run_ends_where_a_server_is_down_and_nobody_waits_for_ever():
+def test_run_ends_with_a_server_down_if_every_call_can_end():
     rpc = dl.Rpc("counter", clients=["ann"], latency="10ms").crash("server")
     waits = rpc.client("ann").call("Counter.Add", 1, deadline="3s")
     assert rpc.run().now < 4 and waits.error == "deadline"
@@ -560,7 +562,7 @@ def test_a_run_ends_where_a_server_is_down_and_nobody_waits_for_ever():
 
 
 @pytest.mark.parametrize("system", BROKEN)
-def test_every_rule_that_is_broken_breaks_its_invariant_in_a_swarm(system):
+def test_each_mutant_violates_its_invariant_in_a_swarm(system):
     assert {it.mutant: it.found for it in dl.scorecard(system, runs=60).scores} == BROKEN[system]
 
 
@@ -573,7 +575,7 @@ def test_no_call_runs_twice_when_clients_restart_while_methods_run():
 
 @pytest.mark.parametrize("transport", ["datagrams", "tcp"])
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
-def test_calls_keep_their_promise_under_random_faults(semantics, transport):
+def test_semantics_hold_under_random_faults(semantics, transport):
     options = {"clients": 3, "semantics": semantics, "transport": transport}
     sometimes = ["rpc paused" if (semantics, transport) == ("maybe", "tcp") else "rpc crashed"]
     found = dl.swarm(lambda seed: dl.Rpc("counter", seed=seed, **options), runs=scaled(6, 15), sometimes=sometimes)
@@ -607,7 +609,7 @@ def test_all_bytes_arrive_under_faults_that_leave_a_path(congestion):
     dl.swarm(transfer, runs=20, check=received).raise_if_bad()
 
 
-def test_a_service_of_ones_own_is_called_as_its_workload_does():
+def test_endure_reuses_the_workload_call_of_a_custom_service():
     class Till(dl.Service):
         total: int = 0
 
@@ -627,20 +629,20 @@ def test_a_service_of_ones_own_is_called_as_its_workload_does():
         dl.endure(dl.Rpc(Till()), until="1s")
 
 
-def test_the_code_of_a_failure_gives_each_program_once():
+def test_replay_code_does_not_repeat_the_programs():
     failure = dl.scorecard(dl.Tcp, mutants=["skip_gaps"]).scores[0].failure
     assert "cluster.call" not in failure.replay
     with pytest.raises(dl.InvariantViolation, match=re.escape(failure.detail)):
         exec(failure.replay, {})
 
 
-def test_segments_that_only_overtake_each_other_are_repeated_for_nothing():
-    """Three duplicate acknowledgements do not always mean a loss."""
+def test_reordering_causes_a_spurious_retransmission():
+    """Three duplicate ACKs do not always mean a loss."""
     size = 10_000
     tcp = dl.Tcp([("connect",), ("send", size)], [("listen",), ("recv", size)], latency="50ms", check_invariants=True)
     segments = tcp.fates("a", "b", ["ok", "ok", "20ms"]).run().segments
     data = [it.seq for it in segments if it.src == "a" and it.bytes]
-    assert len(data) == 11 and data.count(data[0]) == 2  # the first one was late, and goes out twice
+    assert len(data) == 11 and data.count(data[0]) == 2  # the delayed first segment is retransmitted
     assert not tcp.errors and tcp.steps["b"][-1].status == "ok"
 
 
@@ -656,20 +658,20 @@ def test_bytes_that_get_lost_after_the_last_step_are_an_error(closes, size):
 @pytest.mark.parametrize("closes", [[], [("close",)]])
 def test_a_reset_after_the_last_step_is_an_error(closes):
     tcp = dl.Tcp([("connect",), ("send", 67), *closes], [("listen",), ("wait", "1s"), ("close",)])
-    assert tcp.run().errors == {"a": "reset"}  # nobody has read them
+    assert tcp.run().errors == {"a": "reset"}  # b closed without reading the data
 
 
-def test_bytes_arrive_or_somebody_says_so_whenever_the_path_breaks():
+def test_partition_either_delivers_all_bytes_or_reports_an_error():
     network = dl.Network(latency=("5ms", "50ms"), loss=0.1, duplicate=0.1)
     for seed in range(60):
         size, closes = 1 + seed * 137 % 30_000, [("close",)] if seed % 2 else []
         programs = [("connect",), ("send", size), *closes], [("listen",), ("recv", size), *closes]
-        tcp = dl.Tcp(*programs, network=network, repeats=8, seed=seed, congestion="none" if seed % 3 else "reno")
+        tcp = dl.Tcp(*programs, network=network, retries=8, seed=seed, congestion="none" if seed % 3 else "reno")
         tcp.at(seed * 13 % 997 / 1000).partition(["a"], ["b"]).run(until="1h")
         assert tcp.errors or tcp.steps["b"][1].status == "ok"
 
 
-def test_who_has_closed_does_not_mind_if_only_the_end_gets_lost():
+def test_losing_only_the_fin_is_not_an_error():
     tcp = dl.Tcp([("connect",), ("send", 67), ("close",)], [("listen",), ("recv", 67)])
     assert tcp.fates("a", "b", ["ok", "ok", "ok", *["lost"] * 40]).run().errors == {}
 
@@ -678,7 +680,7 @@ def test_who_has_closed_does_not_mind_if_only_the_end_gets_lost():
     ("trouble", "error"),
     [("crash", "timed out"), ("partition", "timed out"), ("restart", "reset"), (None, None)],
 )
-def test_a_silent_connection_is_noticed_when_a_run_comes_to_rest(trouble, error):
+def test_keep_alive_detects_a_dead_peer_before_run_returns(trouble, error):
     tcp = dl.Tcp([("connect",), ("eof",)], [("listen",), ("wait", "5s"), ("close",)], keep_alive="1s")
     if trouble == "partition":
         tcp.at("1.5s").partition(["a"], ["b"])
@@ -689,7 +691,7 @@ def test_a_silent_connection_is_noticed_when_a_run_comes_to_rest(trouble, error)
     assert tcp.run().errors.get("a") == error
 
 
-def test_a_connection_that_is_kept_alive_comes_to_rest():
+def test_run_returns_although_keep_alive_is_on():
     tcp = dl.Tcp([("connect",)], [("listen",)], keep_alive="1s")
     assert tcp.run().now < 1 and not tcp.errors
 

@@ -1,4 +1,4 @@
-"""Methods that ask other services: each has the effect of running alone, and asks once, whatever happens meanwhile."""
+"""Nested calls: methods are isolated from each other, and make each nested call once despite faults."""
 
 import pytest
 
@@ -62,37 +62,37 @@ def shop(**options):
     )
 
 
-def ends(calls):
+def outcomes(calls):
     return [(it.status, it.error if it.result is None else it.result) for it in calls]
 
 
-# -- as if alone ----------------------------------------------------------------------------------------------
+# -- isolation ------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
-def test_two_methods_at_once_ask_once_each(semantics):
+def test_concurrent_methods_make_each_nested_call_once(semantics):
     rpc = shop(semantics=semantics)
     calls = [rpc.client(name).call("Shop.order") for name in ("ann", "bob")]
     rpc.run()
-    assert ends(calls) == [("ok", 1), ("ok", 2)] and rpc.executions == 4
+    assert outcomes(calls) == [("ok", 1), ("ok", 2)] and rpc.executions == 4
     assert rpc.service_state("ledger") == {"entries": ["order 1", "order 2"]}
 
 
-def test_what_was_checked_before_a_question_still_holds_after_it():
+def test_condition_checked_before_a_nested_call_still_holds_after_it():
     rpc = shop()
     calls = [rpc.client(name).call("Shop.sell") for name in ("ann", "bob")]
     rpc.run()
-    assert ends(calls) == [("ok", None), ("fail", "sold out")]
+    assert outcomes(calls) == [("ok", None), ("fail", "sold out")]
     assert rpc.service_state("ledger") == {"entries": ["sold"]} and rpc.service_state("shop")["stock"] == 0
 
 
-def test_who_would_change_a_question_waits_and_nobody_else_does():
+def test_only_methods_that_would_change_a_nested_call_wait():
     rpc = shop()
     buys = rpc.client("ann").call("Shop.buy")
     rpc.run_for("15ms")
     rises, looks = rpc.client("bob").call("Shop.rise"), rpc.client("bob").call("Shop.open")
     rpc.run()
-    assert ends([buys, rises, looks]) == [("ok", 1), ("ok", 8), ("ok", True)]
+    assert outcomes([buys, rises, looks]) == [("ok", 1), ("ok", 8), ("ok", True)]
     assert rpc.service_state("ledger") == {"entries": [7]}
     assert [round(it.completed * 1000) for it in (buys, rises, looks)] == [40, 40, 35]
 
@@ -120,18 +120,18 @@ def test_functions_outside_of_the_class_may_change_the_state_too():
         rpc = dl.Rpc([Shop(), Ledger()], clients=2, latency="10ms", check_invariants=True)
         calls = [rpc.client(name).call(f"Shop.{method}") for name in rpc.clients]
         rpc.run()
-        assert ends(calls) == [("ok", 1), ("ok", 2)] and rpc.service_state("shop") == {"orders": 2}
+        assert outcomes(calls) == [("ok", 1), ("ok", 2)] and rpc.service_state("shop") == {"orders": 2}
         assert rpc.service_state("ledger") == {"entries": ["order 1", "order 2"]}
 
 
-def test_methods_that_only_pass_on_run_side_by_side():
+def test_forwarding_methods_run_concurrently():
     rpc = dl.Rpc([Front(), Ledger()], clients=5, latency="10ms")
     calls = [rpc.client(name).call("Front.note", name) for name in rpc.clients]
     rpc.run()
     assert {round(it.latency * 1000) for it in calls} == {40}
 
 
-def test_services_that_ask_each_other_do_not_wait_for_ever():
+def test_services_that_call_each_other_do_not_deadlock():
     class Bank(dl.Service):
         money: int = 10
 
@@ -157,7 +157,7 @@ def test_services_that_ask_each_other_do_not_wait_for_ever():
     assert [rpc.service_state(it)["money"] for it in ("north", "south")] == [12, 8]
 
 
-def test_a_service_may_ask_itself_through_another_one():
+def test_service_may_call_itself_through_another():
     class Ping(dl.Service):
         count: int = 0
 
@@ -177,18 +177,18 @@ def test_a_service_may_ask_itself_through_another_one():
 # -- crashes --------------------------------------------------------------------------------------------------
 
 
-def test_a_method_goes_on_after_a_restart_also_when_its_client_is_gone():
+def test_method_resumes_after_a_restart_even_if_its_client_is_gone():
     rpc = shop()
     rpc.client("ann").call("Shop.order")
     rpc.at("25ms").crash("shop").at("26ms").crash("ann").at("40ms").recover("shop")
     rpc.run_for("41ms")
     later = rpc.client("bob").call("Shop.order")
     rpc.run()
-    assert ends([later]) == [("ok", 2)]
+    assert outcomes([later]) == [("ok", 2)]
     assert rpc.service_state("ledger") == {"entries": ["order 1", "order 2"]}
 
 
-def test_a_question_that_is_repeated_after_a_restart_is_refused_at_most_once():
+def test_at_most_once_rejects_a_nested_call_retried_after_a_restart():
     rpc = shop(semantics="at-most-once").fates("ledger", "shop", ["lost"])
     call = rpc.client("ann").call("Shop.order")
     rpc.at("25ms").crash("ledger").at("26ms").recover("ledger")
@@ -212,12 +212,12 @@ def test_every_order_is_noted_once_under_random_faults(transport):
     dl.swarm(orders, runs=scaled(6, 25), check=noted).raise_if_bad()
 
 
-# -- patience -------------------------------------------------------------------------------------------------
+# -- deadlines ------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("semantics", ["at-least-once", "exactly-once"])
 @pytest.mark.parametrize("transport", ["datagrams", "tcp"])
-def test_who_is_too_impatient_for_another_service_is_answered(semantics, transport):
+def test_expired_nested_deadline_ends_the_outer_call(semantics, transport):
     class Front(dl.Service):
         def ask(self):
             return (yield self.call("Ledger.count", deadline="15ms"))
@@ -238,14 +238,14 @@ def test_a_method_that_raises_while_another_request_of_its_call_runs_ends_the_ca
         assert rpc.run_until(call) and call.status in ("fail", "info") and call.error == "Ledger.refuse: closed"
 
 
-# -- what is said of it ---------------------------------------------------------------------------------------
+# -- outcomes -------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
     ("method", "status"),
     [("note", "info"), ("count", "fail"), ("refuse", "fail")],
 )
-def test_a_method_that_raises_has_failed_only_if_nobody_has_changed(method, status):
+def test_raising_method_fails_definitely_only_if_no_service_changed(method, status):
     class Shop(dl.Service):
         orders: int = 0
 
@@ -262,7 +262,7 @@ def test_a_method_that_raises_has_failed_only_if_nobody_has_changed(method, stat
 
 @pytest.mark.parametrize("semantics", ["at-most-once", "exactly-once"])
 @pytest.mark.parametrize("how", ["cancel", "deadline"])
-def test_what_may_be_forgotten_is_forgotten_when_nobody_waits_any_more(semantics, how):
+def test_replies_are_evicted_after_cancellation_or_deadline(semantics, how):
     rpc = dl.Rpc(
         [Front(), Ledger()], clients=["ann"], semantics=semantics, latency="10ms", compute={"Ledger.note": "50ms"}
     )

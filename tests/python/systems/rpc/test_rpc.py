@@ -1,4 +1,4 @@
-"""Calls and connections as users make them: bad input by name, services of one's own, saving, exploring."""
+"""The ``Rpc`` and ``Tcp`` APIs: custom services, saving, and errors for invalid input."""
 
 import subprocess
 import sys
@@ -49,7 +49,7 @@ def test_methods_change_the_state_or_nothing():
     assert called(rpc, "Counter.add", 1) == ("ok", 4)
 
 
-def test_a_list_of_the_class_is_the_state_of_each_service():
+def test_mutable_class_attribute_is_copied_for_each_service():
     class Log(dl.Service):
         items: list = []  # noqa: RUF012 - as people write it
         limit = None
@@ -98,13 +98,13 @@ def test_a_service_may_use_any_name_for_its_methods():
         return "yes"
 
     rpc = dl.Rpc(Loan(), check_invariants=True)
-    asked = {"apply": [5], "call": ["ann"], "snapshot": [], "restore": [7], "query": [], "double": [4]}
-    answers = [called(rpc, f"Loan.{name}", *arguments) for name, arguments in asked.items()]
+    calls = {"apply": [5], "call": ["ann"], "snapshot": [], "restore": [7], "query": [], "double": [4]}
+    answers = [called(rpc, f"Loan.{name}", *arguments) for name, arguments in calls.items()]
     assert answers == [("ok", it) for it in (5, "hello ann", 5, None, "yes", 8)]
     assert called(rpc.crash("server").recover("server"), "Loan.apply", 1) == ("ok", 8)
 
 
-def test_the_state_of_a_service_is_whole_before_its_first_call():
+def test_service_state_is_complete_before_the_first_call():
     class Till(dl.Service):
         cash: int = 10
         currency = "EUR"
@@ -117,7 +117,7 @@ def test_the_state_of_a_service_is_whole_before_its_first_call():
     assert called(rpc, "Till.pay", 3) == ("ok", None) and rpc.service_state() == {"cash": 7}
 
 
-def test_an_exception_without_words_of_its_own_is_named():
+def test_exception_without_a_clear_message_is_reported_by_type():
     class Shop(dl.Service):
         def price(self, what):
             return {"tea": 3}[what]
@@ -151,20 +151,20 @@ print(rpc.fingerprint)
 
 
 def test_errors_are_the_same_in_every_process():
-    said = {subprocess.check_output([sys.executable, "-c", FORGETFUL], text=True) for _ in range(2)}
-    assert len(said) == 1
-    forgets, _, _, empty, _ = said.pop().splitlines()
+    outputs = {subprocess.check_output([sys.executable, "-c", FORGETFUL], text=True) for _ in range(2)}
+    assert len(outputs) == 1
+    forgets, _, _, empty, _ = outputs.pop().splitlines()
     assert "yield self.call('Shop.price', 3)" in forgets and empty == "[]"
 
 
-def test_numpy_values_are_sent_as_what_they_hold():
+def test_numpy_values_are_sent_as_plain_values():
     rpc = dl.Rpc("counter")
     assert called(rpc, "Counter.Add", np.array(1)) == called(dl.Rpc("counter"), "Counter.Add", np.int64(1)) == ("ok", 1)
     with pytest.raises(dl.ParameterTypeError, match=r"args\[0\]"):
         rpc.client("ann").call("Counter.Add", np.longdouble(1))
 
 
-def test_a_method_that_asks_others_keeps_the_promise_through_a_crash():
+def test_nested_calls_execute_exactly_once_across_a_crash():
     rpc = dl.Rpc([Front(), Counter()], latency="10ms", check_invariants=True)
     call = rpc.client("ann").call("Front.both", 5)
     rpc.at("45ms").crash("front").at("60ms").recover("front")
@@ -172,7 +172,7 @@ def test_a_method_that_asks_others_keeps_the_promise_through_a_crash():
     assert rpc.service_state("counter") == {"total": 10}
 
 
-def test_a_saved_cluster_is_the_same_again():
+def test_saved_cluster_continues_identically():
     rpc = dl.Rpc(Counter(), latency="10ms")
     rpc.client("ann").call("Counter.add", 2)
     loaded = dl.load(rpc.run_for("5ms").save(), nodes=[Counter])
@@ -205,11 +205,22 @@ def test_only_servers_have_a_service():
         dl.Rpc("counter").service_state("c0")
 
 
-def test_the_longest_wait_is_not_below_the_shortest():
+def test_maximum_timeout_must_not_be_below_the_minimum():
     with pytest.raises(dl.ParameterError, match="retry.most"):
         dl.Retry("1s", most="100ms")
-    with pytest.raises(dl.ParameterError, match="most: .* least"):
+    with pytest.raises(dl.ParameterError, match="max_rto: .* min_rto"):
+        dl.Tcp(min_rto="10s", max_rto="1s")
+    with pytest.raises(dl.ParameterError, match="most: .* min_rto"):
         dl.Tcp(least="10s", most="1s")
+
+
+def test_old_names_of_the_retransmission_options_still_work():
+    def run(**options):
+        tcp = dl.Tcp([("connect",), ("wait", 1), ("send", 1)], [("listen",)], **options)
+        return tcp.at(0.5).crash("b").run().fingerprint
+
+    new = run(min_rto="2s", max_rto="5s", syn_retries=1, retries=3)
+    assert run(least="2s", most="5s", tries=1, repeats=3) == new != run()
 
 
 @pytest.mark.parametrize(
@@ -222,6 +233,6 @@ def test_the_longest_wait_is_not_below_the_shortest():
         ("connect", "a"),
     ],
 )
-def test_programs_that_cannot_be_are_named(program, named):
+def test_invalid_program_is_named_in_the_error(program, named):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=named):
         dl.Tcp(a=program, b=[("listen",)])
