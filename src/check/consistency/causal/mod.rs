@@ -98,7 +98,8 @@ fn overwritten(order: &Order<'_>, read: u32) -> Flaw {
     } else {
         culprits.push(source);
         let reason = format!(
-            "{} returns a value that was overwritten in its causal past: {} comes after {} ({}) and before the read ({}).",
+            "{} returns a value that was overwritten in its causal past: {} comes after {} (via {}) and \
+             before the read (via {}).",
             run.describe(read),
             run.describe(over),
             run.describe_short(source),

@@ -199,7 +199,7 @@ fn hidden(order: &Order<'_>, read: u32, candidates: &[u32]) -> Flaw {
         INITIAL => "the initial value".to_owned(),
         write => format!("the value of {}", run.describe(write)),
     };
-    let after = if to_over.is_empty() { String::new() } else { format!(" ({})", words(&to_over)) };
+    let after = if to_over.is_empty() { String::new() } else { format!(" (it follows {})", words(&to_over)) };
     Flaw {
         anomaly: "stale read".to_owned(),
         reason: format!(

@@ -78,7 +78,7 @@ fn parse_op(subject: &Subject<'_>, row: u32, more: &mut ExtraValues) -> Result<O
         Kind::READ if !ok => return Ok(None),
         Kind::READ => Access::Read(result),
         Kind::WRITE if ok && returned_false(history, row) && history.result[at] != argument => {
-            let problem = "the write returned false: record it as failed if it had no effect, or as a cas if it compared";
+            let problem = "the write returned false: mark it as failed, or record it as a cas if it compared";
             return Err(bad_operation(history, row, problem));
         }
         Kind::WRITE => Access::Write(canonical(history, argument)),
