@@ -1,1 +1,1 @@
-"""What a run records, and how to check it: histories, traces, causal order, and verdicts about consistency."""
+"""Histories and traces of a run, and their checkers: consistency models and the happens-before order."""

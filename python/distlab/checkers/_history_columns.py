@@ -1,4 +1,4 @@
-"""The columns of histories: what people bring, made even, with nothing rounded and nothing passed over."""
+"""Validate and normalize the columns of a history, without silently rounding or dropping values."""
 
 from __future__ import annotations
 
@@ -15,109 +15,115 @@ from ..errors import HistoryError, ParameterTypeError
 __all__: list[str] = []
 
 STATUS = ("ok", "fail", "info")
-"""The words for the codes of a ``status`` column."""
+"""The status names, indexed by the codes in a ``status`` column."""
 
 OK, _, INFO = range(len(STATUS))
 
 COLUMNS = ("process", "kind", "key", "argument", "result", "status", "invoked", "completed")
-"""The columns of every history."""
+"""The columns that every history has."""
 
 ORDER = ("invoked_index", "completed_index")
-"""The places of the events in the order of all, where times alone do not tell it."""
+"""The columns with the position of each event in the total order, for when times alone do not determine it."""
 
 EXACT = ("invoked_ns", "completed_ns")
-"""The times in nanoseconds, where floating point cannot tell them apart."""
+"""The columns with exact times in nanoseconds, for when floating point would round them."""
 
-MORE = (*ORDER, *EXACT, "initial", "question", "past", "stamp", "word")
-"""The columns that a history has only if it needs them."""
+OPTIONAL = (*ORDER, *EXACT, "initial", "question", "past", "stamp", "word")
+"""The optional columns, which a history has only if it needs them."""
 
 NO_STAMP = -(1 << 63)
-"""In place of the timestamp of an operation that has none."""
+"""The placeholder for an operation without a timestamp."""
 
-_LARGEST = 1 << 53  # floating point has every whole number up to here
-_MOST = (1 << 63) - 1
+_MAX_EXACT_FLOAT = 1 << 53  # float64 represents every integer up to this one exactly
+_MAX_INT64 = (1 << 63) - 1
 
 
 def array(column: Any) -> Any:
-    """A column of any kind as an array without gaps, or else as a list with None in them."""
+    """Convert any column to an array, or to a list with None for missing values."""
     if isinstance(column, np.ma.MaskedArray):
         return column.tolist()
     if isinstance(column, np.ndarray):
         return column if column.dtype == object else np.ascontiguousarray(column)
-    if hasattr(column, "null_count") and hasattr(column, "to_list"):  # of polars
+    if hasattr(column, "null_count") and hasattr(column, "to_list"):  # polars
         plain = column.dtype.is_temporal() or (column.dtype.is_numeric() and not column.null_count())
         return np.ascontiguousarray(column.to_numpy()) if plain else column.to_list()
-    if hasattr(column, "to_pylist"):  # of Arrow
+    if hasattr(column, "to_pylist"):  # Arrow
         return column.to_pylist()
     if not hasattr(column, "to_numpy"):
         return list(column)
     if isinstance(column.dtype, np.dtype):
         return array(column.to_numpy())
-    if column.dtype.kind == "M":  # of pandas, with a time zone
+    if column.dtype.kind == "M":  # pandas datetimes with a time zone
         return column.to_numpy(dtype="datetime64[ns]")
     return column.to_numpy(dtype=object, na_value=None).tolist()
 
 
 def values(name: str, column: Any) -> Any:
-    """A column of keys, arguments or results; a gap is None, and what floating point has rounded is refused."""
+    """Replace nan by None in a column of keys, arguments or results. Reject integers that floats may have rounded."""
     if isinstance(column, np.ndarray) and column.dtype.kind == "f" and np.isnan(column).any():
-        large = np.flatnonzero(np.abs(column) >= _LARGEST)
+        large = np.flatnonzero(np.abs(column) >= _MAX_EXACT_FLOAT)
         if len(large):
-            allowed = "whole numbers this large as objects or Int64: missing values make them floats, which are rounded"
+            allowed = "large integers as objects or Int64, because missing values turn them into rounded floats"
             raise HistoryError(f"row {large[0]}: {name}", float(column[large[0]]), allowed)
         return [None if it != it else int(it) if it.is_integer() else it for it in column.tolist()]
     return column
 
 
 def statuses(column: Any, length: int) -> NDArray[np.uint8]:
-    """The codes of a column of codes or words."""
+    """Convert a column of status codes or names to codes."""
     if column is None:
         return np.zeros(length, dtype=np.uint8)
     given = np.asarray(column)
-    is_even = isinstance(column, np.ndarray) or {bool, np.bool_}.isdisjoint(map(type, column))
-    if is_even and given.dtype.kind in "iu" and (not len(given) or (given.min() >= 0 and given.max() < len(STATUS))):
+    has_no_bools = isinstance(column, np.ndarray) or {bool, np.bool_}.isdisjoint(map(type, column))
+    if (
+        has_no_bools
+        and given.dtype.kind in "iu"
+        and (not len(given) or (given.min() >= 0 and given.max() < len(STATUS)))
+    ):
         return given.astype(np.uint8)
     return np.array([status(word, f"row {i}") for i, word in enumerate(_listed(column))], dtype=np.uint8)
 
 
-def ended(status: NDArray[np.uint8], completed: Any) -> NDArray[np.uint8]:
-    """The codes, where nothing is ok that never completed."""
+def pending_as_info(status: NDArray[np.uint8], completed: Any) -> NDArray[np.uint8]:
+    """Return the status codes, with ``ok`` changed to ``info`` for operations that never completed."""
     is_open = np.isnan(np.asarray(completed, dtype=np.float64))
     return np.where((status == OK) & is_open, np.uint8(INFO), status)
 
 
-ASKS = frozenset(("read", "r", "R", "get", "scan", "dequeue", "deq", "pop", "peek", "holder"))
-"""Kinds that are given nothing: what is told of them came back."""
+_RESULT_KINDS = frozenset(("read", "r", "R", "get", "scan", "dequeue", "deq", "pop", "peek", "holder"))
+"""The kinds whose ``value`` is their result."""
 
-_EXCHANGES = frozenset(("swap", "rmw", "read_modify_write", "contains"))
-"""Kinds of which both what they were given and what they returned must be told."""
+_TWO_VALUE_KINDS = frozenset(("swap", "rmw", "read_modify_write", "contains"))
+"""The kinds that need both an argument and a result, so that a single ``value`` is ambiguous."""
 
 _PLAIN = frozenset(("read", "r", "R", "get", "write", "w", "W", "put", "set"))
 
 
-def field(kind: str, place: object) -> str:
-    """Whether the one value that is told of an operation is its argument or its result."""
-    if kind in _EXCHANGES:
-        raise HistoryError(f"{place}: value", kind, "argument and result for an operation that has both")
-    return "result" if kind in ASKS else "argument"
+def value_field(kind: str, location: object) -> str:
+    """Return whether the ``value`` of an operation of this kind is its ``"argument"`` or its ``"result"``."""
+    if kind in _TWO_VALUE_KINDS:
+        raise HistoryError(f"{location}: value", kind, "argument and result for an operation that has both")
+    return "result" if kind in _RESULT_KINDS else "argument"
 
 
-def told(kinds: Sequence[str], value: Any) -> dict[str, Any]:
-    """Arguments and results, where one column has what was written or read."""
-    if set(kinds) <= _PLAIN:  # the core knows what of a read and of a write does not count
+def split_values(kinds: Sequence[str], value: Any) -> dict[str, Any]:
+    """Split a ``value`` column into the columns ``argument`` and ``result``."""
+    if set(kinds) <= _PLAIN:  # the core ignores the argument of a read and the result of a write
         return {"argument": value, "result": value}
-    both = [(field(kind, f"row {row}"), it) for row, (kind, it) in enumerate(zip(kinds, _listed(value), strict=False))]
-    return {name: [it if told == name else None for told, it in both] for name in ("argument", "result")}
+    both = [
+        (value_field(kind, f"row {row}"), it) for row, (kind, it) in enumerate(zip(kinds, _listed(value), strict=False))
+    ]
+    return {name: [it if target == name else None for target, it in both] for name in ("argument", "result")}
 
 
-def chosen(rows: Any, length: int, parameter: str = "rows") -> list[int]:
-    """The rows that somebody names, or marks with a yes or no for each."""
+def selected_rows(rows: Any, length: int, parameter: str = "rows") -> list[int]:
+    """Convert row numbers or a boolean mask to a validated list of rows."""
     if not isinstance(rows, Iterable) or isinstance(rows, str | bytes):
-        raise ParameterTypeError(parameter, rows, "rows as whole numbers, or a yes or no for each operation")
+        raise ParameterTypeError(parameter, rows, "row numbers, or a boolean for each operation")
     given, allowed = _listed(rows), f"rows from 0 to {length - 1}, each once"
     if given and all(isinstance(it, bool | np.bool_) for it in given):
         if len(given) != length:
-            raise HistoryError(parameter, f"a mask of {len(given)}", f"a yes or no for each of the {length} operations")
+            raise HistoryError(parameter, f"a mask of {len(given)}", f"a boolean for each of the {length} operations")
         return np.flatnonzero(given).tolist()
     found = []
     for it in given:
@@ -130,30 +136,30 @@ def chosen(rows: Any, length: int, parameter: str = "rows") -> list[int]:
     return found
 
 
-def picked(column: Any, rows: list[int]) -> Any:
-    """Some rows of a column."""
+def take_rows(column: Any, rows: list[int]) -> Any:
+    """Return the given rows of a column."""
     if column is None or isinstance(column, np.ndarray):
         return column if column is None else column[rows]
     return [column[row] for row in rows]
 
 
-def status(word: Any, place: object) -> int:
-    """The code of a word or code."""
+def status(word: Any, location: object) -> int:
+    """Convert a status name or code to a code."""
     if isinstance(word, str) and word in STATUS:
         return STATUS.index(word)
     if isinstance(word, int | np.integer) and not isinstance(word, bool) and 0 <= word < len(STATUS):
         return int(word)
-    raise HistoryError(f"{place}: status", word, " or ".join(STATUS))
+    raise HistoryError(f"{location}: status", word, " or ".join(STATUS))
 
 
 # --- times ------------------------------------------------------------------------------------------------
 
 
 def times(invoked: Any, completed: Any) -> dict[str, Any]:
-    """The columns of times: as numbers, and exactly where these would round."""
+    """Convert the time columns to numbers, and add exact ``_ns`` columns if floating point would round them."""
     given = {"invoked": np.asarray(invoked), "completed": np.asarray(completed)}
     if any(it.dtype.kind in "mM" for it in given.values()):
-        return _exact({name: _since_1970(name, it) for name, it in given.items()}, 1e9)
+        return _exact({name: _to_nanoseconds(name, it) for name, it in given.items()}, 1e9)
     if any(_is_large(given[name], column) for name, column in (("invoked", invoked), ("completed", completed))):
         return _exact({"invoked": _listed(invoked), "completed": _listed(completed)}, 1)
     if all(it.dtype.kind in "iu" for it in given.values()):
@@ -170,32 +176,32 @@ def _listed(column: Any) -> list[Any]:
 
 
 def _is_large(given: NDArray[Any], column: Any) -> bool:
-    """Whether there are whole numbers that floating point would round."""
+    """Return whether a column has integers that floating point would round."""
     if given.dtype.kind in "iu":
-        return bool(len(given)) and (int(given.max()) > _LARGEST or int(given.min()) < -_LARGEST)
+        return bool(len(given)) and (int(given.max()) > _MAX_EXACT_FLOAT or int(given.min()) < -_MAX_EXACT_FLOAT)
     if isinstance(column, np.ndarray) and column.dtype != object:
-        return given.dtype.kind == "f" and bool((np.abs(given[np.isfinite(given)]) > _LARGEST).any())
-    return any(isinstance(it, int | np.integer) and abs(int(it)) > _LARGEST for it in column)
+        return given.dtype.kind == "f" and bool((np.abs(given[np.isfinite(given)]) > _MAX_EXACT_FLOAT).any())
+    return any(isinstance(it, int | np.integer) and abs(int(it)) > _MAX_EXACT_FLOAT for it in column)
 
 
-def _since_1970(name: str, column: NDArray[Any]) -> list[int | None]:
-    """Dates as nanoseconds."""
+def _to_nanoseconds(name: str, column: NDArray[Any]) -> list[int | None]:
+    """Convert datetimes or timedeltas to nanoseconds, with None for missing values."""
     if column.dtype.kind not in "mM":
         column = np.array([None if it is None else np.datetime64(it) for it in column.tolist()], dtype="datetime64[ns]")
     whole = column.astype(f"{'datetime64' if column.dtype.kind == 'M' else 'timedelta64'}[ns]").astype(np.int64)
     return [None if missing else time for time, missing in zip(whole.tolist(), np.isnat(column), strict=True)]
 
 
-def _is_whole(time: Any) -> bool:
-    """Whether it is a whole number within 64 bits."""
+def _is_int64(time: Any) -> bool:
+    """Return whether a time is an integer that fits into 64 bits."""
     if not isinstance(time, int | float | np.number):
         return False
     number: Any = time
-    return bool(abs(number) <= _MOST and number == int(number))
+    return bool(abs(number) <= _MAX_INT64 and number == int(number))
 
 
 def _exact(given: Mapping[str, Sequence[Any]], unit: float) -> dict[str, Any]:
-    """Whole numbers as they are, and in units for people."""
+    """Return exact integer columns, and float columns divided by ``unit`` for display."""
     columns: dict[str, Any] = {}
     rounded = False
     for name, column in given.items():
@@ -204,14 +210,14 @@ def _exact(given: Mapping[str, Sequence[Any]], unit: float) -> dict[str, Any]:
         for row, time in enumerate(column):
             if time is None or time != time:
                 continue
-            if not _is_whole(time):
-                allowed = "a whole number of at most 64 bits: beside times as large as others here, fractions are lost"
+            if not _is_int64(time):
+                allowed = "a 64-bit integer, because other times in this history are too large for floating point"
                 raise HistoryError(f"row {row}: {name}", time, allowed)
-            rounded |= isinstance(time, float | np.floating) and abs(float(time)) > _LARGEST
+            rounded |= isinstance(time, float | np.floating) and abs(float(time)) > _MAX_EXACT_FLOAT
             whole[row], shown[row] = int(time), int(time) / unit
         columns[name], columns[f"{name}_ns"] = shown, whole
     if rounded:
-        text = "times this large were rounded, since they came as floats: operations within a few hundred "
+        text = "times this large were rounded, because they were given as floats: operations within a few hundred "
         warnings.warn(
             text + "units of each other may be in the wrong order; pass them as Int64 or as objects", stacklevel=5
         )
@@ -222,71 +228,71 @@ def _exact(given: Mapping[str, Sequence[Any]], unit: float) -> dict[str, Any]:
 
 
 def order(columns: Mapping[str, Any], completed: Any) -> dict[str, NDArray[np.int64]]:
-    """The places of events, if they are given and say something."""
+    """Return the columns of event positions, or no columns if they are absent or do not form a total order."""
     given = [columns.get(name) for name in ORDER]
     if all(it is None for it in given):
         return {}
     if any(it is None for it in given):
         raise HistoryError("columns", sorted(columns), "both of " + " and ".join(ORDER), "one is missing")
     try:
-        places = [
+        positions = [
             np.asarray([-1 if it is None else it for it in _listed(column)], dtype=np.float64) for column in given
         ]
     except (TypeError, ValueError):
-        raise HistoryError(ORDER[0], None, "whole numbers") from None
-    answered = np.isfinite(np.asarray(completed, dtype=np.float64)) & (places[1] >= 0)
-    known = np.concatenate([places[0], places[1][answered]])
+        raise HistoryError(ORDER[0], None, "integers") from None
+    has_response = np.isfinite(np.asarray(completed, dtype=np.float64)) & (positions[1] >= 0)
+    known = np.concatenate([positions[0], positions[1][has_response]])
     if np.isnan(known).any() or (known < 0).any() or len(np.unique(known)) < len(known):
-        text = f"{ORDER[0]} and {ORDER[1]} do not give one order of events, as after joining two histories"
-        warnings.warn(text + ": the times say the order", stacklevel=4)
+        text = f"{ORDER[0]} and {ORDER[1]} do not define a total order, as after concatenating two histories"
+        warnings.warn(text + ": the times are used instead", stacklevel=4)
         return {}
-    return {name: it.astype(np.int64) for name, it in zip(ORDER, places, strict=True)}
+    return {name: it.astype(np.int64) for name, it in zip(ORDER, positions, strict=True)}
 
 
-def times_tell(columns: Mapping[str, Any]) -> bool:
-    """Whether the times of events say which of them came first, so that their places need not be kept."""
+def _times_determine_order(columns: Mapping[str, Any]) -> bool:
+    """Return whether the times alone determine the order of events, so that positions need not be stored."""
     begin, end = (
         np.asarray(columns.get(exact, columns[name])) for exact, name in zip(EXACT, COLUMNS[-2:], strict=True)
     )
     first, last = (columns[name] for name in ORDER)
-    answered = np.flatnonzero(last >= 0)
-    index = np.concatenate([first, last[answered]])
+    has_response = np.flatnonzero(last >= 0)
+    index = np.concatenate([first, last[has_response]])
     sequence = np.argsort(index, kind="stable")
-    time = np.concatenate([begin, end[answered]])[sequence]
+    time = np.concatenate([begin, end[has_response]])[sequence]
     if (time[1:] < time[:-1]).any():
         return False
-    row = np.concatenate([np.arange(len(first)), answered])[sequence]
+    row = np.concatenate([np.arange(len(first)), has_response])[sequence]
     completes = sequence >= len(first)
     same = np.concatenate([[False], time[1:] == time[:-1], [False]])
-    # Where one instant has an answer and then a question, times say so only of one process, and only if that is all.
-    turns = np.flatnonzero(same[1:-1] & completes[:-1] & ~completes[1:]).tolist()
+    # Times imply a response before an invocation at the same instant only for one process with no other event then.
+    back_to_back = np.flatnonzero(same[1:-1] & completes[:-1] & ~completes[1:]).tolist()
     process = columns["process"]
-    return all(not same[i] and not same[i + 2] and process[row[i]] == process[row[i + 1]] for i in turns)
+    return all(not same[i] and not same[i + 2] and process[row[i]] == process[row[i + 1]] for i in back_to_back)
 
 
-def settled(columns: dict[str, Any]) -> dict[str, Any]:
-    """The columns without the places of events, if nobody needs them."""
-    if ORDER[0] in columns and times_tell(columns):
+def drop_redundant_order(columns: dict[str, Any]) -> dict[str, Any]:
+    """Remove the columns of event positions if the times make them redundant."""
+    if ORDER[0] in columns and _times_determine_order(columns):
         for name in ORDER:
             del columns[name]
     return columns
 
 
-def marked(column: Any) -> NDArray[np.bool_] | None:
-    """A column that says yes or no; None: it says no everywhere."""
+def flags(column: Any) -> NDArray[np.bool_] | None:
+    """Convert a column to a boolean array, or to None if no entry is true."""
     found = np.array([bool(it) for it in ([] if column is None else _listed(column))], dtype=np.bool_)
     return found if found.any() else None
 
 
-def stamped(column: Any) -> NDArray[np.int64] | None:
-    """A column of timestamps; None: there are none."""
+def timestamps(column: Any) -> NDArray[np.int64] | None:
+    """Convert a column of timestamps to an array, or to None if no operation has one."""
     given = [] if column is None else _listed(column)
     found = np.array([NO_STAMP if it is None or it != it else int(it) for it in given], dtype=np.int64)
     return found if (found != NO_STAMP).any() else None
 
 
-def only(name: str, column: Any) -> Any:
-    """The one value of a column that has the same in every row, or nothing there."""
+def single_value(name: str, column: Any) -> Any:
+    """Return the single distinct value of a column, ignoring missing entries; None if all are missing."""
     found: list[Any] = []
     for value in _listed(column):
         if value is not None and value == value and value not in found:

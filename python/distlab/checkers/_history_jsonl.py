@@ -11,12 +11,12 @@ import numpy as np
 
 from .. import _core
 from . import _history_text as texts
-from ._history_columns import MORE
+from ._history_columns import OPTIONAL
 
 
 def lines(table: Mapping[str, Any], operations: Iterable[NamedTuple], *, skip: Collection[str]) -> str:
     """Return a line of JSON for each operation, with the optional columns of ``table`` that are not in ``skip``."""
-    more = {name: _listed(table[name]) for name in MORE if name in table and name not in skip}
+    more = {name: _listed(table[name]) for name in OPTIONAL if name in table and name not in skip}
     found = []
     for number, op in enumerate(operations):
         row = {name: _json(value) for name, value in op._asdict().items()}
@@ -29,15 +29,18 @@ def columns(text: str) -> dict[str, list[Any]] | None:
     """Return the columns of text that :func:`lines` wrote; None if it must be read row by row."""
     found = texts.columns(text)
     if found is not None:
-        found["argument"] = list(map(_steps, found["kind"], found["argument"]))
+        found["argument"] = list(map(_argument, found["kind"], found["argument"]))
     return found
 
 
 def rows(objects: Iterable[tuple[object, Any]], *, nil_is_unknown: bool) -> list[dict[str, Any]]:
-    """Return a row for each pair of a position and a JSON object. A read of null fails if ``nil_is_unknown``."""
+    """Return a row for each pair of a location and a JSON object.
+
+    With ``nil_is_unknown``, a read of null gets the status ``fail``, so that checkers ignore it.
+    """
     found = texts.rows(objects)
     for row in found:
-        row["argument"] = _steps(row["kind"], row["argument"])
+        row["argument"] = _argument(row["kind"], row["argument"])
         is_read = row["kind"] in ("read", "r", "R", "get")
         if nil_is_unknown and is_read and row["result"] is None and row["status"] == 0:
             row["status"] = 1
@@ -56,8 +59,8 @@ def _json(value: Any) -> Any:
     return value if simple else _core.History.plain(value)
 
 
-def _steps(kind: Any, argument: Any) -> Any:
-    """Return the argument of an operation; the steps of a transaction as tuples, which JSON does not have."""
+def _argument(kind: Any, argument: Any) -> Any:
+    """Return the argument of an operation, with the accesses of a transaction converted from lists to tuples."""
     if kind != "txn" or not isinstance(argument, list):
         return argument
     return [tuple(it) if isinstance(it, list) and len(it) == 3 and isinstance(it[0], str) else it for it in argument]

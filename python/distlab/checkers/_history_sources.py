@@ -13,19 +13,19 @@ from .. import units
 from ..errors import HistoryError, ParameterTypeError
 from . import _history_columns as tables
 from . import _history_text as texts
-from ._history_columns import COLUMNS, MORE
+from ._history_columns import COLUMNS, OPTIONAL
 
 
 def of_cluster(
     raw: Mapping[str, Any], chosen: NDArray[np.bool_] | None, *, is_machine: bool
 ) -> tuple[dict[str, Any], NDArray[np.bool_] | None]:
-    """Return the columns of the chosen calls of a cluster, and which of them are read-only queries, if any are."""
+    """Return the columns of a cluster's selected operations, and a mask of the read-only queries or None."""
     keep = np.arange(len(raw["called_ns"])) if chosen is None else np.flatnonzero(chosen)
     nodes, lanes = raw["node"][keep], raw["process"][keep]
     status = raw["outcome"][keep].astype(np.uint8)
-    answered = raw["replied_ns"][keep] >= 0
+    has_response = raw["replied_ns"][keep] >= 0
     invoked = raw["called_ns"][keep] / units.SECOND
-    completed = np.where(answered, raw["replied_ns"][keep] / units.SECOND, np.nan)
+    completed = np.where(has_response, raw["replied_ns"][keep] / units.SECOND, np.nan)
     numbered = _lane_numbers(nodes, lanes)
     names = [
         raw["nodes"][node] if lane == 0 else f"{raw['nodes'][node]}/{lane}"
@@ -49,7 +49,7 @@ def of_cluster(
         "invoked_index": raw["called_index"][keep],
         "completed_index": raw["replied_index"][keep],
     }
-    return tables.settled(columns), raw["reads"][keep] if raw["reads"].any() else None
+    return tables.drop_redundant_order(columns), raw["reads"][keep] if raw["reads"].any() else None
 
 
 def _lane_numbers(nodes: NDArray[Any], lanes: NDArray[Any]) -> list[int]:
@@ -66,19 +66,19 @@ def _lane_numbers(nodes: NDArray[Any], lanes: NDArray[Any]) -> list[int]:
 
 
 def of_frame(columns: Any) -> dict[str, Any]:
-    """Return the columns of a mapping or data frame, checked for their names and lengths."""
+    """Return the columns of a mapping or data frame, after validating their names and lengths."""
     names = list(columns.keys() if isinstance(columns, Mapping) else _names(columns))
     given = {str(name): _column(columns, name) for name in names}
     for name in ("process", "kind", "invoked", "completed"):
         if name not in given:
             raise HistoryError("columns", names, "the columns process, kind, invoked, completed", f"no column {name}")
-    if unknown := sorted(given.keys() - {*COLUMNS, *MORE, "value", "latency"}):
+    if unknown := sorted(given.keys() - {*COLUMNS, *OPTIONAL, "value", "latency"}):
         text = f"is ignored: a history has the columns {', '.join(COLUMNS)}"
         warnings.warn(f"the column {unknown[0]} {text}", stacklevel=3)
     length = len(given["process"])
     kinds = given["kind"].tolist() if isinstance(given["kind"], np.ndarray) else given["kind"]
     if "value" in given:
-        given = {**tables.told(kinds, given["value"]), **given}
+        given = {**tables.split_values(kinds, given["value"]), **given}
     full: dict[str, Any] = {
         "process": given["process"],
         "kind": kinds,
@@ -88,11 +88,11 @@ def of_frame(columns: Any) -> dict[str, Any]:
         "status": tables.statuses(given.get("status"), length),
         "invoked": given["invoked"],
         "completed": given["completed"],
-        **{name: given[name] for name in MORE if name in given},
+        **{name: given[name] for name in OPTIONAL if name in given},
     }
     for name, column in full.items():
         if column is not None and len(column) != length:
-            raise HistoryError(name, len(column), f"as many rows as process has: {length}")
+            raise HistoryError(name, len(column), f"{length} rows, as in the column process")
         if name in ("key", "argument", "result"):
             full[name] = tables.values(name, column)
     return full
@@ -118,20 +118,20 @@ def of_events(events: Iterable[Any]) -> list[dict[str, Any]]:
     """Return a row for each call in a list of calls and returns. An event's position is its time."""
     rows: list[dict[str, Any]] = []
     of: dict[Any, dict[str, Any]] = {}
-    for place, event in enumerate(events):
+    for position, event in enumerate(events):
         shape = "('call', id, process, kind, key, argument) or ('return', id, result)"
         match tuple(event) if isinstance(event, Sequence) else event:
             case ("call", id_, process, kind, key, argument) if id_ not in of:
-                of[id_] = texts.row((process, kind, key, argument, None, "info", place, None), f"event {place}")
+                of[id_] = texts.row((process, kind, key, argument, None, "info", position, None), f"event {position}")
                 rows.append(of[id_])
             case ("return", id_, result, *status) if id_ in of and len(status) <= 1:
                 row = of.pop(id_)
-                code = tables.status((*status, "ok")[0], f"event {place}")
-                row.update(result=result, status=code, completed=place)
+                code = tables.status((*status, "ok")[0], f"event {position}")
+                row.update(result=result, status=code, completed=position)
             case ("call", id_, *_) if id_ in of:
-                raise HistoryError(f"event {place}", event, "an id without a call that waits for its return")
+                raise HistoryError(f"event {position}", event, "an id that no pending call has")
             case ("return", id_, *_):
-                raise HistoryError(f"event {place}", event, "the id of a call that waits for its return")
+                raise HistoryError(f"event {position}", event, "the id of a pending call")
             case _:
-                raise HistoryError(f"event {place}", event, shape)
+                raise HistoryError(f"event {position}", event, shape)
     return rows

@@ -1,4 +1,4 @@
-"""Histories from text and rows: files as people save them, JSON as tools write it."""
+"""Read histories from files, JSON text and rows."""
 
 from __future__ import annotations
 
@@ -14,18 +14,21 @@ import numpy as np
 
 from .. import _core, units
 from ..errors import HistoryError
-from ._history_columns import COLUMNS, MORE, field, status
+from ._history_columns import COLUMNS, OPTIONAL, status, value_field
 
 __all__: list[str] = []
 
-_FIELDS = frozenset((*COLUMNS, *MORE))
+_FIELDS = frozenset((*COLUMNS, *OPTIONAL))
 
-LONGEST = 4 << 30
-"""How many bytes a text may have."""
+MAX_BYTES = 4 << 30
+"""The maximum size of a text in bytes."""
 
 
 def text(source: str | bytes | Path, beginnings: str) -> str:
-    """The text itself, or what is in the file of that name."""
+    """Return ``source`` if it is the text itself, or else the contents of the file that it names.
+
+    A string counts as text if it is blank, contains a line break or tab, or starts with a character in ``beginnings``.
+    """
     if isinstance(source, bytes):
         return _decoded(source)
     if not isinstance(source, str | Path):
@@ -35,29 +38,29 @@ def text(source: str | bytes | Path, beginnings: str) -> str:
         if not bare or bare[0] in beginnings or "\n" in source or "\t" in source:
             return clean(source)
     path = units.path(source, "source")
-    if path.stat().st_size > LONGEST:
-        raise HistoryError("source", str(source), f"at most {LONGEST} bytes of text")
+    if path.stat().st_size > MAX_BYTES:
+        raise HistoryError("source", str(source), f"at most {MAX_BYTES} bytes of text")
     return _decoded(path.read_bytes())
 
 
 def clean(text: str) -> str:
-    """The text without a byte-order mark, and with no halves of characters."""
+    """Remove a byte-order mark and replace unpaired surrogates."""
     return text.removeprefix("\ufeff").encode("utf-8", "replace").decode("utf-8")
 
 
 def lines(text: str) -> str:
-    """The text with a line feed where a carriage return alone ended a line."""
+    """Replace lone carriage returns by line feeds."""
     return re.sub("\r(?!\n)", "\n", text) if "\r" in text else text
 
 
 def _decoded(raw: bytes) -> str:
-    if len(raw) > LONGEST:
-        raise HistoryError("source", f"{len(raw)} bytes", f"at most {LONGEST} bytes of text")
+    if len(raw) > MAX_BYTES:
+        raise HistoryError("source", f"{len(raw)} bytes", f"at most {MAX_BYTES} bytes of text")
     return _core.decode_text(raw, "source")
 
 
-class _Place:
-    """Where an object begins in a text, worked out if somebody asks."""
+class _Location:
+    """The offset of a JSON object in a text. Its line number is computed only when needed."""
 
     def __init__(self, text: str, at: int) -> None:
         self.text, self.at = text, at
@@ -70,51 +73,51 @@ class _Place:
         return f"line {self.line}"
 
 
-def objects(text: str) -> Iterator[tuple[_Place, Mapping[str, Any]]]:
-    """The JSON objects of a text: one after the other, on a line each or not, or all in one array."""
+def objects(text: str) -> Iterator[tuple[_Location, Mapping[str, Any]]]:
+    """Yield the JSON objects of a text with their locations. They may be concatenated or in one array."""
     decoder = json.JSONDecoder()
-    at, end = _blank(text, 0), len(text)
+    at, end = _skip_whitespace(text, 0), len(text)
     in_array = text[at : at + 1] == "["
-    at = _blank(text, at + in_array)
+    at = _skip_whitespace(text, at + in_array)
     while at < end and not (in_array and text[at] == "]"):
-        place = _Place(text, at)
+        location = _Location(text, at)
         try:
             found, at = decoder.raw_decode(text, at)
         except json.JSONDecodeError as error:
-            raise _no_json(text, error.pos, f"no JSON: {error.msg}") from None
+            raise _json_error(text, error.pos, f"invalid JSON: {error.msg}") from None
         except RecursionError:
-            raise _no_json(text, at, "no history: nested too deeply") from None
+            raise _json_error(text, at, "the JSON is nested too deeply") from None
         if not isinstance(found, dict):
-            raise _no_json(text, place.at, "no JSON object")
-        yield place, found
-        at = _blank(text, at)
+            raise _json_error(text, location.at, "not a JSON object")
+        yield location, found
+        at = _skip_whitespace(text, at)
         if in_array and text[at : at + 1] == ",":
-            at = _blank(text, at + 1)
+            at = _skip_whitespace(text, at + 1)
         elif in_array and text[at : at + 1] != "]":
-            raise _no_json(text, at, "no JSON: `,` or `]` is missing")
-    if in_array and _blank(text, at + 1) < end:
-        raise _no_json(text, _blank(text, at + 1), "something after the end of the array")
+            raise _json_error(text, at, "invalid JSON: `,` or `]` is missing")
+    if in_array and _skip_whitespace(text, at + 1) < end:
+        raise _json_error(text, _skip_whitespace(text, at + 1), "unexpected text after the end of the array")
 
 
-def _blank(text: str, at: int) -> int:
-    """Where the next thing begins."""
+def _skip_whitespace(text: str, at: int) -> int:
+    """Return the offset of the first character at or after ``at`` that is not whitespace."""
     while text[at : at + 1] in ("\n", " ", "\r", "\t", "\ufeff"):
         at += 1
     return at
 
 
-def _no_json(text: str, at: int, problem: str) -> HistoryError:
+def _json_error(text: str, at: int, problem: str) -> HistoryError:
     begin = text.rfind("\n", 0, at) + 1
     line = text[begin:].split("\n", 1)[0]
-    place = f"line {text.count(chr(10), 0, at) + 1}, column {at - begin + 1}"
+    location = f"line {text.count(chr(10), 0, at) + 1}, column {at - begin + 1}"
     allowed = "a JSON object with " + ", ".join(COLUMNS) + "; or an event with process, type, f, value"
-    return HistoryError(place, line[:200], allowed, problem)
+    return HistoryError(location, line[:200], allowed, problem)
 
 
 def columns(text: str) -> dict[str, list[Any]] | None:
-    """The columns of a text with an ordinary operation a line, as most long ones have it.
+    """Parse a text with one well-formed operation per line into columns. This is the fast path for long files.
 
-    None: read it object by object, which also says what is wrong with it.
+    Return None for any other text. It must then be read object by object, which also reports errors.
     """
     lines = text.split("\n")
     if not lines[-1]:
@@ -134,7 +137,7 @@ def columns(text: str) -> dict[str, list[Any]] | None:
     times = set(map(type, found["invoked"])) | set(map(type, found["completed"])) - {type(None)}
     if not times <= {int, float} or set(map(type, found["kind"])) != {str} or None in found["process"]:
         return None
-    if bool in set(map(type, found["status"])):  # true would pass for the code 1
+    if bool in set(map(type, found["status"])):  # True would be accepted as the code 1
         return None
     found["process"] = list(map(str, found["process"]))
     found["status"] = [words[word] for word in found["status"]]
@@ -142,14 +145,14 @@ def columns(text: str) -> dict[str, list[Any]] | None:
 
 
 def rows(ops: Iterable[tuple[object, Any]]) -> list[dict[str, Any]]:
-    """Operations, each with its place in words, as dicts with every field; those without times follow one another."""
+    """Convert pairs of a location and an operation to complete rows. Operations without times are sequential."""
     found: list[dict[str, Any]] = []
     latest = 0.0
-    for number, (place, op) in enumerate(ops):
-        it = row(op, place)
+    for number, (location, op) in enumerate(ops):
+        it = row(op, location)
         if it["invoked"] is None:
             if latest > number:
-                raise HistoryError(f"{place}: invoked", None, "a time, as rows before it have")
+                raise HistoryError(f"{location}: invoked", None, "a time, because earlier rows have times")
             it.update(invoked=float(number), completed=number + 0.5)
         end = it["invoked"] if it["completed"] is None else it["completed"]
         latest = max(latest, math.inf if isinstance(end, np.datetime64) else float(end))
@@ -157,29 +160,29 @@ def rows(ops: Iterable[tuple[object, Any]]) -> list[dict[str, Any]]:
     return found
 
 
-def row(op: Any, place: object) -> dict[str, Any]:
-    """An operation as a dict with every field, the status as its code; without times, they are None."""
+def row(op: Any, location: object) -> dict[str, Any]:
+    """Convert an operation to a dict with all fields. The status is a code, and missing times are None."""
     allowed = "an Operation, a tuple, or a dict with " + ", ".join(COLUMNS)
     if isinstance(op, Mapping):
         given = dict(op)
     elif isinstance(op, Sequence) and not isinstance(op, str) and 2 <= len(op) <= len(COLUMNS):
         given = dict(zip(COLUMNS, op, strict=False))
     else:
-        raise HistoryError(str(place), op, allowed)
-    known = (*COLUMNS, "value", "latency", *MORE)
+        raise HistoryError(str(location), op, allowed)
+    known = (*COLUMNS, "value", "latency", *OPTIONAL)
     if unknown := [name for name in given if name not in known]:
-        raise HistoryError(str(place), unknown[0], "the fields " + ", ".join(COLUMNS))
+        raise HistoryError(str(location), unknown[0], "the fields " + ", ".join(COLUMNS))
     if "kind" not in given or not isinstance(given["kind"], str):
-        raise HistoryError(f"{place}: kind", given.get("kind"), 'a string like "read"')
+        raise HistoryError(f"{location}: kind", given.get("kind"), 'a string like "read"')
     if "value" in given:
-        given.setdefault(field(given["kind"], place), given["value"])
+        given.setdefault(value_field(given["kind"], location), given["value"])
     full = {
         "process": str(given.get("process", 0)),
         "kind": given["kind"],
         "key": given.get("key"),
         "argument": given.get("argument"),
         "result": given.get("result"),
-        "status": status(given.get("status", "ok"), place),
+        "status": status(given.get("status", "ok"), location),
         "invoked": given.get("invoked"),
         "completed": given.get("completed"),
     }
@@ -187,6 +190,6 @@ def row(op: Any, place: object) -> dict[str, Any]:
         time = full[name]
         is_time = isinstance(time, int | float | np.number | np.datetime64) and not isinstance(time, bool)
         if not is_time and (name == "invoked" or time is not None):
-            raise HistoryError(f"{place}: {name}", time, "a time as a number")
-    full.update((name, given[name]) for name in MORE if given.get(name) is not None)
+            raise HistoryError(f"{location}: {name}", time, "a time as a number")
+    full.update((name, given[name]) for name in OPTIONAL if given.get(name) is not None)
     return full

@@ -23,7 +23,7 @@ _Rows: TypeAlias = NDArray[np.int64]
 _Bools: TypeAlias = NDArray[np.bool_]
 
 BUDGET_BYTES = 512 << 20
-"""How much memory vector stamps may take, where nothing else is said."""
+"""The default memory limit for vector clocks, in bytes."""
 
 _NONE = 0xFFFFFFFF
 
@@ -41,7 +41,7 @@ def causality(trace: Trace, *, memory_bytes: units.Size = BUDGET_BYTES) -> Causa
     trace : Trace
         Recorded at level ``"full"``: without messages, only the order within each node is known.
     memory_bytes : int or str
-        The most bytes that vector clocks may take (default: 512 MiB); those that do not fit are recomputed when needed.
+        The memory limit for vector clocks (default: 512 MiB). Those that do not fit are recomputed when needed.
 
     Returns
     -------
@@ -71,7 +71,7 @@ def causality(trace: Trace, *, memory_bytes: units.Size = BUDGET_BYTES) -> Causa
     if not isinstance(trace, Trace):
         raise ParameterTypeError("trace", trace, "a Trace: cluster.trace")
     if trace.gap is not None:
-        warnings.warn(f"events of different nodes seem concurrent: {trace.gap}", stacklevel=3)
+        warnings.warn(f"events of different nodes appear concurrent: {trace.gap}", stacklevel=3)
     return Causality(trace, units.size(memory_bytes, "memory_bytes", least=0))
 
 
@@ -91,7 +91,7 @@ class Cut(Savable):
         Messages sent inside the cut and received outside, as rows (send, delivery): the state of the channels, which a
         snapshot must record.
     problem : str or None
-        The first reason why the cut is inconsistent, in words; None if it is consistent.
+        A description of the first reason why the cut is inconsistent; None if it is consistent.
     vacuous : str or None
         If the cut is consistent only because the trace has no delivered message, that reason. :meth:`Causality.cut`
         then issues a :class:`distlab.VacuousWarning`.
@@ -125,13 +125,12 @@ class Causality(Savable):
         The trace.
     nodes : list of str
         The names of the nodes, in the order of the entries of vector clocks.
-    node, place : ndarray of int64
-        For each row, the index of its node and its position among that node's events, from 1; -1 and 0 for rows that
-        are not events.
+    node : ndarray of int64
+        For each row, the index of its node; -1 for rows that are not events.
     send : ndarray of int64
         For each row that is a delivery, the row of its send; -1 for others.
     unmatched : int
-        How many deliveries have no send in the trace, because its oldest rows were dropped.
+        The number of deliveries whose send is not in the trace, because its oldest rows were dropped.
 
     Examples
     --------
@@ -208,17 +207,17 @@ class Causality(Savable):
         """Return how two events are ordered: ``"before"``, ``"after"``, ``"equal"`` or ``"concurrent"``."""
         return cast(Relation, self._core.relation(self._row(a, "a"), self._row(b, "b")))
 
-    def stamp(self, event: int) -> Vector:
+    def vector_clock(self, event: int) -> Vector:
         """Return the vector clock of an event. Every event increments the entry of its node, not only sends."""
-        return Vector(self.stamps([self._row(event, "event")])[0].tolist())
+        return Vector(self.vector_clocks([self._row(event, "event")])[0].tolist())
 
-    def stamps(self, events: ArrayLike | None = None) -> NDArray[np.uint32]:
+    def vector_clocks(self, events: ArrayLike | None = None) -> NDArray[np.uint32]:
         """Return the vector clocks of many events, one row for each.
 
         Parameters
         ----------
         events : array_like of int, optional
-            Rows of the trace; by default all events: ``numpy.flatnonzero(order.place)``.
+            Rows of the trace; by default all events: ``numpy.flatnonzero(order.position)``.
 
         Returns
         -------
@@ -226,6 +225,14 @@ class Causality(Savable):
         """
         rows = np.flatnonzero(self.place) if events is None else self._rows(events, "events").ravel()
         return self._core.stamps(np.ascontiguousarray(rows, np.uint32))
+
+    stamp = vector_clock
+    stamps = vector_clocks
+
+    @property
+    def position(self) -> _Rows:
+        """For each row, its position among the events of its node, from 1; 0 for rows that are not events."""
+        return self.place
 
     @property
     def lamport(self) -> NDArray[np.uint32]:
@@ -309,7 +316,7 @@ class Causality(Savable):
         return Cut(problem is None, messages, skipped, transit, problem, vacuous)
 
     def describe(self, event: int) -> str:
-        """Describe an event in words: what happened, at which node, when, and its row."""
+        """Describe an event: its kind and label, its node, its time and its row."""
         row, columns = self._row(event, "event"), self.trace.columns
         kind, label = columns["kinds"][columns["kind"][row]], columns["labels"][columns["label"][row]]
         peer = int(columns["peer"][row])
@@ -323,7 +330,7 @@ class Causality(Savable):
             return f"inside: {self.describe(delivery)}; outside: its {self.describe(send)}"
         if skipped:
             missing, present = skipped[0]
-            return f"in the cut: {self.describe(present)}; missing, though it happened before: {self.describe(missing)}"
+            return f"in the cut: {self.describe(present)}; missing, although it came earlier: {self.describe(missing)}"
         return None
 
     def _frontier(self, cut: Any, given: NDArray[Any] | None) -> NDArray[np.uint32]:

@@ -17,7 +17,7 @@ __all__: list[str] = []
 
 
 def log(history: History) -> str:
-    """Return one map per event, in the order of the events; keys as ``[key value]``, processes as numbers."""
+    """Return a history as a Jepsen log, with keys as ``[key value]`` and processes as numbers."""
     native, columns = history.native, history.columns
     kinds, has_own_machine = columns["kind"], isinstance(history.spec, type)
     rows = zip(

@@ -19,15 +19,15 @@ if TYPE_CHECKING:
 __all__ = ["perfetto", "shiviz"]
 
 SHIVIZ_PARSER = r"(?<time>\S+) (?<kind>\S+) (?<event>.*)\n(?<host>\S+) (?<clock>{.*})"
-"""How ShiViz finds the parts of an event: the first line of the log."""
+"""The regular expression with which ShiViz parses an event. It is the first line of the log."""
 
 _BREAKS = re.compile("[\n\r\u2028\u2029]")
-"""What ends a line for a regular expression of JavaScript's."""
+"""The line terminators of JavaScript's regular expressions."""
 
 _SPACES = re.compile(r"[\s\ufeff]+")
-"""What is no part of a word there."""
+"""The whitespace of JavaScript's regular expressions."""
 
-_OF_OBJECTS = frozenset(
+_INHERITED_PROPERTIES = frozenset(
     {
         "__proto__",
         "constructor",
@@ -39,7 +39,7 @@ _OF_OBJECTS = frozenset(
     }
     | {"valueOf", "__defineGetter__", "__defineSetter__", "__lookupGetter__", "__lookupSetter__"}
 )
-"""What every object of JavaScript's has already: ShiViz keeps hosts in such objects, and trips over them."""
+"""Properties that every JavaScript object inherits. ShiViz uses host names as keys, so these names break it."""
 
 
 def shiviz(trace: Trace, path: str | Path | None = None) -> str | None:
@@ -77,13 +77,13 @@ def shiviz(trace: Trace, path: str | Path | None = None) -> str | None:
 
     order = Causality(trace)
     hosts = _hosts(order.nodes)
-    rows = np.flatnonzero(order.place)
+    rows = np.flatnonzero(order.position)
     columns, lines = trace.columns, [SHIVIZ_PARSER, ""]
-    # A few at a time: a stamp for each event of a long trace with many nodes would be large.
-    for some in np.array_split(rows, max(1, len(rows) * len(hosts) // 2**22)):
-        for row, stamp in zip(some.tolist(), order.stamps(some).tolist(), strict=True):
+    # Work in batches, because the vector clocks of a long trace with many nodes would need too much memory.
+    for batch in np.array_split(rows, max(1, len(rows) * len(hosts) // 2**22)):
+        for row, vector in zip(batch.tolist(), order.vector_clocks(batch).tolist(), strict=True):
             kind, label = columns["kinds"][columns["kind"][row]], columns["labels"][columns["label"][row]]
-            clock = {host: count for host, count in zip(hosts, stamp, strict=True) if count}
+            clock = {host: count for host, count in zip(hosts, vector, strict=True) if count}
             lines.append(f"{columns['time'][row]:.9f} {kind} {_BREAKS.sub(_escaped, label)}")
             lines.append(f"{hosts[order.node[row]]} {json.dumps(clock)}")
     return written("\n".join(lines) + "\n", path)
@@ -127,26 +127,27 @@ def _tracks(trace: Trace) -> Iterator[dict[str, Any]]:
 
 
 def _rows(trace: Trace) -> Iterator[dict[str, Any]]:
-    """Every row at a node; those that arrows begin or end at have a width, for arrows need something to stand on.
+    """Yield a trace event for each row of a node, followed by the ends of the message arrows at that row.
 
-    An arrow stands on what its track was last told of, so its ends follow their rows at once.
+    Perfetto attaches an arrow to the most recent slice of its track. So sends and deliveries get a nonzero duration,
+    and the ends of their arrows follow them immediately.
     """
     columns, names, arrows = trace.columns, trace.columns["names"], _arrows(trace)
     for row in range(len(trace)):
         node, kind = int(columns["node"][row]), columns["kinds"][columns["kind"][row]]
         if node >= len(names) or kind in ("drop", "duplicate"):
             continue
-        name, place = columns["labels"][columns["label"][row]], _place(trace, row)
+        name, location = columns["labels"][columns["label"][row]], _location(trace, row)
         peer = int(columns["peer"][row])
         arguments = {"row": row, "kind": kind} | ({"peer": str(names[peer])} if peer < len(names) else {})
         shape = {"ph": "X", "dur": 0.001} if kind in ("send", "deliver") else {"ph": "i", "s": "t"}
-        yield {"name": name, "cat": kind, **place, **shape, "args": arguments}
+        yield {"name": name, "cat": kind, **location, **shape, "args": arguments}
         for end in arrows.get(row, ()):
-            yield {"name": name, "cat": "message", **place, **end}
+            yield {"name": name, "cat": "message", **location, **end}
 
 
 def _arrows(trace: Trace) -> Mapping[int, list[dict[str, Any]]]:
-    """Which arrows begin and end at a row; a message that was duplicated has several."""
+    """Return the arrow starts and ends at each row. The send of a duplicated message has several."""
     from .causality import Causality
 
     sends, ends = Causality(trace).send, defaultdict(list)
@@ -157,7 +158,7 @@ def _arrows(trace: Trace) -> Mapping[int, list[dict[str, Any]]]:
 
 
 def _spans(trace: Trace) -> Iterator[dict[str, Any]]:
-    """Operations from call to reply, and nodes from crash to start."""
+    """Yield the spans of operations (call to reply) and of downtime (crash to start)."""
     columns = trace.columns
     wanted = [code for code, name in enumerate(columns["kinds"]) if name in ("call", "reply", "crash", "start")]
     open_spans: dict[tuple[str, int], dict[str, Any]] = {}
@@ -171,22 +172,22 @@ def _spans(trace: Trace) -> Iterator[dict[str, Any]]:
             name = columns["labels"][columns["label"][row]] if kind == "call" else "down"
             span = {"name": name, "cat": category, "id": f"{category} {number}"}
             open_spans[key] = span
-            yield span | {"ph": "b"} | _place(trace, row)
+            yield span | {"ph": "b"} | _location(trace, row)
         elif kind in ("reply", "start") and key in open_spans:
-            yield open_spans.pop(key) | {"ph": "e"} | _place(trace, row)
+            yield open_spans.pop(key) | {"ph": "e"} | _location(trace, row)
 
 
-def _place(trace: Trace, row: int) -> dict[str, Any]:
+def _location(trace: Trace, row: int) -> dict[str, Any]:
     columns = trace.columns
     return {"ts": round(float(columns["time"][row]) * 1e6, 3), "pid": int(columns["node"][row]) + 1, "tid": 1}
 
 
 def _hosts(names: list[str]) -> list[str]:
-    """A word for each node, all different."""
-    taken, hosts = {*_OF_OBJECTS, *map(str, names)}, []
+    """Return a unique host name without whitespace for each node."""
+    taken, hosts = {*_INHERITED_PROPERTIES, *map(str, names)}, []
     for name in map(str, names):
         host = _SPACES.sub("_", name) or "_"
-        while host in taken and (host != name or host in _OF_OBJECTS):
+        while host in taken and (host != name or host in _INHERITED_PROPERTIES):
             host += "_"
         taken.add(host)
         hosts.append(host)

@@ -1,4 +1,4 @@
-"""Histories: the operations of clients, their results and times, and whether these are consistent."""
+"""Histories of client operations: construction, import, export and consistency checking."""
 
 from __future__ import annotations
 
@@ -47,21 +47,21 @@ class _Fields(NamedTuple):
 class Operation(_Fields):
     """One operation of a history.
 
-    ``invoked`` and ``completed`` are times in seconds; ``completed`` is nan if there was no answer. Times that were
+    ``invoked`` and ``completed`` are times in seconds; ``completed`` is nan if there was no response. Times that were
     given as integers too large for a float stay integers. For a transaction, ``argument`` is the list of its accesses:
-    ``("r", key, value)``, ``("w", key, value)``, ``("append", key, value)``. In a transaction of status
-    ``"info"``, ``("r", key, None)`` directly followed by ``("w", key, None)`` is a read-modify-write of unknown values:
-    it may explain any read of that key.
+    ``("r", key, value)``, ``("w", key, value)``, ``("append", key, value)``. In a transaction of status ``"info"``,
+    ``("r", key, None)`` directly followed by ``("w", key, None)`` is a read-modify-write of unknown values, which may
+    explain any read of that key.
     """
 
     _events: tuple[object, int, int] | None = None
-    """Which history it comes from, and where it begins and ends among its events."""
+    """A token for the source history, and the positions of the invocation and the response among its events."""
 
     _past: bool = False
-    """Whether it asked for the past, and so keeps to no real time."""
+    """Whether the operation reads a past snapshot, and so is exempt from real-time order."""
 
     def _replace(self, **changes: Any) -> Operation:
-        """The same with other fields; with other times, it has no place among the events of its history any more."""
+        """Return a copy with other fields. Changing a time discards the operation's position among the events."""
         changed = Operation(*super()._replace(**changes))
         changed._past = self._past
         if not {"invoked", "completed"} & changes.keys():
@@ -77,26 +77,35 @@ class History(Savable):
     (:meth:`from_edn`), JSON lines (:meth:`from_jsonl`), call and return events (:meth:`from_events`), or a short
     text notation (:meth:`parse`).
 
-    An operation is ``ok`` (it took effect), ``fail`` (it did not, and never will) or ``info`` (unknown: it may take
-    effect at any later time, or never). A process has one operation at a time; after an ``info`` its client continues
-    as a new process.
+    The status of an operation is ``ok`` (it took effect), ``fail`` (it did not, and never will) or ``info``
+    (indeterminate: it may take effect at any later time, or never). A process runs one operation at a time; after an
+    ``info`` its client continues as a new process.
 
-    A history keeps the order of events (invocations and completions), even of those at the same time. In a cluster it
-    is the order in which they happened, in a log the order of the lines. If only times are given, an operation that
-    begins at the time at which one of another process ends is concurrent with it. Columns, JSON lines, EDN, pickles
-    and selections keep this order.
+    A history preserves the order of events (invocations and completions), even of those with the same time. For a
+    cluster this is the order in which they happened, and for a log the order of its lines. If only times are given, an
+    operation that begins exactly when an operation of another process ends is concurrent with it. Columns, JSON lines,
+    EDN, pickles and selections preserve this order.
 
     Attributes
     ----------
     columns : dict of str to numpy array or list
-        ``process`` (names: ``"alice"``, or ``"alice/1"`` for a second operation open at the same time), ``kind,
-        key, argument, result`` (lists), ``status`` (0 ok, 1 fail, 2 info), ``invoked, completed, latency``
-        (seconds; nan where there is no answer). These exist only if they are needed: ``invoked_index,
-        completed_index``, the positions of the events in the order of all events (-1 without an answer), which take
-        precedence over times; ``invoked_ns, completed_ns``, exact times that a float would round, such as nanoseconds
-        since 1970; ``initial``, the value below, in every row; ``question``, whether an operation is a query to a state
-        machine, which does not change it; ``past``, whether it asked for the past, which ``strict-serializable`` leaves
-        out; ``stamp``, the timestamps of transactions in nanoseconds; and ``word``, the original name of each ``kind``.
+        Every history has these columns:
+
+        - ``process``: names such as ``"alice"``, or ``"alice/1"`` for a second concurrent operation of that client;
+        - ``kind, key, argument, result``;
+        - ``status``: 0 ok, 1 fail, 2 info;
+        - ``invoked, completed, latency``: seconds, or nan without a response.
+
+        These exist only where needed:
+
+        - ``invoked_index, completed_index``: the positions of the events in the order of all events (-1 without a
+          response), which take precedence over times;
+        - ``invoked_ns, completed_ns``: exact times that a float would round, such as nanoseconds since 1970;
+        - ``initial``: the initial value, repeated in every row;
+        - ``question``: whether an operation is a read-only query to a state machine;
+        - ``past``: whether it reads a past snapshot, which ``strict-serializable`` does not check;
+        - ``stamp``: the timestamps of transactions in nanoseconds;
+        - ``word``: the original name of each ``kind``, such as ``"get"`` for ``"read"``.
     initial : object
         The value of registers before the first write; you can set it. A read of None always means the initial value.
     spec : str, class or None
@@ -115,10 +124,10 @@ class History(Savable):
     True
     """
 
-    _diary: Any = None  # of the run that it is of, if that is known: a cluster's Diary
-    _lacks: str | None = None  # what has happened and is not in it, so that it cannot be judged
-    _past: NDArray[np.bool_] | None = None  # which rows asked for the past, and so keep to no real time
-    _stamps: NDArray[np.int64] | None = None  # as of which time each row took effect, if that was said
+    _diary: Any = None  # the Diary (call journal) of the cluster that recorded this history, if known
+    _lacks: str | None = None  # describes operations that are missing, if any; the history cannot be checked then
+    _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
+    _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
     def __init__(
         self,
@@ -130,17 +139,17 @@ class History(Savable):
         try:
             given = dict(columns)
         except (TypeError, ValueError):
-            allowed = "a mapping of names to columns; text is read by History.parse, a list of operations by from_ops"
+            allowed = "a mapping of names to columns; use History.parse for text and from_ops for a list of operations"
             raise ParameterTypeError("columns", columns, allowed) from None
-        said, asked, past = (given.pop(name, None) for name in ("initial", "question", "past"))
-        if initial is None and said is not None:
-            initial = tables.only("initial", said)
-        if questions is None and asked is not None:
-            questions = np.asarray(asked, dtype=np.bool_)
+        initial_column, query_column, past = (given.pop(name, None) for name in ("initial", "question", "past"))
+        if initial is None and initial_column is not None:
+            initial = tables.single_value("initial", initial_column)
+        if questions is None and query_column is not None:
+            questions = np.asarray(query_column, dtype=np.bool_)
         self._columns: dict[str, Any] | None = given
         self._native: _core.History | None = None
-        self._questions = questions  # to a state machine, rather than commands: which rows are
-        self._past, self._stamps = tables.marked(past), tables.stamped(given.pop("stamp", None))
+        self._questions = questions  # marks the rows that are read-only queries to a state machine
+        self._past, self._stamps = tables.flags(past), tables.timestamps(given.pop("stamp", None))
         self._initial = initial
         self._source = object()
         self.spec = spec
@@ -149,7 +158,7 @@ class History(Savable):
     def _wrap(
         cls, native: _core.History, spec: str | type | None = None, questions: NDArray[np.bool_] | None = None
     ) -> History:
-        """Around a history of the core."""
+        """Wrap a history of the native module."""
         history = cls.__new__(cls)
         history._columns, history._native, history._initial = None, native, native.initial
         history.spec, history._source = spec, object()
@@ -157,8 +166,8 @@ class History(Savable):
         history._past = native.past
         return history
 
-    def _beginning(self, initial: Any) -> History:
-        """The same, which keeps a mapping as it was given: what it means depends on the specification."""
+    def _keep_initial_mapping(self, initial: Any) -> History:
+        """Keep ``initial`` unconverted if it is a mapping, because its meaning depends on the specification."""
         if isinstance(initial, Mapping):
             self._initial = initial
         return self
@@ -180,11 +189,11 @@ class History(Savable):
     def _of(
         cls, raw: Mapping[str, Any], chosen: NDArray[np.bool_] | None = None, spec: str | type | None = None
     ) -> History:
-        """From the columns of a cluster."""
+        """Create a history from the raw records of a cluster."""
         columns, questions = sources.of_cluster(raw, chosen, is_machine=isinstance(spec, type))
         return cls(columns, spec=spec, questions=questions)
 
-    # --- ways in ------------------------------------------------------------------------------------------
+    # --- import -------------------------------------------------------------------------------------------
 
     @classmethod
     def parse(cls, text: str, initial: Any = None) -> History:
@@ -218,18 +227,18 @@ class History(Savable):
         (3, True)
         """
         if not isinstance(text, str):
-            raise HistoryError("text", text, "text in the notation of the figures")
-        return cls._wrap(_core.History.parse(texts.lines(texts.clean(text)), initial))._beginning(initial)
+            raise HistoryError("text", text, "a string such as 'C1: W(x,1) | C2: R(x,1)'")
+        return cls._wrap(_core.History.parse(texts.lines(texts.clean(text)), initial))._keep_initial_mapping(initial)
 
     @classmethod
     def from_ops(cls, ops: Iterable[Any], initial: Any = None) -> History:
         """Create a history from operations: :class:`Operation` objects, tuples in its order, or dicts with its fields.
 
-        Fields may be left out: the status is then ``ok``; without times, the operations follow one another; with only
-        ``invoked``, the operation never completed (``completed`` may also be None or nan), and unless it failed it
-        counts as ``info``, whatever it returned. In place of ``argument`` and ``result``, ``value`` may say what the
-        operation was given or, if it was given nothing, what it returned. Operations that all come from one history
-        keep their order in it.
+        Fields may be omitted. The default status is ``ok``, and operations without times run sequentially. An operation
+        with only ``invoked`` (or with ``completed`` None or nan) never completed: unless it failed, it counts as
+        ``info``, whatever its result. The field ``value`` may replace ``argument`` and ``result``; it is the argument,
+        or the result for kinds without an argument. Operations that all come from one history keep their order of
+        events.
 
         Parameters
         ----------
@@ -241,8 +250,8 @@ class History(Savable):
         Raises
         ------
         HistoryError
-            If a row is not an operation, or the history is malformed: a process has two operations at a time, for
-            example. The error names the row.
+            If a row is not an operation, or the history is malformed, for example because two operations of one process
+            overlap. The error names the row.
 
         Examples
         --------
@@ -269,13 +278,13 @@ class History(Savable):
         columns: dict[str, Any] = {name: [row[name] for row in rows] for name in COLUMNS}
         for name in set().union(*(row.keys() for row in rows)) - columns.keys():
             columns[name] = [row.get(name) for row in rows]
-        return cls._made(columns, initial, np.float64)
+        return cls._from_normalized(columns, initial, np.float64)
 
     @classmethod
-    def _made(cls, columns: dict[str, Any], initial: Any, time: type | None = None) -> History:
-        """A history of even columns, if it is well formed; ``time`` is the type of small times."""
+    def _from_normalized(cls, columns: dict[str, Any], initial: Any, time: type | None = None) -> History:
+        """Create and validate a history from normalized columns. ``time`` is an optional dtype for the times."""
         status = np.asarray(columns["status"], dtype=np.uint8)
-        places = {name: columns.pop(name) for name in ORDER if name in columns}
+        positions = {name: columns.pop(name) for name in ORDER if name in columns}
         exact = {name: columns.pop(name) for name in EXACT if name in columns}
         if len(exact) == len(EXACT):
             given: dict[str, Any] = {name: np.asarray(columns[name], dtype=float) for name in ("invoked", "completed")}
@@ -286,8 +295,8 @@ class History(Savable):
         if len(exact) == len(EXACT):
             known = {name: [-1 if it is None else int(it) for it in column] for name, column in exact.items()}
             given.update((name, np.array(column, dtype=np.int64)) for name, column in known.items())
-        status = tables.ended(status, given["completed"])
-        given.update(tables.order(places, given["completed"]))
+        status = tables.pending_as_info(status, given["completed"])
+        given.update(tables.order(positions, given["completed"]))
         if "word" in columns:
             columns["word"] = [
                 kind if it is None else it for kind, it in zip(columns["kind"], columns["word"], strict=True)
@@ -305,21 +314,20 @@ class History(Savable):
         Parameters
         ----------
         columns
-            Required are ``process, kind, invoked, completed``; optional are ``key, argument, result``, ``status``
-            (codes or words; default: all ok), and the others that :attr:`columns` may have. In place of ``argument``
-            and ``result``, a column ``value`` may hold what each operation was given or, if it was given nothing, as
-            ``read`` and ``dequeue``, what it returned. Columns with any other name are ignored, with a warning. What
-            never completed counts as ``info`` unless it failed. Integer arrays are fastest: a million operations take
-            a fraction of a second. For plain reads and writes in them, the argument of a read and the result of a write
-            are ignored.
+            The columns ``process, kind, invoked, completed`` are required. Optional are ``key, argument, result``,
+            ``status`` (codes or names; default: all ok), and the others listed for :attr:`columns`. A column ``value``
+            may replace ``argument`` and ``result``; it is the argument, or the result for kinds without an argument,
+            such as ``read`` and ``dequeue``. Other columns are ignored with a warning. An operation that never
+            completed counts as ``info`` unless it failed. Integer arrays are fastest. Since they cannot hold None, the
+            argument of a plain read and the result of a plain write are ignored.
         initial : object
             The value of registers before the first write.
 
         Raises
         ------
         HistoryError
-            If a column is missing, too short or of a wrong type, or the history is malformed: a process has two
-            operations at a time, for example.
+            If a column is missing, too short or of the wrong type, or the history is malformed, for example because two
+            operations of one process overlap.
 
         Examples
         --------
@@ -330,7 +338,7 @@ class History(Savable):
         >>> h.check().ok
         True
         """
-        return cls._made(sources.of_frame(columns), initial)
+        return cls._from_normalized(sources.of_frame(columns), initial)
 
     @classmethod
     def from_transactions(cls, *, initial: Any = None, **columns: Any) -> History:
@@ -338,11 +346,11 @@ class History(Savable):
 
         Parameters
         ----------
-        process, status, invoked, completed : array, one row a transaction
+        process, status, invoked, completed : array, one entry per transaction
             ``status``: 0 ok, 1 fail, 2 info.
         starts : array of int
             The index of each transaction's first access, and at the end the total number of accesses.
-        function, key, value : array of int, one row an access
+        function, key, value : array of int, one entry per access
             ``function``: 0 read, 1 write, 2 append, 3 read of a list (``value`` is the number of the list, from 0),
             4 read of null, 5 read with unknown result.
         list_starts, elements : array of int
@@ -369,7 +377,7 @@ class History(Savable):
         if "invoked" not in given or "completed" not in given:
             raise HistoryError("columns", sorted(columns), "process, status, invoked, completed, starts, function, ...")
         given.update(tables.times(given["invoked"], given["completed"]))
-        return cls._wrap(_core.History.from_transactions(given, initial))._beginning(initial)
+        return cls._wrap(_core.History.from_transactions(given, initial))._keep_initial_mapping(initial)
 
     @classmethod
     def from_edn(
@@ -377,11 +385,11 @@ class History(Savable):
     ) -> History:
         """Read a history from a log of Jepsen, Knossos, Elle or Maelstrom: a path, or the text itself.
 
-        The log is ``history.edn`` (maps, one after the other or in one vector) or ``history.txt`` (process, type,
-        function and value, separated by tabs). The order of the log is the order of events, whatever their times are. A
-        value that is a list of accesses like ``[:r k v]`` makes the operation a transaction, whatever its function is
-        called; a ``:drain`` becomes one dequeue for each of its elements. Fields other than ``:process, :type, :f,
-        :value, :key, :time, :distlab`` are ignored.
+        The log is ``history.edn`` (a sequence or a vector of maps) or ``history.txt`` (process, type, function and
+        value, separated by tabs). The order of the log is the order of events, regardless of their times. A value that
+        is a list of accesses like ``[:r k v]`` makes the operation a transaction, regardless of its function name. A
+        ``:drain`` becomes one dequeue for each of its elements. Fields other than
+        ``:process, :type, :f, :value, :key, :time, :distlab`` are ignored.
 
         Parameters
         ----------
@@ -390,11 +398,11 @@ class History(Savable):
         initial : object
             The value of registers before the first write.
         nil : {"nothing", "unknown"}
-            What a read that returned ``nil`` means. ``"nothing"``: it read the initial value. ``"unknown"``, as in
+            The meaning of a read that returned ``nil``. ``"nothing"``: it read the initial value. ``"unknown"``, as in
             Knossos: its result is not known, and the read is ignored as if it had failed.
         keyed : bool, optional
-            Whether values are ``[key value]``, as ``jepsen.independent`` writes them. None: find out from the reads of
-            the log, which are invoked with ``[key nil]`` in this case.
+            Whether values are ``[key value]``, as ``jepsen.independent`` writes them. By default this is inferred from
+            the reads, which are invoked with ``[key nil]`` in a keyed log.
 
         Raises
         ------
@@ -412,7 +420,7 @@ class History(Savable):
         """
         expect(FLAG, NONE, keyed=keyed)
         text = texts.text(source, "{[(;#:^")
-        return cls._wrap(_core.History.from_edn(text, initial, _is_unknown(nil), keyed))._beginning(initial)
+        return cls._wrap(_core.History.from_edn(text, initial, _is_unknown(nil), keyed))._keep_initial_mapping(initial)
 
     @classmethod
     def from_events(cls, events: Iterable[Any], initial: Any = None) -> History:
@@ -467,20 +475,22 @@ class History(Savable):
             return cls._from_rows([], initial)
         found, unknown = chain([first], found), _is_unknown(nil)
         if "type" in first[1] and "kind" not in first[1]:
-            events = ((place.at, event) for place, event in found)
-            return cls._wrap(_core.History.from_log(text, events, initial, unknown, keyed))._beginning(initial)
+            events = ((location.at, event) for location, event in found)
+            return cls._wrap(_core.History.from_log(text, events, initial, unknown, keyed))._keep_initial_mapping(
+                initial
+            )
         if not unknown and (columns := jsonl.columns(text)) is not None:
-            return cls._made(columns, initial, np.float64)
+            return cls._from_normalized(columns, initial, np.float64)
         return cls._from_rows(jsonl.rows(found, nil_is_unknown=unknown), initial)
 
-    # --- ways out -----------------------------------------------------------------------------------------
+    # --- export -------------------------------------------------------------------------------------------
 
     @property
     def columns(self) -> dict[str, Any]:
         """The columns by name; the documentation of the class lists them."""
         if self._columns is None:
             assert self._native is not None
-            self._columns = tables.settled(self._native.columns())
+            self._columns = tables.drop_redundant_order(self._native.columns())
             accesses = self._columns.pop("accesses", None)
             if accesses is not None:
                 given = self._columns["argument"]
@@ -488,7 +498,7 @@ class History(Savable):
         column = self._columns
         if "latency" not in column:
             column["latency"] = column["completed"] - column["invoked"]
-            if self._is_whole():
+            if self._has_integer_times():
                 passed = (column["completed_ns"] - column["invoked_ns"]).astype(np.float64)
                 column["latency"] = np.where(np.isnan(column["completed"]), np.nan, passed)
         if self._initial is not None and "initial" not in column:
@@ -503,13 +513,13 @@ class History(Savable):
             self._columns = column = Columns(column)
         return column
 
-    def _is_whole(self) -> bool:
-        """Whether times were given as whole numbers that floating point would round."""
+    def _has_integer_times(self) -> bool:
+        """Return whether the times were given as integers that floating point would round."""
         exact = (self._columns or {}).get("invoked_ns")
         return exact is not None and bool((exact.astype(np.float64) == self.columns["invoked"]).all())
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
-        """The operations as a table, null without an answer: see :func:`distlab.arrow.stream`."""
+        """Export the operations as an Arrow table, with null for missing responses: :func:`distlab.arrow.stream`."""
         from ..arrow import Coded, stream
 
         table = {name: self.columns[name] for name in (*COLUMNS, "latency")}
@@ -526,14 +536,14 @@ class History(Savable):
                 given = [columns[name] for name in ("argument", "result")]
                 argument, result = (repeat(None) if it is None else it for it in given)
                 columns["accesses"] = [
-                    done if isinstance(done, list | tuple) else asked or ()
-                    for _, asked, done in zip(columns["kind"], argument, result, strict=False)
+                    executed if isinstance(executed, list | tuple) else requested or ()
+                    for _, requested, executed in zip(columns["kind"], argument, result, strict=False)
                 ]
             self._native = _core.History.from_columns(columns, self._initial, exact)
         return self._native
 
-    def _read_by(self, spec: Any) -> History:
-        """The same for a checker by this specification: a state machine's class takes every word for what it is."""
+    def _for_spec(self, spec: Any) -> History:
+        """Return the history as ``spec`` must see it. For a state machine class, synonyms of kinds stay distinct."""
         if isinstance(spec, type) == isinstance(self.spec, type):
             return self
         return History(self.columns, self._initial, spec if isinstance(spec, type) else None, self._questions)
@@ -543,7 +553,7 @@ class History(Savable):
 
     def __getitem__(self, index: int) -> Operation:
         if not isinstance(index, int | np.integer):
-            raise ParameterTypeError("index", index, "a row as a whole number; select(rows) returns several")
+            raise ParameterTypeError("index", index, "an integer row number; select(rows) returns several")
         column = self.columns
 
         def cell(name: str) -> Any:
@@ -588,8 +598,8 @@ class History(Savable):
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
         return cls(**parts)
 
-    def _present(self) -> History:
-        """What keeps to real time: all but operations that asked for the past."""
+    def _without_past_reads(self) -> History:
+        """Return the history without its reads of past snapshots, which are exempt from real-time order."""
         if self._past is None:
             return self
         history = self._part(np.flatnonzero(~self._past).tolist())
@@ -602,7 +612,7 @@ class History(Savable):
         return Latency(self.columns["latency"], self.columns)
 
     def counts(self) -> dict[str, int]:
-        """Return how many operations have each status, by ``"ok"``, ``"fail"`` and ``"info"``."""
+        """Return the number of operations with each status: ``"ok"``, ``"fail"`` and ``"info"``."""
         found = np.bincount(self.columns["status"], minlength=3)
         return dict(zip(STATUS, found.tolist(), strict=True))
 
@@ -615,7 +625,7 @@ class History(Savable):
         >>> dl.History.parse("C1: W(x,1)").describe(0)
         'write(x, 1)'
         """
-        (found,) = tables.chosen([row], len(self), "row")
+        (found,) = tables.selected_rows([row], len(self), "row")
         return str(self.native.describe(found))
 
     def select(self, rows: Iterable[int]) -> History:
@@ -624,7 +634,7 @@ class History(Savable):
         Parameters
         ----------
         rows : iterable of int, or of bool
-            Their rows, in the order that the new history is to have; or for each operation whether it is wanted.
+            The rows in the order of the new history, or a boolean mask with one entry for each operation.
 
         Examples
         --------
@@ -633,27 +643,27 @@ class History(Savable):
         >>> len(h.select([2, 0])), len(h.select([op.kind == "write" for op in h]))
         (2, 2)
         """
-        return self._part(tables.chosen(rows, len(self)))
+        return self._part(tables.selected_rows(rows, len(self)))
 
     def _part(self, rows: list[int], native: _core.History | None = None) -> History:
-        """Some of the rows, as the core has them."""
+        """Return the sub-history of ``rows``. ``native`` is its native form, if that already exists."""
         questions = None if self._questions is None else self._questions[rows]
         core = native or self.native.select(rows)
         part = History._wrap(core, self.spec, questions)
         part._initial = self._initial
-        if self._columns is not None and not core.is_transactional:  # of transactions, accesses may be left out
+        if self._columns is not None and not core.is_transactional:  # shrinking may have dropped accesses
             own = {name: it for name, it in self._columns.items() if name in (*COLUMNS, *ORDER, *EXACT, "word")}
-            part._columns = {name: tables.picked(column, rows) for name, column in own.items()}
+            part._columns = {name: tables.take_rows(column, rows) for name, column in own.items()}
         part._lacks = self._lacks
-        part._past = None if self._past is None else tables.marked(self._past[rows])
+        part._past = None if self._past is None else tables.flags(self._past[rows])
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part
 
     def to_jsonl(self, path: str | Path | None = None) -> str | None:
         """Write JSON, one operation per line, with the fields of :class:`Operation`.
 
-        ``completed`` is null without an answer. Whatever else is needed to read the same history again, such as the
-        initial value, is in every line too, by its name in :attr:`columns`.
+        ``completed`` is null without a response. Any other data needed to read the same history back, such as the
+        initial value, is repeated in every line under its name in :attr:`columns`.
 
         Parameters
         ----------
@@ -661,14 +671,14 @@ class History(Savable):
             The file to write. By default nothing is written, and the text is returned.
         """
         expect(PATH, NONE, path=path)
-        return written(jsonl.lines(self.columns, self, skip=EXACT if self._is_whole() else ()), path)
+        return written(jsonl.lines(self.columns, self, skip=EXACT if self._has_integer_times() else ()), path)
 
     def to_edn(self, path: str | Path | None = None) -> str | None:
         """Write the history as a Jepsen log in EDN, for other checkers.
 
-        Keys are part of the value: ``[key value]``. An operation that was refused, such as a ``cas`` that found another
-        value, is ``:fail``, as Knossos and Elle expect. What such logs have no field for, but :meth:`from_edn` needs to
-        read the same history again, is in a field ``:distlab``.
+        Keys are part of the value: ``[key value]``. A refused operation, such as a ``cas`` that found another value,
+        has the type ``:fail``, as Knossos and Elle expect. Data that Jepsen's format has no field for, but that
+        :meth:`from_edn` needs to restore the same history, is in the field ``:distlab``.
 
         Parameters
         ----------
@@ -688,23 +698,22 @@ class History(Savable):
         expect(PATH, NONE, path=path)
         return written(log(self), path)
 
-    # --- checking------------------------------------------------------------------------------------------
+    # --- checking -----------------------------------------------------------------------------------------
 
     def check(self, model: str = "linearizable", spec: Any = None, **options: Any) -> Verdict:
         """Check the history against a consistency model: see :func:`distlab.check`.
 
-        ``serializable`` and the other plain names of transactional models do not restrict the order of the
-        transactions of one process; ``strong-session-serializable`` does, and ``strict-serializable`` also keeps the
-        order in real time.
+        ``serializable`` and the other plain isolation levels do not restrict the order of the transactions of one
+        process. ``strong-session-serializable`` does, and ``strict-serializable`` also requires real-time order.
         """
         from .verdict import check
 
         return check(self, model, spec, **options)
 
     def staleness(self) -> list[StaleRead]:
-        """Return the stale reads of a store that returns siblings: what each of them missed, and since when.
+        """Return the stale reads of a multi-value store such as Dynamo, with the missed writes and their age.
 
-        A read should return, of every write that had been answered when it began, the value or one that replaced it.
+        For every write that completed before a read began, the read should return its value or one that replaced it.
 
         Examples
         --------
@@ -749,7 +758,7 @@ class History(Savable):
 
 
 def _importable(spec: str | type | None) -> str | type | None:
-    """A specification, unless it is a class that another process could not find."""
+    """Return ``spec``, or None if it is a class that cannot be pickled."""
     try:
         pickle.dumps(spec)
     except (pickle.PicklingError, AttributeError, TypeError):
@@ -758,7 +767,7 @@ def _importable(spec: str | type | None) -> str | type | None:
 
 
 def _plain(value: Any) -> Any:
-    """A number of numpy's as one of Python's."""
+    """Convert a numpy scalar to a Python value."""
     return value.item() if isinstance(value, np.generic) else value
 
 

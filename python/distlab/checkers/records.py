@@ -1,4 +1,4 @@
-"""What a run records: its trace and the latencies of operations, as columns."""
+"""The trace of a run and the latencies of its operations, stored as columns."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ __all__ = ["Latency", "Trace"]
 
 
 class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
-    """Latencies in seconds; nan for operations without an answer.
+    """The latencies of operations in seconds; nan for operations without a response.
 
     It behaves like an array: numpy, pandas and matplotlib accept it as one, and arithmetic and comparisons return
     arrays. Statistics (``numpy.mean, median, std, var, min, max, sum, percentile, quantile``, and the methods of this
-    class) ignore operations without an answer; ``values`` is the plain array.
+    class) ignore operations without a response; ``values`` is the plain array.
 
     Statistics, ``repr`` and all plots of latency count the same operations: every one that got a response, whether its
     status is ``"ok"``, ``"fail"`` or ``"info"``. Use :meth:`only` to choose by status. Quantiles are interpolated
@@ -37,7 +37,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     Attributes
     ----------
     values : ndarray of float64
-        The latency of each operation in seconds; nan without an answer.
+        The latency of each operation in seconds; nan without a response.
 
     Examples
     --------
@@ -76,7 +76,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         Returns
         -------
         Latency
-            Its statistics, ``repr`` and plots count only these operations. Plots of a load accept it in its place.
+            Its statistics, ``repr`` and plots count only these operations. Latency plots accept it in place of a load.
 
         Raises
         ------
@@ -102,30 +102,32 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         return Latency(kept["latency"], kept)
 
     def quantile(self, q: Any) -> Any:
-        """Return quantiles in seconds; nan if nothing was answered. ``q`` is a number from 0 to 1, or an array of them.
+        """Return latency quantiles in seconds, such as p99 for ``q=0.99``; nan if there are no responses.
+
+        ``q`` is a number from 0 to 1, or an array of them.
 
         Raises
         ------
         ParameterError, ParameterTypeError
             If ``q`` is anything else.
         """
-        _check_shares(q)
+        _check_quantiles(q)
         answered = self._answered
         return np.quantile(answered, q) if len(answered) else np.full(np.shape(q), np.nan)[()]
 
     def mean(self) -> float:
-        """Return the mean in seconds; nan if nothing was answered."""
+        """Return the mean latency in seconds; nan if there are no responses."""
         answered = self._answered
         return float(answered.mean()) if len(answered) else float("nan")
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot which share of operations was answered within which time: :func:`distlab.plot.latency_cdf`."""
+        """Plot the cumulative distribution (CDF) of the latencies: :func:`distlab.plot.latency_cdf`."""
         from .. import plot
 
         return plot.latency_cdf(self, ax, **options)
 
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> NDArray[Any]:
-        # Not by numpy.array, which knows no copy=None before numpy 2.
+        # numpy.array does not accept copy=None before numpy 2.
         array = np.asarray(self.values, dtype)
         if copy is False and array is not self.values:
             raise ValueError(f"cannot convert latencies to {array.dtype} without a copy")
@@ -139,7 +141,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         return out[0] if out is not None and len(out) == 1 else found
 
     def __array_function__(self, function: Any, _types: Any, arguments: Any, options: Any) -> Any:
-        if function in _SUMMARIES and arguments and arguments[0] is self and "where" not in options:
+        if function in _AGGREGATIONS and arguments and arguments[0] is self and "where" not in options:
             answered, rest = self._answered, arguments[1:]
             if not len(answered) and function is not np.sum:
                 answered = np.array([np.nan])
@@ -147,13 +149,13 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         return function(*map(_plain, arguments), **{name: _plain(it) for name, it in options.items()})
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
-        """A table with the column ``latency``, null without an answer: see :func:`distlab.arrow.stream`."""
+        """Export an Arrow table with the column ``latency``, null without a response: :func:`distlab.arrow.stream`."""
         from ..arrow import stream
 
         return stream({"latency": np.asarray(self.values)}, len(self), requested_schema)
 
     def __getattr__(self, name: str) -> Any:
-        """What else an array has, from ``dtype`` to ``tolist``; what sums up is about what was answered."""
+        """Forward other attributes to the array. Aggregations such as ``max`` ignore missing responses."""
         if name.startswith("_") or name == "values":
             raise AttributeError(f"latencies have no attribute {name!r}")
         return getattr(self._answered if name in ("min", "max", "sum", "std", "var") else self.values, name)
@@ -174,8 +176,8 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         return f"<Latency of {len(counted)}{others} of {len(self)}: p50 {p50 * 1e3:.3g} ms, p99 {p99 * 1e3:.3g} ms>"
 
 
-def _check_shares(q: Any) -> None:
-    """Whether these are numbers from 0 to 1."""
+def _check_quantiles(q: Any) -> None:
+    """Raise an error unless ``q`` is a number from 0 to 1, or an array of such numbers."""
     allowed = "a number from 0 to 1, such as 0.99, or several of them"
     try:
         found = np.asarray(q)
@@ -187,28 +189,28 @@ def _check_shares(q: Any) -> None:
         raise ParameterError("q", q, allowed)
 
 
-_SUMMARIES = frozenset({np.mean, np.median, np.std, np.var, np.min, np.max, np.sum, np.percentile, np.quantile})
-"""What sums up all values: nan, for no answer, would make nan of everything."""
+_AGGREGATIONS = frozenset({np.mean, np.median, np.std, np.var, np.min, np.max, np.sum, np.percentile, np.quantile})
+"""The numpy aggregations that must skip missing responses, since one nan would make their result nan."""
 
 
 def _plain(value: Any) -> Any:
-    """Latencies as arrays, also in a list of several."""
+    """Convert latencies to arrays, also inside a list or tuple."""
     if isinstance(value, Latency):
         return value.values
     return type(value)(map(_plain, value)) if type(value) in (list, tuple) else value
 
 
-AGAIN = 'Make the cluster with trace="full", or take cluster.again(): the same run once more, with all messages.'
+AGAIN = 'Create the cluster with trace="full", or call cluster.again() to repeat the run with all messages recorded.'
 
-SHOWN = 20
-"""How many rows of a trace stand in its table."""
+MAX_TABLE_ROWS = 20
+"""The maximum number of rows in the HTML table of a trace."""
 
 
 class Trace(Savable):
     """A trace: all recorded events, as columns.
 
     ``polars.DataFrame(trace)``, ``pyarrow.table(trace)``, ``pandas.DataFrame(trace)`` and other tools that use Arrow
-    make a table of it, with names in place of codes.
+    convert it to a table, with names in place of codes.
 
     Attributes
     ----------
@@ -219,7 +221,7 @@ class Trace(Savable):
         ``kinds, labels, names``. ``pandas.DataFrame(trace.columns)`` and ``polars.DataFrame(trace.columns)`` leave out
         these lists.
     dropped : int
-        How many of the oldest rows were dropped because the buffer was full.
+        The number of old rows that were dropped because the buffer was full.
     level : str or None
         The level of detail at the end: ``"full"``, or ``"summary"``, which leaves out messages; None if unknown.
     """
@@ -235,12 +237,12 @@ class Trace(Savable):
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
         return cls(**parts)
 
-    def __setstate__(self, state: dict[str, Any]) -> None:  # of pickles of version 0.1.0
+    def __setstate__(self, state: dict[str, Any]) -> None:  # loads pickles of version 0.1.0
         self.__dict__.update(state, columns=Columns(state["columns"]))
 
     @classmethod
     def _of(cls, raw: Mapping[str, Any]) -> Trace:
-        """From the columns of the native module."""
+        """Create a trace from the columns of the native module."""
         columns = {
             "time": raw["time_ns"] / units.SECOND,
             "kind": raw["kind"],
@@ -257,7 +259,7 @@ class Trace(Savable):
 
     @property
     def gap(self) -> str | None:
-        """Why messages are missing in the trace, and what to do about it; None if none are missing."""
+        """A message that explains why the trace has no messages and how to record them; None if it has them."""
         kinds = list(self.columns["kinds"])
         if self.level == "full" or "send" not in kinds or (self.columns["kind"] == kinds.index("send")).any():
             return None
@@ -271,13 +273,18 @@ class Trace(Savable):
         return iter(self.rows())
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
-        """The rows as a table, with words for codes: see :func:`distlab.arrow.stream`."""
+        """Export the rows as an Arrow table, with names in place of codes: :func:`distlab.arrow.stream`."""
         from ..arrow import Coded, stream
 
         column = self.columns
-        words = {"kind": column["kinds"], "node": column["names"], "peer": column["names"], "label": column["labels"]}
+        names_by_code = {
+            "kind": column["kinds"],
+            "node": column["names"],
+            "peer": column["names"],
+            "label": column["labels"],
+        }
         table = {
-            name: Coded(column[name], words[name]) if name in words else column[name]
+            name: Coded(column[name], names_by_code[name]) if name in names_by_code else column[name]
             for name in ("time", "kind", "node", "peer", "label", "id", "cause")
         }
         return stream(table, len(self), requested_schema)
@@ -297,10 +304,10 @@ class Trace(Savable):
         >>> [(row["time"], row["node"]) for row in raft.trace.rows(kind="crash")]
         [(1.0, 'n0')]
         """
-        return self._told(self._chosen(kind, label))
+        return self._as_dicts(self._matching(kind, label))
 
-    def _chosen(self, kind: str | None, label: str | None) -> NDArray[np.int64]:
-        """The places of the rows of a kind and label."""
+    def _matching(self, kind: str | None, label: str | None) -> NDArray[np.int64]:
+        """Return the indices of the rows with this kind and label."""
         column, chosen = self.columns, np.ones(len(self), np.bool_)
         if kind is not None:
             kinds = [str(it) for it in column["kinds"]]
@@ -312,18 +319,18 @@ class Trace(Savable):
         return np.flatnonzero(chosen)
 
     def _rows_of(self, *kinds: str) -> list[dict[str, Any]]:
-        """The rows of several kinds, in their order."""
-        return self._told(np.sort(np.concatenate([self._chosen(kind, None) for kind in kinds])))
+        """Return the rows of several kinds, in trace order."""
+        return self._as_dicts(np.sort(np.concatenate([self._matching(kind, None) for kind in kinds])))
 
-    def _told(self, places: Any) -> list[dict[str, Any]]:
-        """The rows at some places as dictionaries."""
+    def _as_dicts(self, indices: Any) -> list[dict[str, Any]]:
+        """Return the rows at the given indices as dictionaries."""
         column = self.columns
-        words = {"kind": column["kinds"], "label": column["labels"]}
+        names_by_code = {"kind": column["kinds"], "label": column["labels"]}
         names = dict(enumerate(map(str, column["names"])))
         order = ("time", "id", "cause", "kind", "label", "node", "peer")
-        picked = [np.asarray(column[name])[places].tolist() for name in order]
+        picked = [np.asarray(column[name])[indices].tolist() for name in order]
         for at, name in enumerate(order[3:], 3):
-            picked[at] = [names.get(it) if name in ("node", "peer") else words[name][it] for it in picked[at]]
+            picked[at] = [names.get(it) if name in ("node", "peer") else names_by_code[name][it] for it in picked[at]]
         return [dict(zip(order, row, strict=True)) for row in zip(*picked, strict=True)]
 
     def to_jsonl(self, path: str | Path | None = None) -> str | None:
@@ -361,14 +368,14 @@ class Trace(Savable):
         return f"<Trace of {len(self)} rows{dropped}>"
 
     def _repr_html_(self) -> str:
-        """The last rows as a table."""
-        first = max(len(self) - SHOWN, 0)
+        """Return the last rows as an HTML table."""
+        first = max(len(self) - MAX_TABLE_ROWS, 0)
         head = ("time", "node", "kind", "label", "peer", "id", "cause")
         rows = [
             [f"{row['time']:.6g}", *("" if row[it] is None else row[it] for it in head[1:])]
-            for row in self._told(np.arange(first, len(self)))
+            for row in self._as_dicts(np.arange(first, len(self)))
         ]
-        return table(head, rows, f"{self!r}, the last {SHOWN} of them" if first else repr(self))
+        return table(head, rows, f"{self!r}, the last {MAX_TABLE_ROWS} of them" if first else repr(self))
 
 
 def _counted(counts: Mapping[str, int]) -> str:

@@ -1,4 +1,4 @@
-"""Stale reads: what each read of a store that returns siblings has missed, and since when."""
+"""Stale reads of multi-value stores: the writes that each read missed, and their age."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ __all__ = ["StaleRead", "stale_reads"]
 
 @savable
 class StaleRead(NamedTuple):
-    """A read that missed writes which had been answered before it began.
+    """A read that missed writes which had completed before it began.
 
     Attributes
     ----------
     read : Operation
         The read.
     missed : tuple of Operation
-        The writes that it should have returned, or values that replaced them; the earliest answered first.
+        The writes whose values, or replacements of them, it should have returned, in order of completion.
     since : float
-        How long before the read the first of them had been answered, in seconds.
+        The time from the completion of the first missed write to the start of the read, in seconds.
     """
 
     read: Operation

@@ -20,7 +20,7 @@ SERIAL = (
     "monotonic-atomic-view",
     "read-committed",
 )
-"""The models that any serial order satisfies, whatever the processes and times of the transactions are."""
+"""The models that every serial order satisfies, regardless of the processes and times of the transactions."""
 
 
 def in_order(history: History) -> tuple[int, ...] | None:
@@ -31,5 +31,5 @@ def in_order(history: History) -> tuple[int, ...] | None:
     if history._stamps is None:
         return None
     stamps = [None if it == NO_STAMP else it for it in history._stamps.tolist()]
-    order = history._read_by(None).native.serial_order(stamps)
+    order = history._for_spec(None).native.serial_order(stamps)
     return None if order is None else tuple(order)

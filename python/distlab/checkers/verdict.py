@@ -52,13 +52,19 @@ MODELS = (
     "strong-session-read-committed",
     "read-committed",
 )
-"""The names of all models; :func:`check` says what they ask for. Other words are understood too: ``fifo`` is ``pram``,
-``si`` ``snapshot-isolation``, ``pl-3`` ``serializable``."""
+"""The names of all consistency models. See :func:`check` for the isolation levels.
+
+Synonyms are accepted too, such as ``fifo`` for ``pram``, ``si`` for ``snapshot-isolation`` and ``pl-3`` for
+``serializable``.
+"""
 
 
 @savable
 class Edge(NamedTuple):
-    """A step of a cycle: ``before`` must come before ``after``. ``kind``, such as ``"rw"``, and ``why`` say why."""
+    """An edge of a dependency cycle: ``before`` must come before ``after``.
+
+    ``kind`` is the type of the dependency, such as ``"rw"``, and ``why`` is an explanation.
+    """
 
     before: Operation
     after: Operation
@@ -73,38 +79,38 @@ class Verdict(Savable):
     Attributes
     ----------
     ok : bool or None
-        Whether the history satisfies the model. None: a limit of time, memory or states was reached before that was
-        known, or the times are too coarse to tell. The result is then unknown, which is no violation.
+        Whether the history satisfies the model. None means unknown, which is not a violation: the checker reached a
+        limit on time, memory or states, or the timestamps are too coarse to decide.
     vacuous : str or None
         If ``ok`` is True only because there was nothing to check, the reason: the history is empty, no operation
         succeeded, or nothing was read. :func:`check` then issues a :class:`VacuousWarning`.
     model, algorithm : str
         The consistency model, and the algorithm that checked it.
     states : int
-        How many steps the algorithm took: states, edges or decisions that it examined.
+        The number of states, edges or decisions that the algorithm examined.
     seconds : float
-        How long the check took, in real time.
+        The wall-clock duration of the check.
     reason : str
-        If not ok, what is wrong with ``counterexample``, in words; without one, with the history. A transaction has the
-        name of its process, and ``c3#2`` is the second of several transactions of ``c3`` there.
+        If not ok, an explanation of the violation in ``counterexample``, or in the whole history if there is none. A
+        transaction is named after its process; ``c3#2`` is the second of several transactions of ``c3``.
     anomaly : str
-        If not ok, the name of the anomaly: ``"stale read"``, ``"G1a"``, ``"lost update"``, ...
+        If not ok, the name of the anomaly, such as ``"stale read"``, ``"G1a"`` or ``"G-single"``.
     witness : list of Operation, dict of str to list of Operation, or None
         If ok, the proof: an order of all operations that took effect, or, for each process, the order in which it saw
         operations. None for models that do not require an order.
     order : tuple of int, or None
         The witness as rows of the history, if it is a single order.
     counterexample : History or None
-        If not ok, a minimal part of the history that still fails: without any one of its operations (and the reads of
-        what that wrote) it would pass. Where leaving out updates could create another violation, as with the increments
-        of a counter, it is the smallest part found that fails for the same reason as the whole history. For
-        transactions, it is minimal among the parts that show the same anomaly.
+        If not ok, a minimal sub-history that still fails: it passes if any one operation is removed, together with the
+        reads of its values. If removing updates could create a different violation, as with the increments of a
+        counter, it is the smallest sub-history found that fails for the same reason as the whole. For transactions, it
+        is minimal among the sub-histories that show the same anomaly.
     rows : tuple of int
         The operations of the counterexample, as rows of the history.
     culprits : tuple of int
         The operations that ``reason`` names, as rows of the history, the most important one first.
     cycle : tuple of Edge
-        If not ok because of a cycle, its steps.
+        If the violation is a dependency cycle, its edges.
     history : History
         The history that was checked.
 
@@ -143,7 +149,7 @@ class Verdict(Savable):
 
     @property
     def cycle(self) -> tuple[Edge, ...]:
-        """If not ok because of a cycle, its steps."""
+        """If the violation is a dependency cycle, its edges."""
         return tuple(Edge(self.history[a], self.history[b], kind, why) for a, b, kind, why in self.edges)
 
     def __bool__(self) -> bool:
@@ -160,7 +166,7 @@ class Verdict(Savable):
             If a limit of time, memory or states was reached before the result was known.
         """
         if self.ok is None:
-            raise BudgetExceeded("check", f"{self!r}: allow more with time_limit=, states= or memory=")
+            raise BudgetExceeded("check", f"{self!r}: raise the limit with time_limit=, states= or memory=")
         if not self.ok:
             if (run := self.history._diary) is None:
                 raise ConsistencyViolation(self)
@@ -204,11 +210,11 @@ class Verdict(Savable):
         text = table(["model", self._headline], rows)
         shown = self.counterexample if self.ok is False else self.history
         small = shown is not None and len(shown) <= 60
-        return text + (_picture(self) if small else "")
+        return text + (_svg(self) if small else "")
 
 
-def _picture(verdict: Any) -> str:
-    """The picture of a verdict as SVG, if there is matplotlib."""
+def _svg(verdict: Any) -> str:
+    """Return the plot of a verdict as SVG, or an empty string if matplotlib is not installed."""
     try:
         from matplotlib.figure import Figure
     except ImportError:
@@ -246,31 +252,31 @@ def check(
 
         - a name: ``"register"``, ``"cas-register"``, ``"kv"``, ``"set"``, ``"counter"``, ``"queue"``, ``"stack"``,
           ``"mutex"``, ``"list"``, ``"bank"``;
-        - ``"siblings"``, for a key-value store such as :class:`distlab.Dynamo` in which a read returns a list of
-          values, and the result of a write is the list of values that it replaced. Other models than these two take it,
-          too: those about sessions, ``causal`` and ``eventual``;
+        - ``"siblings"``, for a multi-value store such as :class:`distlab.Dynamo`, in which a read returns a list of
+          values and the result of a write is the list of values that it replaced. The session guarantees, ``causal``
+          and ``eventual`` accept it too, but ``sequential`` does not;
         - the class of a state machine as for :class:`distlab.Raft`, with ``apply(command)`` and optionally
           ``query(question)``. If the history is not that of a cluster, every operation is a command ``[kind, key,
           *arguments]``;
-        - an object of your own with ``initial()``, ``step(state, op) -> (ok, state)`` and optionally
-          ``partition(op)``, where ``op`` is an :class:`Operation` and states are hashable. ``step`` is a pure function.
-          It returns whether the operation can have its result in this state (an ``info`` operation has none, so any
-          will do), and the state after it. Operations with different ``partition(op)`` are checked separately.
+        - an object of your own with ``initial()``, ``step(state, op) -> (ok, state)`` and optionally ``partition(op)``,
+          where ``op`` is an :class:`Operation` and states are hashable. ``step`` must be a pure function. It returns
+          whether the result of the operation is legal in this state, and the next state. An ``info`` operation has no
+          result, so any result must be accepted. Operations with different ``partition(op)`` are independent objects.
 
-        None: the ``spec`` of the history, or else what the kinds of its operations suggest.
+        The default is the ``spec`` of the history, or else is inferred from the kinds of its operations.
     initial : object, optional
         The initial state of the objects: a value for registers, a number for counters, a list of elements for sets,
-        lists, queues (first out first) and stacks (first out last), a mapping of accounts to balances for a bank; locks
-        are free. None: that of the history (:attr:`History.initial`).
+        lists, queues (front first) and stacks (bottom first), or a mapping of accounts to balances for a bank. Locks
+        always start free. The default is :attr:`History.initial`.
     versions : mapping of key to list of values, optional
-        For transactions: the actual order of the versions of each key, the oldest first, if it was logged. No model
-        needs a search then.
+        For transactions: the version order of each key, oldest first, if the store logged it. The checker then does not
+        have to search for that order.
     time_limit : duration, optional
-        How long to search, in real time, before giving up with ``ok=None``; None: no limit.
+        The wall-clock time after which the checker gives up with ``ok=None``; None for no limit.
     states : int, optional
-        How many states to search before giving up; None: no limit.
+        The number of states after which the checker gives up; None for no limit.
     memory : int or str
-        How much memory a search may take before giving up: a number of bytes, or text such as ``"4GB"``.
+        The memory use at which the checker gives up: a number of bytes, or text such as ``"4GB"``.
     shrink : bool
         Whether to reduce a counterexample to a minimal one.
 
@@ -281,8 +287,9 @@ def check(
     Raises
     ------
     ParameterError
-        If there is no such model or specification, or the specification does not know an operation of the history or
-        does not allow this initial state.
+        If there is no such model or specification, or the specification does not allow this initial state.
+    HistoryError
+        If the specification does not support an operation of the history.
 
     Warns
     -----
@@ -291,37 +298,39 @@ def check(
 
     Notes
     -----
-    The result of an operation is checked wherever it is given. That includes the result of a ``delete`` (the value
-    that was removed; null: there was none), of a ``peek``, and of a ``cas``, ``acquire`` or ``transfer`` that was
-    refused (False, whether its status is ``ok`` or ``fail``).
+    Every result that is present is checked. That includes the result of a ``delete`` (the removed value, or null if
+    there was none), of a ``peek``, and of a refused ``cas``, ``acquire`` or ``transfer`` (False, with the status ``ok``
+    or ``fail``).
 
-    The transactional models, from weak to strong, as Adya, Elle and Jepsen define them. They do not restrict the order
-    of the transactions of one process.
+    The isolation levels are defined as by Adya, Elle and Jepsen, and do not restrict the order of the transactions of
+    one process. From weak to strong:
 
-    - ``read-committed``: transactions read only committed, final values, and do not depend on each other in a cycle
-      (Adya's PL-2).
+    - ``read-committed``: no aborted reads, intermediate reads or circular information flow (Adya's PL-2).
     - ``monotonic-atomic-view``: also, once a transaction has seen one write of another transaction, it sees all of
       them from then on. (Biswas and Enea, and the checkers based on their work, call this read committed.)
     - ``read-atomic``: a transaction sees either all writes of another transaction or none.
-    - ``causal-cerone``: also, it sees all transactions on which those that it sees depend.
+    - ``causal-cerone``: also, a transaction that sees another one sees all transactions that the other read from.
     - ``prefix``: all transactions have one total order, and each reads from a prefix of it.
     - ``snapshot-isolation``: also, of two concurrent transactions that write the same key only one commits.
-    - ``serializable``: the transactions could have run one after the other, in some order.
+    - ``serializable``: the history is equivalent to some serial execution of its transactions.
 
-    ``strong-session-`` before a name adds the order of each process: a transaction sees the earlier ones of its
-    process, and commits after them. ``transactional-causal`` is ``causal-cerone`` with this order, which most
-    definitions of causal consistency include. ``strict-serializable`` adds real time: a transaction that was invoked
-    after another one had completed comes after it.
+    The prefix ``strong-session-`` adds session order: a transaction sees the earlier ones of its process, and commits
+    after them. ``transactional-causal`` is ``causal-cerone`` with session order, which most definitions of causal
+    consistency include. ``strict-serializable`` adds real-time order: a transaction that was invoked after another one
+    had completed comes after it.
 
-    Algorithms for n operations of k processes: registers with distinct written values by zones (Gibbons and Korach
-    1997), O(n log n); queues with distinct values by bad patterns (Henzinger, Sezgin and Vafeiadis 2013),
-    O(n log n); stacks with distinct values by nesting (after Lee and Mathur 2024), O(n log n + n depth); other
-    linearizability by just-in-time search (Wing and Gong 1993, Lowe 2017), exponential in the number of concurrent
-    operations; causal models by bad patterns (Bouajjani et al. 2017), O(n k); PRAM by saturated views; weak
-    transactional models by saturation (Biswas and Enea 2019), O(n k) to O(n^1.5); lists by cycles in Adya's graph,
-    O(n); other transactional models by constraint search, exponential in the worst case. Where transactions have
-    timestamps (:class:`distlab.Spanner`), their order is tried first. ``Verdict.algorithm`` names the one that was
-    used.
+    ``Verdict.algorithm`` names the algorithm that was used. For n operations of k processes, these are:
+
+    - registers with unique written values: zones (Gibbons and Korach 1997), O(n log n);
+    - queues with unique values: bad patterns (Henzinger, Sezgin and Vafeiadis 2013), O(n log n);
+    - stacks with unique values: nesting (after Lee and Mathur 2024), O(n log n + n depth);
+    - other linearizability checks: just-in-time search (Wing and Gong 1993, Lowe 2017), exponential in the number of
+      concurrent operations;
+    - causal models: bad patterns (Bouajjani et al. 2017), O(n k); PRAM: saturation of each process's view;
+    - weak isolation levels: saturation (Biswas and Enea 2019), O(n k) to O(n^1.5);
+    - transactions on lists: cycles in Adya's dependency graph, O(n);
+    - other isolation levels: constraint search, exponential in the worst case. If transactions have timestamps
+      (:class:`distlab.Spanner`), their order is tried first.
 
     Examples
     --------
@@ -341,34 +350,36 @@ def check(
     expect(FLAG, shrink=shrink)
     limit, states, bytes_ = _budget(time_limit, states, memory)
     if history._lacks:
-        raise ParameterError("history", history, "one of all that has happened", f"it lacks {history._lacks}")
+        raise ParameterError("history", history, "a history of all operations", f"it lacks {history._lacks}")
     if _name(model).lower().replace("_", "-").replace(" ", "-") in _STRICT:
-        history = history._present()
+        history = history._without_past_reads()
     began = time.perf_counter()
     if spec is None and initial is None and versions is None and model in SERIAL:
         order = in_order(history)
         if order is not None:
             passed = time.perf_counter() - began
-            return _reported(Verdict(True, model, "order of timestamps", len(order), passed, history, order=order))
+            return _mark_if_vacuous(
+                Verdict(True, model, "order of timestamps", len(order), passed, history, order=order)
+            )
     given = {"spec": spec, "initial": initial, "versions": versions}
-    spec = _chosen(spec, history, _name(model))
+    spec = _resolve_spec(spec, history, _name(model))
     if initial is not None and not (spec is None or isinstance(spec, str)):
         raise ParameterError(
-            "initial", initial, "None with a specification of your own: its initial() gives the first state"
+            "initial", initial, "None with a specification of your own: its initial() gives the initial state"
         )
     if initial is None and isinstance(history.initial, Mapping):
         initial = history.initial
-    read = history._read_by(spec if _is_machine(spec) else None)
+    read = history._for_spec(spec if _is_machine(spec) else None)
     own = _specification(spec, read)
-    asked = own if initial is None else {"spec": own, "initial": initial}
-    raw = read.native.check(model, asked, versions, limit, states, bytes_, shrink)
+    native_spec = own if initial is None else {"spec": own, "initial": initial}
+    raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
     verdict._options.update({name: it for name, it in given.items() if it is not None})
-    return _reported(verdict, own_spec=not (spec is None or isinstance(spec, str)))
+    return _mark_if_vacuous(verdict, own_spec=not (spec is None or isinstance(spec, str)))
 
 
-def _reported(verdict: Verdict, *, own_spec: bool = False) -> Verdict:
-    """Return the verdict, marked as vacuous and with a warning if it is a pass that nothing could have prevented."""
+def _mark_if_vacuous(verdict: Verdict, *, own_spec: bool = False) -> Verdict:
+    """Return the verdict. If it is a pass that could not have failed, mark it as vacuous and issue a warning."""
     reason = _vacuity(verdict, own_spec) if verdict.ok else None
     if reason is None:
         return verdict
@@ -391,8 +402,8 @@ def _vacuity(verdict: Verdict, own_spec: bool) -> str | None:
 
 def _budget(time_limit: Any, states: Any, memory: Any) -> tuple[float | None, int | None, int]:
     limit = None if time_limit is None else units.seconds(units.positive(time_limit, "time_limit"))
-    most = None if states is None else units.whole(states, "states", "a whole number above 0, or None", least=1)
-    return limit, most, units.size(memory, "memory")
+    max_states = None if states is None else units.whole(states, "states", "a positive integer, or None", least=1)
+    return limit, max_states, units.size(memory, "memory")
 
 
 def _name(model: Any) -> str:
@@ -401,8 +412,8 @@ def _name(model: Any) -> str:
     return model
 
 
-class _Bound:
-    """A user's specification, which is asked with operations, bound to a history, whose rows the core knows."""
+class _SpecAdapter:
+    """Adapts a user-defined specification, which takes operations, to the core, which passes row numbers."""
 
     def __init__(self, spec: Any, history: History) -> None:
         self.spec = spec
@@ -422,10 +433,10 @@ class _Bound:
 
 
 _STRICT = ("strict-serializable", "strict-serializability", "strong-serializable", "pl-ss")
-"""What the model is called that keeps the order of transactions in real time."""
+"""The names of strict serializability."""
 
 _WITH_SPEC = ("linearizable", "linearizability", "sequential")
-_OF_SIBLINGS = (
+_SIBLING_MODELS = (
     "linearizable",
     "causal",
     "read-your-writes",
@@ -437,33 +448,33 @@ _OF_SIBLINGS = (
 """The models that are defined for stores that return siblings."""
 
 
-_NOT_JUDGED = {
-    "files": "a file system, where writes may mingle and records be there twice: see Gfs.regions()",
-    "money": "accounts that also pay by themselves, and whose money is under way for a while: see Bank.money()",
+_WITHOUT_MODEL = {
+    "files": "a file system, in which writes may interleave and records may be duplicated: see Gfs.regions()",
+    "money": "accounts that also start transfers themselves, with money in flight between them: see Bank.money()",
 }
-"""Systems whose histories no model describes, by what they call their specification; and what to do instead."""
+"""The specification names of systems that no consistency model describes, each with a hint for the user."""
 
 
 def _has_siblings(spec: Any, history: History) -> bool:
-    """Whether it is the history of a store that returns siblings."""
+    """Return whether the specification, or the history's default, is that of a multi-value store."""
     return isinstance(chosen := history.spec if spec is None else spec, str) and chosen == "siblings"
 
 
-def _chosen(spec: Any, history: History, model: str) -> Any:
-    """What to check a history against, where nothing is said what it comes from."""
+def _resolve_spec(spec: Any, history: History, model: str) -> Any:
+    """Return the specification to use, which defaults to that of the history. Reject invalid combinations."""
     if _has_siblings(spec, history):
         return "siblings"
-    if spec is None and isinstance(history.spec, str) and history.spec in _NOT_JUDGED:
-        allowed = "one that a consistency model describes, or a specification for it"
-        raise HistoryError("history", history, allowed, f"it comes from {_NOT_JUDGED[history.spec]}")
+    if spec is None and isinstance(history.spec, str) and history.spec in _WITHOUT_MODEL:
+        allowed = "a history that a consistency model describes, or an explicit spec"
+        raise HistoryError("history", history, allowed, f"it comes from {_WITHOUT_MODEL[history.spec]}")
     plain = model.lower().replace("_", "-")
     if spec is not None and plain in MODELS and plain not in _WITH_SPEC:
-        raise ParameterTypeError("spec", spec, f"None for {model}: only linearizable and sequential take one")
+        raise ParameterTypeError("spec", spec, f"None for {model}: only linearizable and sequential take a spec")
     return history.spec if spec is None and plain in _WITH_SPEC else spec
 
 
 def _is_machine(spec: Any) -> bool:
-    """Whether it is a state machine's class, rather than that of a specification."""
+    """Return whether ``spec`` is the class of a state machine, rather than of a specification."""
     return isinstance(spec, type) and hasattr(spec, "apply") and not hasattr(spec, "step")
 
 
@@ -471,12 +482,12 @@ def _specification(spec: Any, history: History) -> Any:
     if spec is None or isinstance(spec, str):
         return spec if spec is None else units.text(spec, "spec")
     if _is_machine(spec):
-        asked = history._questions
-        return state_machine(spec), [] if asked is None else asked.tolist()
+        queries = history._questions
+        return state_machine(spec), [] if queries is None else queries.tolist()
     if isinstance(spec, type):
         spec = spec()
     if callable(getattr(spec, "initial", None)) and callable(getattr(spec, "step", None)):
-        return _Bound(spec, history)
+        return _SpecAdapter(spec, history)
     allowed = (
         "the name of a specification, a state machine's class with apply(command), or an object with initial() and "
         "step(state, op) -> (ok, state)"
@@ -485,7 +496,7 @@ def _specification(spec: Any, history: History) -> Any:
 
 
 def _verdict(history: History, read: History, raw: Mapping[str, Any], seconds: float) -> Verdict:
-    """About a history, as it was read for the judge."""
+    """Build a verdict from the result of the core. ``read`` is the form of ``history`` that the core checked."""
     names = raw["processes"]
     views = raw["views"]
     return Verdict(
@@ -516,15 +527,15 @@ class Classification(Savable, Mapping[str, Verdict]):
     weakest : tuple of str
         The weakest models that fail: they imply no other model that fails.
     unknown : tuple of str
-        The models whose checkers gave up.
+        The models whose checks were inconclusive.
     vacuous : str or None
         If no model had anything to check, the reason: see :attr:`Verdict.vacuous`.
 
     Examples
     --------
     >>> import distlab as dl
-    >>> ladder = dl.History.parse("C1: W(x,1)@[0,1] | C2: R(x,0)@[2,3]").classify()
-    >>> "sequential" in ladder.strongest, ladder.weakest
+    >>> verdicts = dl.History.parse("C1: W(x,1)@[0,1] | C2: R(x,0)@[2,3]").classify()
+    >>> "sequential" in verdicts.strongest, verdicts.weakest
     (True, ('linearizable',))
     """
 
@@ -555,7 +566,7 @@ class Classification(Savable, Mapping[str, Verdict]):
 
     @property
     def unknown(self) -> tuple[str, ...]:
-        """The models whose checkers gave up."""
+        """The models whose checks were inconclusive."""
         return tuple(model for model, it in self.items() if it.ok is None)
 
     @property
@@ -611,7 +622,7 @@ def classify(history: History, spec: Any = None, *, shrink: bool = False, **opti
     expect(FLAG, shrink=shrink)
     models, implies = history.native.ladder()
     verdicts, siblings = {}, _has_siblings(spec, history)
-    for model in _OF_SIBLINGS if siblings else models:
+    for model in _SIBLING_MODELS if siblings else models:
         chosen = spec if siblings or model in _WITH_SPEC else None
         with quietly():
             verdicts[model] = check(history, model, chosen, shrink=shrink, **options)

@@ -1,4 +1,4 @@
-"""Quorums: the published tables of bounded staleness, beside ours."""
+"""Probabilistically bounded staleness of quorums, compared with the tables of Bailis et al. 2012."""
 
 import json
 from typing import Any
@@ -17,7 +17,7 @@ TABLE_4 = {
     "YMMR": ([5.58, 32.6, 219.27], [10.83, 427.12, 1870.86]),
     "WAN": ([3.4, 151.3, 153.86], [55.12, 167.64, 241.55]),
 }
-FRESH_AT_ONCE = {"LNKD-SSD": 0.974, "LNKD-DISK": 0.439, "YMMR": 0.893, "WAN": 0.33}
+FRESH_IMMEDIATELY = {"LNKD-SSD": 0.974, "LNKD-DISK": 0.439, "YMMR": 0.893, "WAN": 0.33}
 
 
 @pytest.mark.slow
@@ -25,7 +25,7 @@ FRESH_AT_ONCE = {"LNKD-SSD": 0.974, "LNKD-DISK": 0.439, "YMMR": 0.893, "WAN": 0.
 def test_latencies_are_as_published(name: str) -> None:
     reads, writes = TABLE_4[name]
     for number, (read, write) in enumerate(zip(reads, writes, strict=True), start=1):
-        # Few trials are beyond the percentile, and some tails are heavy.
+        # Few trials fall beyond the percentile, and some distributions are heavy-tailed, so many trials are needed.
         trials = 3_000_000 if (name, number) == ("LNKD-DISK", 3) else 1_000_000
         found = dl.Quorum(3, r=number, w=number).simulate(**dl.Quorum.published[name], trials=trials)
         slack = 0.03 if name == "YMMR" or number == 3 else 0.02
@@ -36,7 +36,7 @@ def test_latencies_are_as_published(name: str) -> None:
 @pytest.mark.slow
 def test_freshness_is_as_published() -> None:
     quorum, disk = dl.Quorum(3, r=1, w=1), dl.Quorum.published["LNKD-DISK"]
-    for name, expected in FRESH_AT_ONCE.items():
+    for name, expected in FRESH_IMMEDIATELY.items():
         assert quorum.fresh(**dl.Quorum.published[name]) == pytest.approx(expected, abs=0.005), name
     assert dl.Quorum(2, r=1, w=1).fresh(**disk) == pytest.approx(0.575, abs=0.005)
     assert dl.Quorum(10, r=1, w=1).fresh(**disk) == pytest.approx(0.211, abs=0.005)
@@ -44,14 +44,14 @@ def test_freshness_is_as_published() -> None:
 
 
 def test_exponential_delays_are_as_published() -> None:
-    """Their section 5.3: the other messages take 1 ms on average."""
+    """Section 5.3 of the paper, in which the other messages take 1 ms on average."""
     for mean, fresh, late in (("0.25ms", 0.94, 1.007), ("10ms", 0.41, 63.8)):
         found = dl.Quorum(3, r=1, w=1).simulate(dl.Exponential(mean), dl.Exponential("1ms"))
-        assert found.fresh() == pytest.approx(fresh, abs=0.012)  # printed in whole per cent; 0.419 where they have 41
+        assert found.fresh() == pytest.approx(fresh, abs=0.012)  # the paper prints whole percent: 41 for our 0.419
         assert found.until(0.999) * 1e3 == pytest.approx(late, rel=0.03)
 
 
-def test_old_versions_by_formula() -> None:
+def test_k_staleness_follows_the_formula() -> None:
     assert [dl.Quorum(3, r=1, w=1).fresh(k=k) for k in (1, 2, 3, 5, 10)] == pytest.approx(
         [1 / 3, 5 / 9, 0.704, 0.868, 0.983], abs=5e-4
     )
@@ -91,7 +91,7 @@ def test_quorum_cases() -> None:
         (lambda: dl.Quorum(3).monotonic(writes=0), "writes"),
     ],
 )
-def test_what_makes_no_sense_is_refused_by_name(ask: Any, parameter: str) -> None:
+def test_invalid_arguments_name_their_parameter(call: Any, parameter: str) -> None:
     with pytest.raises(dl.ParameterError) as refused:
-        ask()
+        call()
     assert refused.value.parameter == parameter

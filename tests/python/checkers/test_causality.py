@@ -1,4 +1,4 @@
-"""Who can have caused what, on the traces of real clusters, against the definition."""
+"""The happens-before order on the traces of clusters, compared with its definition."""
 
 import networkx as nx
 import numpy as np
@@ -9,7 +9,7 @@ from distlab.clocks import Lamport, Vector, possible_relations
 
 
 class Gossip(dl.Node):
-    """Tells a random node something now and then."""
+    """Sends messages to random nodes at random intervals."""
 
     def on_start(self, cx):
         cx.arm("talk", ("1ms", "5ms"))
@@ -50,7 +50,7 @@ def gossip(seed):
 
 
 def graph(trace):
-    """Rows with an edge from each to what directly follows from it, from the definition."""
+    """Return the graph of direct causes between rows, built from the definition."""
     found, last, sends = nx.DiGraph(), {}, {}
     for row, it in enumerate(trace.rows()):
         if it["kind"] == "duplicate":
@@ -70,11 +70,11 @@ def graph(trace):
 
 @pytest.mark.parametrize("make", [raft, commit, gossip])
 @pytest.mark.parametrize("seed", range(4))
-def test_the_order_is_what_the_definition_says(make, seed):
+def test_the_order_agrees_with_the_definition(make, seed):
     trace = make(seed).trace
     order, edges = dl.causality(trace), graph(trace)
     rows = np.array(sorted(edges))
-    assert np.array_equal(np.flatnonzero(order.place), rows) and order.unmatched == 0
+    assert np.array_equal(np.flatnonzero(order.position), rows) and order.unmatched == 0
     assert (order.send >= 0).sum() == len(trace.rows(kind="deliver")) > 10
     rng = np.random.default_rng(seed)
     for event in rng.choice(rows, 12).tolist():
@@ -91,13 +91,13 @@ def test_the_order_is_what_the_definition_says(make, seed):
 
 
 @pytest.mark.parametrize("make", [raft, commit, gossip])
-def test_stamps_are_those_of_the_clocks_and_tell_the_order(make):
+def test_timestamps_match_the_logical_clocks_and_the_order(make):
     trace = make(11).trace
     order = dl.causality(trace)
     vectors = [Vector.zero(len(order.nodes)) for _ in order.nodes]
     lamports = [Lamport(0, name) for name in order.nodes]
     found = {}
-    for row in np.flatnonzero(order.place).tolist():
+    for row in np.flatnonzero(order.position).tolist():
         node, send = int(order.node[row]), int(order.send[row])
         if send < 0:
             vectors[node], lamports[node] = vectors[node].tick(node), lamports[node].tick()
@@ -106,9 +106,9 @@ def test_stamps_are_those_of_the_clocks_and_tell_the_order(make):
             lamports[node] = lamports[node].receive(found[send][1])
         found[row] = vectors[node], lamports[node]
     rows = list(found)
-    assert [tuple(it) for it in order.stamps().tolist()] == [found[row][0].entries for row in rows]
+    assert [tuple(it) for it in order.vector_clocks().tolist()] == [found[row][0].entries for row in rows]
     assert order.lamport[rows].tolist() == [found[row][1].counter for row in rows]
-    assert order.stamp(rows[-1]) == found[rows[-1]][0]
+    assert order.vector_clock(rows[-1]) == found[rows[-1]][0]
     rng = np.random.default_rng(3)
     for x, y in rng.choice(rows, (300, 2)).tolist():
         relation = order.relation(x, y)
@@ -116,10 +116,17 @@ def test_stamps_are_those_of_the_clocks_and_tell_the_order(make):
         assert relation in possible_relations(found[x][1], found[y][1])
 
 
-def test_a_small_budget_of_memory_changes_no_answer():
+def test_old_names_give_the_same_results():
+    order = dl.causality(raft(5).trace)
+    row = int(np.flatnonzero(order.position)[-1])
+    assert np.array_equal(order.place, order.position) and np.array_equal(order.stamps(), order.vector_clocks())
+    assert order.stamp(row) == order.vector_clock(row)
+
+
+def test_a_small_memory_limit_changes_no_result():
     trace = raft(5).trace
     roomy, tight = dl.causality(trace), dl.causality(trace, memory_bytes=0)
-    assert np.array_equal(roomy.stamps(), tight.stamps())
+    assert np.array_equal(roomy.vector_clocks(), tight.vector_clocks())
 
 
 def test_every_moment_is_a_consistent_cut_and_a_message_from_the_future_is_named():
@@ -132,7 +139,7 @@ def test_every_moment_is_a_consistent_cut_and_a_message_from_the_future_is_named
     delivery = int(np.flatnonzero(order.send >= 0)[-1])
     send = int(order.send[delivery])
     sender = order.nodes[order.node[send]]
-    cut = order.cut({sender: int(order.place[send]) - 1})
+    cut = order.cut({sender: int(order.position[send]) - 1})
     assert not cut and (send, delivery) in cut.messages
     assert "deliver" in cut.problem and "outside: its send" in cut.problem
     inside = np.ones(len(order), bool)
@@ -145,7 +152,7 @@ def test_every_moment_is_a_consistent_cut_and_a_message_from_the_future_is_named
     assert order.cut(counts) and order.cut([0] * len(counts)) and order.cut({})
 
 
-def test_the_critical_path_follows_what_came_last():
+def test_the_critical_path_follows_the_latest_cause():
     cluster = dl.TwoPhaseCommit(participants=3, seed=1, trace="full")
     cluster.run_until(cluster.client("alice").transaction({"db0": [("put", "x", 1)], "db1": [("put", "y", 1)]}))
     order = dl.causality(cluster.trace)
@@ -153,11 +160,11 @@ def test_the_critical_path_follows_what_came_last():
     times = cluster.trace.columns["time"][path]
     assert (np.diff(times) >= 0).all() and path == sorted(path)
     hops = [(order.nodes[order.node[x]], order.nodes[order.node[y]]) for x, y in zip(path[:-1], path[1:], strict=True)]
-    assert sum(a != b for a, b in hops) >= 3  # prepare, vote, answer: the client sits at the coordinator
+    assert sum(a != b for a, b in hops) >= 3  # prepare, vote, response; the client runs on the coordinator
     assert all(order.happens_before(x, y) for x, y in zip(path[:-1], path[1:], strict=True))
 
 
-def test_a_copy_made_by_hand_was_sent_by_its_original():
+def test_a_manual_duplicate_shares_the_send_of_its_original():
     cluster = dl.Raft(3, seed=1, manual=True, trace="full")
     cluster.campaign("n0")
     message = cluster.pending(kind="message")[0]
@@ -185,15 +192,15 @@ def test_a_copy_made_by_hand_was_sent_by_its_original():
         (lambda o: dl.causality(o.trace, memory_bytes=-1), dl.ParameterError, "memory_bytes"),
     ],
 )
-def test_bad_questions_are_refused(call, kind, text):
+def test_invalid_arguments_are_refused(call, kind, text):
     order = dl.causality(raft(1).trace)
     with pytest.raises(kind) as raised:
         call(order)
     assert text in str(raised.value)
 
 
-def test_rows_that_are_no_events_have_no_place_in_the_order():
+def test_rows_that_are_not_events_are_refused():
     order = dl.causality(raft(1).trace)
-    row = int(np.flatnonzero(order.place == 0)[0])
+    row = int(np.flatnonzero(order.position == 0)[0])
     with pytest.raises(dl.ParameterError, match="is no event of a node"):
         order.past(row)

@@ -1,4 +1,4 @@
-"""Clocks that show several events as one instant: what touches is concurrent, but a process keeps its order."""
+"""Coarse clocks: operations that touch are concurrent, unless they belong to the same process."""
 
 import math
 import random
@@ -7,11 +7,11 @@ import pytest
 
 import distlab as dl
 
-TWO_TURNS = "A: {0}@[0,4] {1}@[4,9] | B: {2}@[0,4] {3}@[4,9]"
-"""Two processes that both end one operation and begin the next at one instant: no order of events is like that."""
+BACK_TO_BACK = "A: {0}@[0,4] {1}@[4,9] | B: {2}@[0,4] {3}@[4,9]"
+"""Two processes each complete an operation and invoke the next at the same instant, which is no interval order."""
 
 
-def test_a_process_that_goes_on_at_once_holds_nobody_up():
+def test_back_to_back_operations_stay_concurrent_with_other_processes():
     assert dl.History.parse("C1: W(x,1)@[0,4] W(x,2)@[4,7] | C2: R(x,2)@[0,4]").check().ok
     transactions = dl.History.parse("C1: [W(x,1)]@[0,4] [W(x,2)]@[4,7] | C2: [R(x,2)]@[0,4]")
     assert transactions.check("strict-serializable").ok
@@ -21,19 +21,19 @@ def test_a_process_that_goes_on_at_once_holds_nobody_up():
     ("operations", "ok"),
     [
         (("W(x,1)", "R(y,2)", "W(y,2)", "R(x,1)"), True),
-        (("W(x,1)", "R(y,0)", "W(y,2)", "R(x,0)"), False),  # each is fine alone
+        (("W(x,1)", "R(y,0)", "W(y,2)", "R(x,0)"), False),  # each key is linearizable on its own
         (("W(x,1)", "W(x,2)", "R(x,2)", "R(x,2)"), True),
         (("R(x,2)", "W(x,1)", "R(x,1)", "W(x,2)"), False),
     ],
 )
-def test_two_turns_at_one_instant(operations, ok):
-    plain = dl.History.parse(TWO_TURNS.format(*operations))
-    transactions = dl.History.parse(TWO_TURNS.format(*(f"[{it}]" for it in operations)))
+def test_two_back_to_back_pairs_at_one_instant(operations, ok):
+    plain = dl.History.parse(BACK_TO_BACK.format(*operations))
+    transactions = dl.History.parse(BACK_TO_BACK.format(*(f"[{it}]" for it in operations)))
     assert plain.check("linearizable").ok is ok
     assert transactions.check("strict-serializable").ok is ok
-    for way in (lambda it: it.select(range(4)), by_json, by_edn):
-        assert way(plain).check("linearizable").ok is ok
-        assert way(transactions).check("strict-serializable").ok is ok
+    for round_trip in (lambda it: it.select(range(4)), by_json, by_edn):
+        assert round_trip(plain).check("linearizable").ok is ok
+        assert round_trip(transactions).check("strict-serializable").ok is ok
 
 
 def by_json(history):
@@ -44,8 +44,8 @@ def by_edn(history):
     return dl.History.from_edn(history.to_edn())
 
 
-def locked(seed, clients, keys, operations, lie=False):
-    """What clients of a dict behind a lock log, with the time in whole milliseconds."""
+def locked(seed, clients, keys, operations, stale_read=False):
+    """Return the history of clients of a lock-protected dict, with times truncated to integers."""
     rng, rows, moments = random.Random(seed), [], []
     for client in range(clients):
         time = rng.random()
@@ -59,21 +59,23 @@ def locked(seed, clients, keys, operations, lie=False):
         writes = rng.random() < 0.5
         if writes:
             store[key] = number + 1
-        said = (number + 1, None) if writes else (None, store.get(key))
-        rows.append((f"c{client}", "write" if writes else "read", key, *said, "ok", math.floor(begin), math.floor(end)))
-    if lie:
-        rows.append(("liar", "read", rows[0][2], None, None, "ok", 10**6, 10**6 + 1))
+        values = (number + 1, None) if writes else (None, store.get(key))
+        rows.append(
+            (f"c{client}", "write" if writes else "read", key, *values, "ok", math.floor(begin), math.floor(end))
+        )
+    if stale_read:
+        rows.append(("stale", "read", rows[0][2], None, None, "ok", 10**6, 10**6 + 1))
     return dl.History.from_ops(rows)
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_what_is_right_is_called_right_and_what_is_wrong_is_not(seed):
+def test_correct_histories_pass_and_a_stale_read_fails(seed):
     for clients, keys in ((4, 1), (8, 5)):
         assert locked(seed, clients, keys, 60).check(time_limit="20s").ok
-        assert locked(seed, clients, keys, 60, lie=True).check(time_limit="20s", shrink=False).ok is False
+        assert locked(seed, clients, keys, 60, stale_read=True).check(time_limit="20s", shrink=False).ok is False
 
 
-def test_only_what_was_surely_missed_is_stale():
+def test_only_certainly_missed_writes_make_a_read_stale():
     rows = [
         ("a", "write", "x", 1, [], "ok", 0, 4),
         ("a", "write", "x", 2, [1], "ok", 4, 9),
@@ -86,7 +88,7 @@ def test_only_what_was_surely_missed_is_stale():
     assert dl.History.from_ops([*rows, ("d", "read", "x", None, [1], "ok", 10, 11)]).check(spec="siblings").ok is False
 
 
-def test_a_cluster_by_a_coarse_clock():
+def test_a_raft_history_with_a_coarse_clock_is_linearizable():
     raft = dl.Raft(3, seed=1)
     raft.workload(clients=5, keys=3, until="1s")
     columns = raft.run(until="2s").history.columns

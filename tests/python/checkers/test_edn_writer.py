@@ -54,7 +54,7 @@ def test_a_value_that_could_not_be_read_back_is_refused() -> None:
     for _ in range(198):
         value = [value]
     assert dl.History.from_edn(written(value).to_edn() or "")[0].argument == value
-    with pytest.raises(dl.HistoryError, match="row 0: EDN is nested at most 200 levels deep"):
+    with pytest.raises(dl.HistoryError, match="row 0: EDN may be nested at most 200 levels deep"):
         written([value]).to_edn()
 
 

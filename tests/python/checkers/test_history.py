@@ -1,4 +1,4 @@
-"""Histories: every way in and out, and what is refused."""
+"""Histories: import, export and the validation of their input."""
 
 import pickle
 
@@ -33,7 +33,7 @@ def test_from_operations_in_every_form():
     assert dl.History.from_ops([]).check().ok
 
 
-def test_times_left_out_mean_one_after_the_other():
+def test_operations_without_times_are_sequential():
     history = dl.History.from_ops([("a", "write", "x", 1), ("b", "read", "x", None, 0)], initial=0)
     assert history.check("linearizable").ok is False
     assert history.check("sequential").ok is True
@@ -118,7 +118,7 @@ def test_transactions_as_operations():
         "C1: L(m) enqueue(q,1) dequeue(q)=1 U(m)",
     ],
 )
-def test_edn_jsonl_and_pickle_say_the_same(text):
+def test_edn_jsonl_and_pickle_preserve_the_operations(text):
     history = dl.History.parse(text)
     words = [history.describe(i) for i in range(len(history))]
     by_jsonl = dl.History.from_jsonl(history.to_jsonl(), initial=0)
@@ -129,7 +129,7 @@ def test_edn_jsonl_and_pickle_say_the_same(text):
     assert by_pickle == history
 
 
-def test_edn_keeps_what_precedes_what():
+def test_edn_preserves_real_time_order():
     history = dl.History.parse("a: W(x,1)@[0,2] W(x,2)@[2,2] | b: R(x,1)@[2,3] R(x,2)@[3,4]")
     back = dl.History.from_edn(history.to_edn())
     for model in ("linearizable", "sequential"):
@@ -174,7 +174,7 @@ def test_events_as_porcupine_takes_them():
         ([("a", "read", "x", None, None, "ok", float("inf"), 1)], "row 0: invoked"),
     ],
 )
-def test_rows_that_cannot_be_are_named(rows, named):
+def test_invalid_rows_are_named(rows, named):
     with pytest.raises(dl.HistoryError) as caught:
         dl.History.from_ops(rows)
     assert named in str(caught.value)
@@ -191,13 +191,13 @@ def test_rows_that_cannot_be_are_named(rows, named):
         (dl.History.from_jsonl, '{"kind": 3}', "line 1: kind"),
     ],
 )
-def test_text_that_is_no_history_is_named_by_line_and_column(read, text, named):
+def test_syntax_errors_name_line_and_column(read, text, named):
     with pytest.raises(dl.HistoryError) as caught:
         read(text)
     assert named in str(caught.value)
 
 
-def test_columns_that_do_not_fit():
+def test_invalid_columns_are_refused():
     fine = {"process": [0], "kind": ["read"], "invoked": [0], "completed": [1]}
     assert len(dl.History.from_columns(fine)) == 1
     for wrong in ({"kind": ["read", "read"]}, {"status": ["perhaps"]}, {"invoked": ["a"]}, {"key": [1, 2]}):
@@ -207,7 +207,7 @@ def test_columns_that_do_not_fit():
         dl.History.from_columns({"process": [0], "kind": ["read"], "completed": [1]})
 
 
-def test_parts():
+def test_select_returns_a_sub_history():
     history = dl.History.from_ops(ROWS)
     assert described(history.select([1, 0])) == [WANTED[1], WANTED[0]]
     with pytest.raises(dl.HistoryError, match="rows"):
@@ -241,7 +241,7 @@ class Largest:
         return (True, max(state, op.argument)) if op.kind == "write" else (op.result == state, state)
 
 
-def test_parts_have_the_values_of_the_whole():
+def test_sub_histories_keep_the_original_values():
     values = [9.5, 2**70, (1, 2), {"a": 1}, "9.5"]
     history = dl.History.from_ops([("a", "write", "x", value) for value in values])
     part = history.select([4, 3, 2, 1, 0])
@@ -252,7 +252,7 @@ def test_parts_have_the_values_of_the_whole():
     assert verdict.counterexample[0].argument == 9.5 and verdict.counterexample.check(spec=Largest()).ok is False
 
 
-def test_what_numpy_holds_is_equal_after_json():
+def test_numpy_values_survive_json():
     a = np.array
     columns = {
         "process": a([1]),
@@ -267,8 +267,8 @@ def test_what_numpy_holds_is_equal_after_json():
 
 
 @pytest.mark.parametrize("status", [True, False, np.True_])
-def test_yes_and_no_are_no_status(status):
-    """As a number, true would be the code of what failed."""
+def test_booleans_are_refused_as_status(status):
+    """As a number, True would be the code for ``fail``."""
     row = {"process": "a", "kind": "read", "key": "x", "result": 1, "status": status, "invoked": 0, "completed": 1}
     columns = {name: [value, 0] if name == "status" else [value] * 2 for name, value in row.items()}
     as_json = f'{{"kind": "read", "status": {str(bool(status)).lower()}, "invoked": 0, "completed": 1}}'
@@ -283,7 +283,7 @@ def test_yes_and_no_are_no_status(status):
             read(given)
 
 
-def test_what_failed_needs_no_end():
+def test_a_failed_operation_needs_no_completion_time():
     rows = [("a", "write", "x", 1, None, "fail", 0, None), ("b", "read", "x", None, 1, "ok", 5, 6)]
     names = ("process", "kind", "key", "argument", "result", "status", "invoked", "completed")
     history = dl.History.from_ops(rows)
@@ -305,7 +305,7 @@ def test_what_failed_needs_no_end():
         ("list", ["append", "append", "read"], [1, 2, [1, 2]], [2, 1]),
     ],
 )
-def test_one_value_says_what_was_given_or_returned(spec, kinds, value, wrong):
+def test_the_value_field_is_the_argument_or_the_result(spec, kinds, value, wrong):
     for last, ok in ((value[-1], True), (wrong, False)):
         rows = [{"kind": kind, "key": "x", "value": it} for kind, it in zip(kinds, [*value[:-1], last], strict=True)]
         times = {"invoked": range(0, 2 * len(rows), 2), "completed": range(1, 2 * len(rows), 2)}
@@ -314,14 +314,14 @@ def test_one_value_says_what_was_given_or_returned(spec, kinds, value, wrong):
             assert history.check(spec=spec).ok is ok
 
 
-def test_one_value_is_too_little_for_a_swap():
+def test_the_value_field_is_refused_for_a_swap():
     row = {"process": "a", "kind": "swap", "key": "x", "value": 2, "invoked": 0, "completed": 1}
     for read, given in ((dl.History.from_ops, [row]), (dl.History.from_columns, {name: [row[name]] for name in row})):
         with pytest.raises(dl.HistoryError, match="row 0: value: expected argument and result"):
             read(given)
 
 
-def test_times_left_out_beside_others():
+def test_missing_times_among_given_ones_are_refused():
     late = ("a", "write", "x", 1, None, "ok", 1000, 1001)
     with pytest.raises(dl.HistoryError, match="row 1: invoked: expected a time"):
         dl.History.from_ops([late, {"process": "b", "kind": "read", "key": "x", "result": 1}])
@@ -329,8 +329,8 @@ def test_times_left_out_beside_others():
         dl.History.from_ops([{"process": "b", "kind": "read", "completed": 5}])
 
 
-def test_a_value_for_each_key_at_first():
-    """Registers begin with one value; accounts need not."""
+def test_initial_values_by_key():
+    """All registers must have the same initial value, but bank accounts need not."""
     edn = "{:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 5}"
     for read, given in (
         (dl.History.parse, "R(x,5)"),
@@ -341,10 +341,10 @@ def test_a_value_for_each_key_at_first():
             '{"process": 0, "type": "invoke", "f": "read"}{"process": 0, "type": "ok", "value": 5}',
         ),
     ):
-        with pytest.raises(dl.ParameterError, match="^initial: expected one value"):
+        with pytest.raises(dl.ParameterError, match="^initial: expected the same initial value"):
             read(given, initial={"x": 5, "y": 6}).check()
         history = read(given, initial={"x": 5, "y": 5})
-        for it in (history, history.select([0]), *(way(history) for way in (by_json, by_edn))):
+        for it in (history, history.select([0]), *(round_trip(history) for round_trip in (by_json, by_edn))):
             assert it.check().ok
     accounts = dl.History.from_ops([("a", "withdraw", "ann", 5, True)], initial={"ann": 5, "bob": 0})
     assert accounts.check().ok and by_json(accounts).check().ok and by_edn(accounts).check().ok
@@ -362,7 +362,7 @@ NUMBERS = [1.5, -0.25, 2**70, -(2**63) - 1, 1e300, "1.5", "118059162071741130342
 
 
 @pytest.mark.parametrize("number", NUMBERS, ids=str)
-def test_numbers_of_all_sizes_are_no_texts(number):
+def test_numbers_of_all_sizes_differ_from_strings(number):
     history = dl.History.from_ops([("a", "write", "x", number), ("a", "read", "x", None, number)])
     for it in (history, by_json(history), by_edn(history), history.select([0, 1])):
         assert it[0].argument == number and it.check().ok
@@ -422,7 +422,7 @@ def test_a_transaction_is_a_list_of_accesses():
         dl.History.from_ops([("a", "txn", None, 5)])
 
 
-def test_what_a_cluster_leaves_behind():
+def test_a_cluster_records_its_history():
     raft = dl.Raft(3, seed=1)
     raft.run_until(raft.client("alice").put("x", 1))
     raft.run_until(raft.client("bob").get("x"))

@@ -1,4 +1,4 @@
-"""Histories as other tools, textbooks and people write them."""
+"""Reading histories in the formats of Jepsen, Elle, Knossos and textbooks."""
 
 import json
 import random
@@ -14,7 +14,7 @@ def described(history):
 
 
 def events(*lines):
-    """Events of Jepsen's from `process type f value`, a line each."""
+    """Return a Jepsen log with one event for each string of the form ``process type f value``."""
     parts = [line.split(" ", 3) for line in lines]
     return "\n".join(f"{{:process {p}, :type :{t}, :f :{f}, :value {v}}}" for p, t, f, v in parts)
 
@@ -25,7 +25,7 @@ WRITTEN = events(
 
 
 @pytest.mark.parametrize("time", ["", ", :time -1", ", :time 0", ", :time 1700000000000000100"])
-def test_the_order_of_a_log_counts_whatever_its_times_are(time):
+def test_log_order_overrides_timestamps(time):
     history = dl.History.from_edn(WRITTEN.replace("}", time + "}"))
     assert history.check().ok is False
     assert history.select([1, 2]).check().ok is False
@@ -51,7 +51,7 @@ def test_keys_in_values():
     assert described(dl.History.from_edn(tagged)) == described(history)
 
 
-def test_whether_values_have_keys_is_asked_where_nothing_tells():
+def test_an_ambiguous_log_requires_keyed():
     text = events("0 ok write [7 1]", "0 ok read [7 1]")
     with pytest.raises(dl.HistoryError, match="line 2.*keyed="):
         dl.History.from_edn(text)
@@ -96,7 +96,7 @@ def test_transactions_by_any_name():
     assert history.check("serializable").ok
 
 
-def test_what_registers_begin_with():
+def test_the_initial_value_can_be_set():
     text = events("0 invoke read nil", "0 ok read 0")
     assert dl.History.from_edn(text).check().ok is False
     assert dl.History.from_edn(text, initial=0).check().ok
@@ -113,7 +113,7 @@ def test_what_registers_begin_with():
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_a_read_of_nil_says_what_one_wants():
+def test_the_meaning_of_a_nil_read_is_configurable():
     text = events("0 invoke write 1", "0 ok write 1", "0 invoke read nil", "0 ok read nil")
     assert dl.History.from_edn(text).check().ok is False
     assert dl.History.from_edn(text, nil="unknown").check().ok
@@ -124,7 +124,7 @@ def test_a_read_of_nil_says_what_one_wants():
         dl.History.from_edn(text, nil="perhaps")
 
 
-def test_a_drain_takes_what_it_returned():
+def test_a_drain_dequeues_its_elements():
     text = events("0 invoke enqueue 1", "0 ok enqueue 1", "0 invoke enqueue 2", "0 ok enqueue 2", "1 invoke drain nil")
     assert dl.History.from_edn(text + events("1 ok drain [1 2]")).check(spec="queue").ok
     assert dl.History.from_edn(text + events("1 ok drain [2 1]")).check(spec="queue").ok is False
@@ -148,7 +148,7 @@ TABLE = (
 )
 
 
-def test_a_table_of_jepsen(tmp_path):
+def test_tab_separated_jepsen_history(tmp_path):
     wanted = ["0: write(1)", "1: read() -> 1"]
     assert described(dl.History.from_edn(TABLE)) == wanted
     (tmp_path / "history.txt").write_text(TABLE)
@@ -188,7 +188,7 @@ def test_atoms_of_edn():
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\n\n"])
-def test_files_as_people_save_them(tmp_path, encoding, end):
+def test_files_in_any_encoding_and_line_ending(tmp_path, encoding, end):
     history = dl.History.from_ops(
         [("a", "write", "größe", "ä\u2028\x85é"), ("b", "read", "größe", None, "ä\u2028\x85é")]
     )
@@ -208,7 +208,7 @@ def test_files_as_people_save_them(tmp_path, encoding, end):
         (dl.History.from_edn, '{"process": 0, "type": "ok"}', "from_jsonl"),
         (dl.History.from_edn, events("0 maybe read nil"), "line 1.*:invoke, :ok, :fail, :info"),
         (dl.History.from_edn, "[" * 1_000_000, "200 levels"),
-        (dl.History.from_edn, TABLE + "two words\n", "line 6, column 1.*between tabs"),
+        (dl.History.from_edn, TABLE + "two words\n", "line 6, column 1.*separated by tabs"),
         (dl.History.from_jsonl, "[" * 1_000_000, "line 1"),
         (dl.History.from_jsonl, '{"kind": "read", "result": ' + "[" * 100_000, "nested too deeply"),
         (dl.History.from_jsonl, '[{"kind": "read"} {"kind": "read"}]', "line 1, column 19.*missing"),
@@ -222,12 +222,12 @@ def test_files_as_people_save_them(tmp_path, encoding, end):
         (dl.History.parse, "R(x," + "[" * 100_000, "200 levels"),
     ],
 )
-def test_bad_text_is_refused_with_its_place(read, text, named):
+def test_invalid_text_is_refused_with_its_location(read, text, named):
     with pytest.raises(dl.HistoryError, match=named):
         read(text)
 
 
-def test_values_that_hold_themselves_are_refused():
+def test_recursive_values_are_refused():
     endless = []
     endless.append(endless)
     with pytest.raises(dl.HistoryError, match="200 levels"):
@@ -252,7 +252,7 @@ def test_no_text_makes_a_reader_panic():
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_an_operation_a_line_is_read_alike_in_columns_and_one_by_one(monkeypatch):
+def test_the_jsonl_fast_path_agrees_with_the_slow_path(monkeypatch):
     rng = random.Random(5)
     columns, quick = texts.columns, 0
 
@@ -282,6 +282,6 @@ def test_an_operation_a_line_is_read_alike_in_columns_and_one_by_one(monkeypatch
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-def test_every_end_of_a_line_is_one(end):
+def test_every_line_ending_separates_clients(end):
     history = dl.History.parse(f"C1: W(x,1)@[0,3]{end}C2: R(x,1)@[4,7]{end}")
     assert described(history) == ["C1: write(x, 1)", "C2: read(x) -> 1"]

@@ -1,4 +1,4 @@
-"""Whatever way a history goes out and comes back, every verdict on it is the same, and every time."""
+"""Exporting and importing a history in any format preserves its verdicts and times."""
 
 import os
 import pickle
@@ -13,14 +13,14 @@ from support.tiers import scaled
 SEEDS = int(os.environ.get("DISTLAB_SEEDS", scaled(10, 40)))
 
 BIG = 1_700_000_000_000_000_000
-"""Nanoseconds since 1970: floating point is exact only to 256 of them."""
+"""A time in nanoseconds since 1970, at which floating point has a resolution of 256 ns."""
 
 
 def by_frame(module):
     return lambda history: dl.History.from_columns(pytest.importorskip(module).DataFrame(history.columns))
 
 
-WAYS = {
+ROUND_TRIPS = {
     "jsonl": lambda it: dl.History.from_jsonl(it.to_jsonl()),
     "edn": lambda it: dl.History.from_edn(it.to_edn()),
     "columns": lambda it: dl.History.from_columns(it.columns),
@@ -53,8 +53,8 @@ def kv(rng):
 
 def set_(rng):
     element = rng.choice(["a", "b"])
-    said = rng.choice([True, False])
-    kinds = [("add", element, rng.choice([None, said])), ("remove", element, said), ("contains", element, said)]
+    flag = rng.choice([True, False])
+    kinds = [("add", element, rng.choice([None, flag])), ("remove", element, flag), ("contains", element, flag)]
     return rng.choice([*kinds, ("read", None, rng.choice([[], ["a"], ["a", "b"]]))])
 
 
@@ -105,7 +105,7 @@ SPECS = {
 
 
 def times(rng, events):
-    """Times with ties, of the kinds that people have."""
+    """Return ascending times with ties: floats, small integers or nanoseconds since 1970."""
     base, unit = rng.choice([(0.0, 0.5), (0, 1), (BIG, 50), (BIG, 50)])
     clock, found = 0, []
     for _ in range(events):
@@ -115,7 +115,7 @@ def times(rng, events):
 
 
 def random_history(rng, operation):
-    """A few processes, a few operations; from times alone, from events in their order, or with keys."""
+    """Return a small random history, with or without keys, ordered by times or by event positions."""
     keyed = rng.random() < 0.6
     events, open_, rows = times(rng, rng.choice([3, 5, 8, 16])), {}, []
     for time in events:
@@ -138,11 +138,11 @@ def random_history(rng, operation):
 
 
 def in_order(rng, rows):
-    """The history by its times, or, as often, with an order of events that only the columns know."""
+    """Return the history of ``rows``. Half of the time, add event positions that break the ties between times."""
     initial = rng.choice([None, None, 0])
     try:
         history = dl.History.from_ops(rows, initial=initial)
-    except dl.HistoryError:  # a process named twice, as "p1" and "1", may overlap
+    except dl.HistoryError:  # operations with the same process name may overlap
         return None
     if rng.random() < 0.5:
         return history
@@ -151,13 +151,13 @@ def in_order(rng, rows):
         stamps.append((op.invoked, rng.random(), row, 0))
         if op.completed == op.completed:
             stamps.append((op.completed, rng.random(), row, 1))
-    places = np.full((2, len(history)), -1)
-    for place, (_, _, row, end) in enumerate(sorted(stamps)):
-        places[end, row] = place
-    columns = {**history.columns, "invoked_index": places[0], "completed_index": places[1]}
+    positions = np.full((2, len(history)), -1)
+    for position, (_, _, row, end) in enumerate(sorted(stamps)):
+        positions[end, row] = position
+    columns = {**history.columns, "invoked_index": positions[0], "completed_index": positions[1]}
     try:
         return dl.History.from_columns(columns, initial=initial)
-    except dl.HistoryError:  # an answer before its question, at one instant
+    except dl.HistoryError:  # a tie was broken with a response before its invocation
         return history
 
 
@@ -175,22 +175,22 @@ def verdicts(history, spec):
 
 @pytest.mark.parametrize("spec", SPECS)
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_every_verdict_survives_every_way(spec):
-    judged = set()
+def test_every_verdict_survives_every_round_trip(spec):
+    outcomes = set()
     for seed in range(SEEDS):
         history = random_history(random.Random(f"{spec} {seed}"), SPECS[spec])
         if history is None:
             continue
         wanted = verdicts(history, spec)
-        judged.add(wanted["linearizable"])
-        for way, through in WAYS.items():
-            back = through(history)
-            assert verdicts(back, spec) == wanted, f"{spec} {seed} {way}\n{history.to_jsonl()}"
+        outcomes.add(wanted["linearizable"])
+        for format_name, round_trip in ROUND_TRIPS.items():
+            back = round_trip(history)
+            assert verdicts(back, spec) == wanted, f"{spec} {seed} {format_name}\n{history.to_jsonl()}"
             assert [(op.invoked, str(op.completed)) for op in back] == [
                 (op.invoked, str(op.completed)) for op in history
-            ] or way == "edn"
+            ] or format_name == "edn"
             assert back.initial == history.initial
-    assert {True, False} <= judged
+    assert {True, False} <= outcomes
 
 
 def random_transactions(rng):
@@ -217,19 +217,19 @@ def random_transactions(rng):
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_transactions_survive_every_way():
-    judged = set()
+def test_transactions_survive_every_round_trip():
+    outcomes = set()
     for seed in range(SEEDS):
         history = random_transactions(random.Random(seed))
         wanted = verdicts(history, None)
-        judged |= set(wanted.values())
-        for way, through in WAYS.items():
-            assert verdicts(through(history), None) == wanted, f"{seed} {way}\n{history.to_jsonl()}"
-    assert {True, False} <= judged
+        outcomes |= set(wanted.values())
+        for format_name, round_trip in ROUND_TRIPS.items():
+            assert verdicts(round_trip(history), None) == wanted, f"{seed} {format_name}\n{history.to_jsonl()}"
+    assert {True, False} <= outcomes
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_reads_of_the_past_stay_in_the_past():
+def test_snapshot_reads_stay_marked():
     rows = [
         ("a", "txn", None, [["w", "x", 1]], None, "ok", 0, 1),
         ("b.past1", "txn", None, [["r", "x", None]], None, "ok", 2, 3),
@@ -238,15 +238,18 @@ def test_reads_of_the_past_stay_in_the_past():
     plain = dl.History.from_ops(rows)
     history = dl.History.from_columns({**plain.columns, "past": [False, True, False]})
     assert plain.check("strict-serializable").ok is False
-    for way, through in {**WAYS, "twice": lambda it: WAYS["edn"](WAYS["jsonl"](it))}.items():
-        back = through(history)
-        assert back.check("strict-serializable").ok and back.check("serializable").ok, way
-        assert back.select([1, 0]).check("strict-serializable").ok, way
-        assert back.columns["past"].tolist() == [False, True, False], way
+    for format_name, round_trip in {
+        **ROUND_TRIPS,
+        "twice": lambda it: ROUND_TRIPS["edn"](ROUND_TRIPS["jsonl"](it)),
+    }.items():
+        back = round_trip(history)
+        assert back.check("strict-serializable").ok and back.check("serializable").ok, format_name
+        assert back.select([1, 0]).check("strict-serializable").ok, format_name
+        assert back.columns["past"].tolist() == [False, True, False], format_name
     assert "past" not in history.select([0, 2]).columns
 
 
-def test_order_survives_where_all_happens_at_one_instant():
+def test_the_order_of_simultaneous_events_survives():
     raft = dl.Raft(3, manual=True)
     raft.campaign("n0").settle()
     raft.propose("n0", ("put", "x", 1))
@@ -256,12 +259,12 @@ def test_order_survives_where_all_happens_at_one_instant():
     raft.settle()
     assert raft.read("n0", mode="local", key="x").result == 1
     assert raft.history.check("linearizable").ok is False
-    for way, through in WAYS.items():
-        assert through(raft.history).check().ok is False, way
+    for format_name, round_trip in ROUND_TRIPS.items():
+        assert round_trip(raft.history).check().ok is False, format_name
 
 
 class Register:
-    """A state machine of one's own, which tells `get` from `read`."""
+    """A user-defined state machine that distinguishes ``get`` from ``read``."""
 
     def __init__(self):
         self.value = None
@@ -274,15 +277,15 @@ class Register:
         return self.value if kind == "get" else "no such command"
 
 
-def test_machines_of_ones_own_hear_the_same_words():
+def test_state_machines_receive_the_original_names_of_kinds():
     rows = [("a", "put", "x", 1, None, "ok", 0, 0), ("b", "put", "x", 2, None, "ok", 0, 0)]
     good = dl.History.from_ops([*rows, ("a", "get", "x", None, 2, "ok", 0, 0)])
     bad = dl.History.from_ops([*rows, ("a", "get", "x", None, 1, "ok", 7, 8), ("a", "get", "x", None, 2, "ok", 9, 9)])
     worse = dl.History.from_ops([*rows, ("a", "read", "x", None, 1, "ok", 7, 8)])
-    for way, through in WAYS.items():
-        assert through(good).check(spec=Register).ok, way
-        assert through(bad).check(spec=Register).ok is False, way
-        assert through(worse).check(spec=Register).ok is False, way
+    for format_name, round_trip in ROUND_TRIPS.items():
+        assert round_trip(good).check(spec=Register).ok, format_name
+        assert round_trip(bad).check(spec=Register).ok is False, format_name
+        assert round_trip(worse).check(spec=Register).ok is False, format_name
 
 
 STALE = [
@@ -291,22 +294,24 @@ STALE = [
 ]
 
 
-def test_nanoseconds_since_1970_are_told_apart():
+def test_epoch_nanoseconds_keep_their_precision():
     open_ = ("c", "write", "x", 2, None, "info", BIG + 500, None)
     history = dl.History.from_ops([*STALE, open_])
     assert history.check().ok is False
     assert (history[0].invoked, history[1].completed) == (BIG + 100, BIG + 400)
     assert np.isnan(history[2].completed)
     assert history.columns["latency"][:2].tolist() == [200, 50]
-    for way, through in WAYS.items():
-        back = through(history)
-        assert back.check().ok is False, way
-        assert back.to_edn().splitlines()[1].endswith(f":time {BIG + 300}, :distlab {{:client a, :key x}}}}"), way
-        assert dl.History.from_edn(back.to_edn()).to_edn() == back.to_edn(), way
+    for format_name, round_trip in ROUND_TRIPS.items():
+        back = round_trip(history)
+        assert back.check().ok is False, format_name
+        assert back.to_edn().splitlines()[1].endswith(f":time {BIG + 300}, :distlab {{:client a, :key x}}}}"), (
+            format_name
+        )
+        assert dl.History.from_edn(back.to_edn()).to_edn() == back.to_edn(), format_name
 
 
 @pytest.mark.parametrize("frame", ["lists", "objects", "pandas", "polars", "dates"])
-def test_whole_numbers_beside_gaps(frame):
+def test_large_integers_in_columns_with_missing_values(frame):
     rows = [
         *STALE,
         ("c", "write", "x", 2**60, None, "ok", BIG + 600, None),
@@ -335,7 +340,7 @@ def test_whole_numbers_beside_gaps(frame):
     assert dl.History.from_edn(history.to_edn()).check().ok is False
 
 
-def test_what_a_gap_has_rounded_is_refused_or_named():
+def test_rounded_integers_cause_an_error_or_a_warning():
     pandas = pytest.importorskip("pandas")
     frame = pandas.DataFrame(
         {
@@ -367,17 +372,17 @@ def test_unknown_columns_are_named():
         dl.History.from_columns({"process": [0], "kind": ["read"], "invoked": [0], "completed": [1], "colour": [5]})
 
 
-def test_two_histories_in_one_frame_go_by_their_times():
+def test_concatenated_histories_are_ordered_by_time():
     log = "{:process 0 :type :invoke :f :write :value 1 :time 5} {:process 0 :type :ok :f :write :value 1 :time 5}"
     once = dl.History.from_edn(log + log.replace("process 0", "process 1")).columns
     twice = {name: [*once[name], *once[name]] for name in once}
     twice["process"] = ["a", "b", "c", "d"]
-    with pytest.warns(UserWarning, match="the times say the order"):
+    with pytest.warns(UserWarning, match="the times are used instead"):
         assert len(dl.History.from_columns(twice)) == 4
 
 
-def test_what_others_read():
-    """Only what `clojure.edn` reads without being told of tags, and what Knossos and Elle mean by it."""
+def test_edn_output_is_readable_by_other_checkers():
+    """The log needs no custom tags in ``clojure.edn``, and follows the conventions of Knossos and Elle."""
     history = dl.History.from_ops(
         [
             ("a", "write", "x", 1),

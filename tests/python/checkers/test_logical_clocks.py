@@ -1,4 +1,4 @@
-"""Stamps of logical and bounded clocks, against the order of events in random executions."""
+"""Logical clocks and time intervals, compared with the happens-before order of random executions."""
 
 import pickle
 
@@ -15,7 +15,7 @@ PROCESSES = 4
 
 @st.composite
 def executions(draw):
-    """Events as (process, index of the send that is received or None); a message may be received by several."""
+    """Generate events as (process, index of the received send or None). Several processes may receive a message."""
     events = []
     for _ in range(draw(st.integers(1, 25))):
         process = draw(st.integers(0, PROCESSES - 1))
@@ -25,7 +25,7 @@ def executions(draw):
 
 
 def happens_before(events):
-    """All pairs, from the definition: order within a process, messages, and what follows from both."""
+    """Return the predecessors of each event: the transitive closure of program order and messages."""
     before = [set() for _ in events]
     for i, (process, send) in enumerate(events):
         direct = [j for j in range(i) if events[j][0] == process][-1:] + ([] if send is None else [send])
@@ -59,7 +59,7 @@ def test_vectors_are_ordered_exactly_as_the_events(events):
 
 @settings(max_examples=scaled(50, 400), deadline=None)
 @given(executions())
-def test_lamport_stamps_grow_along_causality_and_leave_open_what_they_say(events):
+def test_lamport_timestamps_satisfy_the_clock_condition(events):
     before = happens_before(events)
     found = stamps(events, lambda p: Lamport(0, p), lambda c, _, m: c.tick() if m is None else c.receive(m))
     for i, a in enumerate(found):
@@ -121,7 +121,7 @@ def test_intervals():
     assert not Interval(0, 5) < Interval(5, 6) and Interval(6, 7) > Interval(0, 5)
 
 
-def test_stamps_are_values():
+def test_timestamps_are_hashable_and_picklable():
     for stamp in (Lamport(3, "p"), Vector([1, 2]), Vector({"b": 1, "a": 2}), Hybrid(5, 1), Interval(1, 2)):
         twin = pickle.loads(pickle.dumps(stamp))
         assert twin == stamp and type(twin) is type(stamp) and hash(twin) == hash(stamp)
@@ -152,7 +152,7 @@ def test_stamps_are_values():
         (lambda: dl.clocks.RoundTrips(["1s"]).timeout("10s", "2s"), dl.ParameterError, "least: expected no more than"),
     ],
 )
-def test_what_does_not_belong_together_is_refused(call, kind, text):
+def test_invalid_and_mismatched_timestamps_are_refused(call, kind, text):
     with pytest.raises(kind) as raised:
         call()
     assert text in str(raised.value) and isinstance(raised.value, ValueError | TypeError)

@@ -1,4 +1,4 @@
-"""Verdicts: the notes' figures, the traps, the reasons, the pictures, one's own specification."""
+"""Consistency models: textbook examples, edge cases, explanations, plots and user-defined specifications."""
 
 import _thread
 import pickle
@@ -14,8 +14,8 @@ from support.tiers import slow
 
 mpl.use("Agg")
 
-#: The figures and examples of the notes' sections 2.5 and 2.6, with the models that hold and that fail. Intervals
-#: are chosen to match the captions.
+#: The figures and examples of sections 2.5 and 2.6 of the lecture notes, each with the models that hold and those that
+#: fail. The intervals are chosen to match the captions.
 FIGURES = {
     "2.17 (1)": ("C: R(x,0)@[0,1] W(x,3)@[2,3]", ["linearizable", "read-your-writes"], []),
     "2.17 (2)": ("C1: W(x,3)@[0,5] | C2: R(x,3)@[1,3]", ["linearizable"], []),
@@ -96,7 +96,7 @@ FIGURES = {
 
 @pytest.mark.parametrize("figure", FIGURES)
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_figures_of_the_notes(figure):
+def test_textbook_examples_have_their_known_verdicts(figure):
     text, holds, fails = FIGURES[figure]
     history = dl.History.parse(text)
     for model in holds:
@@ -113,8 +113,8 @@ def test_figures_of_the_notes(figure):
 def test_the_interactions_of_figure_17_are_ranked():
     ranks = []
     for part in "1234":
-        ladder = dl.History.parse(FIGURES[f"2.17 ({part})"][0]).classify()
-        ranks.append(sum(verdict.ok for verdict in ladder.values()))
+        verdicts = dl.History.parse(FIGURES[f"2.17 ({part})"][0]).classify()
+        ranks.append(sum(verdict.ok for verdict in verdicts.values()))
     assert ranks[0] == ranks[1] == ranks[2] > ranks[3]
 
 
@@ -143,11 +143,11 @@ def test_example_6_1_second_set_is_a_cycle_of_three():
 
 @pytest.mark.parametrize("model", ["causal", "causal-memory", "causal-convergence", "sequential", "linearizable"])
 @pytest.mark.parametrize("text", ["w(x,1) | r(x,1) r(x,0)", "w(x,1) r(x,0)", "w(x,1) w(y,1) | r(y,1) r(x,0)"])
-def test_a_stale_read_of_the_initial_value_is_no_read_of_the_past(text, model):
+def test_a_stale_read_of_the_initial_value_is_a_violation(text, model):
     assert dl.History.parse(text).check(model).ok is False
 
 
-def test_reading_ones_key_twice_is_no_cycle():
+def test_reading_a_key_twice_is_not_a_cycle():
     history = dl.History.parse("T1: [R(x,0) W(x,1) R(x,1)] | T2: [R(x,1) R(x,1)]")
     assert history.check("strict-serializable").ok
 
@@ -170,7 +170,7 @@ def test_nil_and_info_have_a_meaning():
     assert dl.History.parse("C1: W(x,1)! | C2: R(x,1)").check("linearizable").ok is False
 
 
-def test_values_from_nowhere_are_a_verdict():
+def test_unwritten_values_are_violations():
     for model in ("linearizable", "sequential", "causal", "pram", "read-your-writes", "eventual"):
         verdict = dl.History.parse("C1: W(x,1) | C2: R(x,7)").check(model)
         assert verdict.ok is False, model
@@ -182,7 +182,7 @@ def test_values_from_nowhere_are_a_verdict():
 
 @pytest.mark.parametrize("model", dl.MODELS)
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_nothing_is_fine_with_every_model(model):
+def test_an_empty_history_satisfies_every_model(model):
     assert dl.History.from_ops([]).check(model).ok is True
 
 
@@ -224,7 +224,7 @@ def test_other_objects(text, spec, ok):
 
 
 class MaxRegister:
-    """Holds the largest number written."""
+    """A register that keeps the largest number written."""
 
     def initial(self):
         return 0
@@ -238,7 +238,7 @@ class MaxRegister:
         return op.key
 
 
-def test_a_specification_of_ones_own():
+def test_a_user_defined_specification():
     history = dl.History.parse("C1: W(x,5)@[0,1] W(x,3)@[2,3] | C2: R(x,5)@[4,5]")
     assert history.check("linearizable").ok is False
     assert history.check("linearizable", spec=MaxRegister()).ok is True
@@ -248,12 +248,12 @@ def test_a_specification_of_ones_own():
     assert [op.key for op in bad.counterexample] == ["x"] * len(bad.counterexample)
 
 
-def test_a_ladder_with_a_specification_of_ones_own():
+def test_classify_with_a_user_defined_specification():
     history = dl.History.parse("C1: W(x,5)@[0,1] W(x,3)@[2,3] | C2: R(x,5)@[4,5]")
     assert history.classify(spec=MaxRegister)["sequential"].ok
 
 
-def test_a_specification_that_raises_surfaces_as_itself():
+def test_exceptions_of_a_specification_propagate():
     class Broken(MaxRegister):
         def step(self, state, op):
             raise KeyError("my own bug")
@@ -320,7 +320,7 @@ def test_known_versions_decide_without_a_search():
 
 
 def endless():
-    """Sequentially consistent, but nobody knows a fast way to see it."""
+    """Return a sequentially consistent history that is too hard for the search."""
     rng = np.random.default_rng(1)
     ops, state, clients = [], [0] * 5, 8
     for i in range(1000):
@@ -334,12 +334,12 @@ def endless():
     return dl.History.from_ops(ops, initial=0)
 
 
-def test_a_time_limit_is_kept_and_interrupts_are_heard():
+def test_a_check_obeys_its_time_limit_and_interrupts():
     history = endless()
     began = time.monotonic()
     verdict = history.check("sequential", time_limit="300ms", shrink=False)
     if verdict.ok is not None:
-        pytest.skip("somebody found a fast way")
+        pytest.skip("the checker solved this history within the time limit")
     assert time.monotonic() - began < 20
     threading.Timer(0.3, _thread.interrupt_main).start()
     with pytest.raises(KeyboardInterrupt):
@@ -347,7 +347,7 @@ def test_a_time_limit_is_kept_and_interrupts_are_heard():
 
 
 def hard(operations=600, clients=24, seed=1):
-    """Writes of few values by many clients, and one impossible read at the end: nothing is quick about it."""
+    """Return a history that is expensive to search: concurrent writes and compare-and-sets of few values."""
     rng = np.random.default_rng(seed)
     ops, now = [], 0.0
     busy = [0.0] * clients
@@ -364,7 +364,7 @@ def hard(operations=600, clients=24, seed=1):
     return dl.History.from_ops(ops)
 
 
-def test_a_budget_that_runs_out_says_nothing():
+def test_an_exhausted_budget_gives_an_unknown_verdict():
     verdict = hard().check("linearizable", states=100, shrink=False)
     assert verdict.ok is None
     assert not verdict
@@ -385,12 +385,12 @@ def test_violations_are_raised_with_their_verdict():
 @pytest.mark.parametrize(
     "figure", ["2.18", *map(slow, ["2.19", "2.22", "2.26", "2.28", "6.1, first set", "6.1, second set"])]
 )
-def test_every_verdict_has_a_picture_and_a_page(figure):
+def test_every_verdict_has_a_plot_and_html(figure):
     history = dl.History.parse(FIGURES[figure][0])
-    ladder = history.classify(shrink=True)
-    assert ladder.plot().texts
-    assert "<table>" in ladder._repr_html_()
-    for model, verdict in ladder.items():
+    verdicts = history.classify(shrink=True)
+    assert verdicts.plot().texts
+    assert "<table>" in verdicts._repr_html_()
+    for model, verdict in verdicts.items():
         ax = verdict.plot()
         assert model in ax.get_title(loc="left")
         page = verdict._repr_html_()
@@ -412,7 +412,7 @@ def test_counterexamples_cannot_be_made_smaller():
     assert part.select([0, 1]).check("linearizable").ok
 
 
-def test_a_million_columns_cross_without_objects():
+def test_large_numeric_columns_are_checked():
     n = 20_000
     rng = np.random.default_rng(1)
     keys = rng.integers(0, 50, n)

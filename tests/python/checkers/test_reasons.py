@@ -1,4 +1,4 @@
-"""A reason cites only what its counterexample and its plot show, by the same names."""
+"""The reason of a verdict cites only operations that its counterexample and its plot show, by the same names."""
 
 import random
 import re
@@ -15,30 +15,30 @@ from support.tiers import scaled
 TRANSACTIONAL = MODELS[MODELS.index("strict-serializable") :]
 
 
-def accesses(dice, count, lists):
+def accesses(rng, count, lists):
     """Return random accesses to two keys, with distinct written values and reads of any of those."""
-    keys = [dice.choice("xy") for _ in range(count)]
-    writes = [dice.random() < 0.5 for _ in keys]
+    keys = [rng.choice("xy") for _ in range(count)]
+    writes = [rng.random() < 0.5 for _ in keys]
     found = []
     for value, (key, is_write) in enumerate(zip(keys, writes, strict=True), 1):
         written = [i + 1 for i in range(min(count, value + 2)) if writes[i] and keys[i] == key]
         if is_write:
             found.append(("append" if lists else "w", key, value))
         elif lists:
-            found.append(("r", key, [it for it in written if dice.random() < 0.8]))
+            found.append(("r", key, [it for it in written if rng.random() < 0.8]))
         else:
-            found.append(("r", key, dice.choice([None, *written])))
+            found.append(("r", key, rng.choice([None, *written])))
     return found
 
 
 def random_history(seed, model):
-    dice, ops = random.Random(seed), []
+    rng, ops = random.Random(seed), []
     size = 2 if model in TRANSACTIONAL else 1
-    all_ = accesses(dice, 10 * size, lists=size == 2 and seed % 2)
+    all_ = accesses(rng, 10 * size, lists=size == 2 and seed % 2)
     for i in range(10):
-        process, times = f"c{dice.randrange(3)}", (3 * i, 3 * i + 0.5)
+        process, times = f"c{rng.randrange(3)}", (3 * i, 3 * i + 0.5)
         how, key, value = all_[i]
-        status = "fail" if dice.random() < 0.05 else "ok"
+        status = "fail" if rng.random() < 0.05 else "ok"
         if size == 2:
             ops.append((process, "txn", None, all_[2 * i : 2 * i + 2], None, status, *times))
             continue
@@ -60,7 +60,7 @@ def violations(model, count):
 
 
 def names(text):
-    """Return the names of transactions in a text, and of processes, those of the transactions included."""
+    """Return the names of the transactions and processes in a text, including the processes of those transactions."""
     return set(re.findall(r"\bc\d+#\d+|\bT\d+", text)) | set(re.findall(r"\bc\d+", text))
 
 
@@ -91,7 +91,7 @@ def test_a_read_that_is_not_needed_is_not_cited():
     assert re.findall(r"read\(x\) -> (\d)", verdict.reason) == ["1"] and len(verdict.counterexample) == 3
 
 
-def in_turn(*ops):
+def sequential_history(*ops):
     return dl.History.from_ops(
         [("a", kind, "x", it, result, "ok", i, i + 0.5) for i, (kind, it, result) in enumerate(ops)]
     )
@@ -107,7 +107,7 @@ def in_turn(*ops):
     ],
 )
 def test_leaving_out_updates_does_not_invent_another_violation(spec, ops):
-    history = in_turn(*ops)
+    history = sequential_history(*ops)
     verdict = history.check(spec=spec)
     assert verdict.culprits[0] == len(ops) - 1
     assert verdict.reason == history.check(spec=spec, shrink=False).reason

@@ -30,5 +30,5 @@ def test_keys_may_be_lists_and_a_read_may_lack_its_value() -> None:
 
 def test_a_short_column_of_timestamps_is_refused() -> None:
     history = dl.History({**stamped([("w", "x", 1)], [("r", "x", 1)]).columns, "stamp": [1]})
-    with pytest.raises(dl.HistoryError, match="stamp: expected as many rows as process has: 2, got 1"):
+    with pytest.raises(dl.HistoryError, match="stamp: expected 2 rows, as in the column process, got 1"):
         history.check("serializable")

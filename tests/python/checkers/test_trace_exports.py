@@ -1,4 +1,4 @@
-"""Traces in other people's formats."""
+"""Exporting traces to ShiViz and Perfetto."""
 
 import json
 import re
@@ -10,14 +10,14 @@ import distlab as dl
 from distlab.clocks import Vector
 
 SHIVIZ_DEFAULT = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
-"""The expression that ShiViz uses where a log is pasted without one (its js/shiviz.js)."""
+"""The default parser expression of ShiViz, from its file js/shiviz.js."""
 
 NAMES = ["n 0", "n_0", "{a}", '"q"', "tab\there", "日本", "n\u2028l", "constructor"]
 LABELS = ["", "two  spaces", "{x: 1}", 'say "x"', "line\nbreak\r\nand\u2028more", 'n0 {"n0": 1}', "é\\n"]
 
 
 def as_javascript(expression, text):
-    """What a regular expression of JavaScript's finds, by named group: its dot, space and ends of lines are other ones."""
+    """Return the named groups of all matches, with JavaScript's definitions of whitespace and line terminators."""
     expression = expression.replace("(?<", "(?P<").replace(r"\S", r"[^\s\ufeff]")
     for wild in (".*", ".+"):
         expression = expression.replace(wild, "[^\n\r\u2028\u2029]" + wild[1])
@@ -25,7 +25,7 @@ def as_javascript(expression, text):
 
 
 class Talker(dl.Node):
-    """Sends each label on."""
+    """Records each label as a note and sends it to another node."""
 
     def on_start(self, cx):
         if cx.id == NAMES[0]:
@@ -49,22 +49,22 @@ def cluster():
     return raft
 
 
-def test_a_shiviz_log_reads_by_its_own_first_line_and_its_stamps_are_the_order():
+def test_a_shiviz_log_matches_its_parser_and_has_the_right_vector_clocks():
     trace = cluster().trace
     parser, delimiter, *rest = trace.to_shiviz().split("\n")
     assert delimiter == ""
     pattern = re.compile(parser.replace("(?<", "(?P<"))
     found = list(pattern.finditer("\n".join(rest)))
     order = dl.causality(trace)
-    rows = np.flatnonzero(order.place)
+    rows = np.flatnonzero(order.position)
     assert len(found) == len(rows) and 2 * len(found) == len(rest) - 1
     counts = {}
     for row, match in zip(rows.tolist(), found, strict=True):
         clock, host = json.loads(match["clock"]), match["host"]
-        # What ShiViz demands: the host's own entry goes up by one from 1.
+        # ShiViz requires a host's own entry to start at 1 and increase by one with each event.
         counts[host] = counts.get(host, 0) + 1
         assert clock[host] == counts[host] and host == order.nodes[order.node[row]]
-        assert Vector([clock.get(name, 0) for name in order.nodes]) == order.stamp(row)
+        assert Vector([clock.get(name, 0) for name in order.nodes]) == order.vector_clock(row)
 
 
 def test_perfetto_events_are_well_formed():
@@ -78,7 +78,7 @@ def test_perfetto_events_are_well_formed():
     for number, end in ends.items():
         start = starts[number]
         assert start["ts"] <= end["ts"] and end["bp"] == "e"
-        assert {(it["ts"], it["pid"], it["name"]) for it in (start, end)} <= slices  # arrows stand on slices
+        assert {(it["ts"], it["pid"], it["name"]) for it in (start, end)} <= slices  # arrows must attach to slices
     spans = {}
     for it in events:
         if it["ph"] == "b":
@@ -92,10 +92,10 @@ def test_perfetto_events_are_well_formed():
 
 
 @pytest.mark.parametrize("make", [cluster, talk])
-def test_arrows_stand_on_the_slices_of_their_messages(make):
+def test_arrows_attach_to_the_slices_of_their_messages(make):
     events = [it for it in json.loads(make().trace.to_perfetto())["traceEvents"] if it["ph"] in "Xisf"]
     top, ends = {}, 0
-    for it in sorted(events, key=lambda it: it["ts"]):  # stable, as Perfetto sorts
+    for it in sorted(events, key=lambda it: it["ts"]):  # a stable sort, as in Perfetto
         if it["ph"] in "Xi":
             top[it["pid"]] = (it["cat"], it["name"])
         else:
@@ -108,7 +108,7 @@ def test_shiviz_reads_any_text():
     trace = talk().trace
     parser, _, log = trace.to_shiviz().split("\n", 2)
     order = dl.causality(trace)
-    rows = np.flatnonzero(order.place).tolist()
+    rows = np.flatnonzero(order.position).tolist()
     for found in (as_javascript(f"(?m:^{parser}$)", log), as_javascript(SHIVIZ_DEFAULT, log)):
         assert len(found) == len(rows)
         hosts = {}
@@ -116,14 +116,14 @@ def test_shiviz_reads_any_text():
             clock = json.loads(event["clock"])
             assert (
                 hosts.setdefault(order.node[row], event["host"]) == event["host"]
-                and clock[event["host"]] == order.place[row]
+                and clock[event["host"]] == order.position[row]
             )
         assert len(set(hosts.values())) == len(NAMES)
     texts = {it["event"] for it in as_javascript(parser, log) if it["kind"] == "note"}
     assert texts == {"", "two  spaces", "{x: 1}", 'say "x"', r"line\nbreak\r\nand\u2028more", 'n0 {"n0": 1}', "é\\n"}
 
 
-def test_users_text_stays_text():
+def test_labels_and_names_are_preserved():
     trace = talk().trace
     notes = [it["name"] for it in json.loads(trace.to_perfetto())["traceEvents"] if it.get("cat") == "note"]
     assert notes == LABELS == [json.loads(it)["label"] for it in trace.to_jsonl().split("\n") if '"note"' in it]
@@ -133,7 +133,7 @@ def test_users_text_stays_text():
     assert names == NAMES
 
 
-def test_they_are_written_to_files(tmp_path):
+def test_exports_are_written_to_files(tmp_path):
     trace = cluster().trace
     for write, name in ((trace.to_shiviz, "log"), (trace.to_perfetto, "json")):
         assert write(tmp_path / name) is None

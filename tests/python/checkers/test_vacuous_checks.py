@@ -1,4 +1,4 @@
-"""A check that had nothing to check says so, and a checker that gave up says "unknown"."""
+"""A check without evidence is reported as vacuous, and an inconclusive check as unknown."""
 
 import pickle
 
@@ -10,7 +10,7 @@ from distlab.errors.vacuous import quietly
 
 
 def vacuous(call, reason):
-    """Return the result of a call that must warn once, at the caller's line, and say so in its repr."""
+    """Return the result of a call, after asserting that it warns once at the caller's line and is marked vacuous."""
     with pytest.warns(dl.VacuousWarning, match=reason) as caught:
         result = call()
     assert [it.filename for it in caught] == [__file__]
@@ -37,8 +37,8 @@ def test_a_vacuous_verdict_does_not_look_like_a_pass():
     assert "vacuous: no operation" in verdict._repr_html_() and "holds" not in verdict._repr_html_()
     assert "vacuous: no operation" in verdict.plot().get_title(loc="left")
     assert pickle.loads(pickle.dumps(verdict)).vacuous == verdict.vacuous
-    ladder = vacuous(history("fail").classify, "no operation succeeded")
-    assert "holds" not in ladder._repr_html_() and "vacuous" in ladder.plot().get_title(loc="left")
+    verdicts = vacuous(history("fail").classify, "no operation succeeded")
+    assert "holds" not in verdicts._repr_html_() and "vacuous" in verdicts.plot().get_title(loc="left")
 
 
 @pytest.mark.parametrize("spec", [None, "siblings"])

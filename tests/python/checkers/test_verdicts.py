@@ -1,4 +1,4 @@
-"""Verdicts on what people bring: answers that count, what objects hold at first, and names as the field has them."""
+"""Verdicts on imported histories: checked results, initial states, and the standard names of models."""
 
 import pytest
 
@@ -14,7 +14,7 @@ READS_BETWEEN_TWO_APPENDS = """
 """
 
 
-def test_a_queue_that_is_right_in_the_order_of_its_processes_is_sequential():
+def test_a_queue_can_be_sequential_without_being_linearizable():
     history = dl.History.parse("A: dequeue(q)=1\nB: enqueue(q,2) enqueue(q,1) dequeue(q)=2")
     assert history.check("sequential").ok
     assert history.check("linearizable").ok is False
@@ -33,17 +33,17 @@ def test_a_queue_that_is_right_in_the_order_of_its_processes_is_sequential():
         ("read-committed", "C1: [W(x,1) W(y,1)] | C2: [R(x,1) R(y,0)]", "monotonic-atomic-view"),
     ],
 )
-def test_plain_names_of_transactional_models_say_nothing_about_sessions(plain, text, strong):
+def test_plain_isolation_levels_do_not_require_session_order(plain, text, strong):
     history = dl.History.from_edn(text) if ":process" in text else dl.History.parse(text)
     assert history.check(plain).ok is True
     assert history.check(strong).ok is False
     assert history.check("strict-serializable").ok is False
-    ladder = history.classify()
-    assert ladder[plain].ok
-    assert not ladder[strong].ok
+    verdicts = history.classify()
+    assert verdicts[plain].ok
+    assert not verdicts[strong].ok
 
 
-def test_other_names_mean_the_same():
+def test_synonyms_name_the_same_model():
     history = dl.History.parse("C1: [W(x,1)] [R(x,0)]")
     for name in ("ser", "PL-3", "serializability", "Serializable"):
         assert history.check(name).model == "serializable"
@@ -51,7 +51,7 @@ def test_other_names_mean_the_same():
 
 
 def op(process, kind, key=None, argument=None, result=None, status="ok"):
-    """An operation after the one before it."""
+    """Return an operation without times, so that it follows the previous one."""
     return {"process": process, "kind": kind, "key": key, "argument": argument, "result": result, "status": status}
 
 
@@ -61,7 +61,7 @@ def op(process, kind, key=None, argument=None, result=None, status="ok"):
         ([op("a", "write", "x", 1), op("a", "delete", "x", result=7)], None, False),
         ([op("a", "write", "x", 1), op("a", "delete", "x", result=1)], None, True),
         ([op("a", "write", "x", 1), op("a", "delete", "x")], None, True),
-        # Where deletes return what they removed, nothing is an answer, too.
+        # If any delete returns the removed value, a null result means that the key was empty.
         ([op("a", "write", "x", 1), op("a", "delete", "x", result=1), op("a", "delete", "x")], None, True),
         ([op("a", "write", "x", 1), op("a", "write", "y", 2), op("a", "delete", "x", result=1),
           op("a", "delete", "y")], None, False),
@@ -85,7 +85,7 @@ def op(process, kind, key=None, argument=None, result=None, status="ok"):
     ],
 )  # fmt: skip
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_every_answer_is_looked_at(ops, spec, ok):
+def test_every_result_is_checked(ops, spec, ok):
     verdict = dl.History.from_ops(ops).check(spec=spec)
     assert verdict.ok is ok, verdict
     assert dl.History.from_ops(ops).check("sequential", spec).ok is ok
@@ -108,7 +108,7 @@ def test_every_answer_is_looked_at(ops, spec, ok):
          [[1, 10], [2, 10]]),
     ],
 )  # fmt: skip
-def test_objects_begin_as_it_is_said(ops, spec, initial):
+def test_objects_start_in_the_given_initial_state(ops, spec, initial):
     history = dl.History.from_ops(ops)
     assert history.check(spec=spec, initial=initial).ok is True
     assert history.check("sequential", spec, initial=initial).ok is True
@@ -119,32 +119,32 @@ def test_objects_begin_as_it_is_said(ops, spec, initial):
 @pytest.mark.parametrize(
     ("ops", "initial", "named"),
     [
-        ([op("a", "enqueue", "q", 1)], 7, "first to come out first"),
+        ([op("a", "enqueue", "q", 1)], 7, "front first"),
         ([op("a", "add", "s", "milk")], "milk", "a list of its elements"),
-        ([op("a", "acquire", "m")], "ann", "nobody holds a lock"),
-        ([op("a", "deposit", "ann", 1)], {"ann": "much"}, "whole numbers"),
-        ([op("a", "increment", None, 1)], "one", "a whole number"),
-        ([op("a", "read", "x", result=1)], {"x": 1, "y": 2}, "every register begins"),
+        ([op("a", "acquire", "m")], "ann", "all locks start free"),
+        ([op("a", "deposit", "ann", 1)], {"ann": "much"}, "accounts to integers"),
+        ([op("a", "increment", None, 1)], "one", "an integer"),
+        ([op("a", "read", "x", result=1)], {"x": 1, "y": 2}, "the same initial value for every register"),
     ],
 )
-def test_objects_that_cannot_begin_so_are_named(ops, initial, named):
+def test_invalid_initial_states_are_named(ops, initial, named):
     with pytest.raises(dl.ParameterError, match=f"initial.*{named}"):
         dl.History.from_ops(ops).check(initial=initial)
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_other_levels_know_what_registers_hold_at_first():
+def test_all_models_use_the_initial_value():
     history = dl.History.parse("C1: R(x,5) W(x,1) | C2: R(x,5)@[0,1]")
     for model in history.classify(initial=5):
         assert history.check(model, initial=5).ok, model
     transactions = dl.History.parse("[R(x,5) W(x,1)]")
     assert transactions.check("serializable").ok is False
     assert transactions.check("serializable", initial=5).ok
-    with pytest.raises(dl.ParameterError, match="empty at first"):
+    with pytest.raises(dl.ParameterError, match="all lists start empty"):
         dl.History.parse("[R(x,[1])]").check("serializable", initial=[1])
 
 
-def test_a_specification_of_ones_own_says_itself_how_it_begins():
+def test_initial_is_refused_with_a_user_defined_specification():
     class Any:
         def initial(self):
             return 0
@@ -156,7 +156,7 @@ def test_a_specification_of_ones_own_says_itself_how_it_begins():
         dl.History.parse("W(x,1)").check(spec=Any(), initial=3)
 
 
-def test_a_fault_under_one_key_is_found_however_hard_the_others_are():
+def test_a_violation_on_one_key_is_found_however_hard_the_others_are():
     ops = [("hard", "read", "a", None, 1 << 40, "ok", 50, 90)]
     ops += [(f"c{i}", "increment", "a", 1 << i, None, "ok", 0, 100 + i) for i in range(22)]
     ops += [("easy", "increment", "b", 1, None, "ok", 200, 201), ("easy", "read", "b", None, 5, "ok", 202, 203)]

@@ -279,7 +279,7 @@ def test_bad_input():
         (lambda: dl.Bank(0), dl.ParameterError, "nodes"),
         (lambda: bank.transfer("n0", "n9", 1), dl.UnknownNode, "n9"),
         (lambda: bank.transfer("n0", "n1", 1.5), dl.ParameterTypeError, "amount"),
-        (lambda: bank.history.check(), dl.HistoryError, "pay by themselves.*Bank.money"),
+        (lambda: bank.history.check(), dl.HistoryError, "start transfers themselves.*Bank.money"),
         (lambda: bank.snapshot("n0").restore(), dl.ParameterError, "complete.*wait"),
         (lambda: bank.snapshot("n0").total(3), dl.ParameterTypeError, "amount"),
         (lambda: bank.snapshot("n0").wait().cut(), dl.ParameterError, "trace.*full"),
