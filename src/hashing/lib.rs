@@ -1,4 +1,5 @@
-//! Which server holds which key, and how two replicas find out where they differ.
+//! Consistent hashing, which assigns keys to servers, and Merkle trees, which find the differences between
+//! two replicas.
 pub mod merkle;
 pub mod ring;
 pub mod strategies;

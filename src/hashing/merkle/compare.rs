@@ -1,58 +1,60 @@
-//! Two trees, from the root down, and what went over the wire.
+//! Top-down comparison of two Merkle trees, with the messages that two replicas would exchange for it.
 //!
-//! The replicas take turns. The first message holds the hash of the root. Whoever receives hashes compares them
-//! with its own and answers with one bit for each (does it differ?) and the hashes of the two children of those
-//! that do; at the leaves, with the keys of the buckets that differ and the hashes of their pairs. Whoever
-//! receives keys knows all differences, and answers with one bit for each listed key and with the keys that were
-//! not listed. If nothing differs, the answer to the root is one bit. Values are sent afterwards, by whoever
-//! reconciles them; that is not counted here.
+//! The replicas alternate. The first message holds the root hash. The receiver of a list of hashes compares
+//! them with its own. It responds with one bit per hash, set if the hash differs, and with the hashes of both
+//! children of each differing node. At the leaves it sends the keys of the differing buckets instead, with
+//! the hashes of their pairs. The receiver of those keys can then compute all differences. It responds with
+//! one bit per listed key, and with its own keys that were not listed.
+//!
+//! If the roots are equal, the response is a single bit. The values are transferred afterwards, during
+//! reconciliation, and are not counted here.
 use std::cmp::Ordering;
 
 use super::error::Error;
 use super::key::Key;
-use super::tree::{Pair, Place, Tree};
+use super::tree::{Location, Pair, Tree};
 
-/// Bytes of a number on the wire: how long a key is, how many keys a bucket has.
-const NUMBER: u64 = 4;
+/// Encoded size in bytes of a length field: the length of a key, or the number of keys in a bucket.
+const LENGTH_BYTES: u64 = 4;
 
-/// What a message holds.
+/// The kind of payload in a [`Message`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Hashes of nodes so many below the root.
+    /// Hashes of nodes at this level. The root is level 0.
     Hashes(u32),
     /// Keys with the hashes of their pairs.
     Keys,
-    /// The answer: that nothing differs, or which keys do.
+    /// The final response: which keys differ, or that the trees are equal.
     Verdict,
 }
 
-/// One message.
+/// One message of the comparison protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// What it holds.
+    /// The kind of payload.
     pub content: Content,
-    /// Whether the other tree's replica sent it.
+    /// `true` if the sender is the replica that holds the other tree.
     pub is_answer: bool,
-    /// Hashes of nodes in it.
+    /// Number of node hashes in the message.
     pub hashes: u64,
-    /// Keys in it.
+    /// Number of keys in the message.
     pub keys: u64,
-    /// How long it is.
+    /// Size of the message in bytes.
     pub bytes: u64,
 }
 
 /// A node that was compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Compared {
-    /// How many below the root.
+    /// Level of the node. The root is level 0.
     pub level: u32,
-    /// Which one there, from the left.
+    /// Index of the node within its level, from the left.
     pub index: u32,
     /// Whether the hashes differ.
     pub differs: bool,
 }
 
-/// In what two trees differ, and what it took to find out.
+/// The differences between two trees, and the communication cost of finding them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diff {
     /// Keys that only the other tree has.
@@ -67,35 +69,36 @@ pub struct Diff {
     pub compared: Vec<Compared>,
     /// Every message, in order.
     pub messages: Vec<Message>,
-    /// What a full scan would send: every key with the hash of its pair, and the verdict.
+    /// The cost of a full scan, for comparison: it sends every key with the hash of its pair, and receives
+    /// the final response.
     pub scan: Scan,
 }
 
-/// What it takes to compare without a tree.
+/// The cost of comparing two replicas without a Merkle tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scan {
-    /// Hashes of pairs.
+    /// Number of pair hashes sent.
     pub hashes: u64,
-    /// Bytes of all keys and hashes, and of the verdict.
+    /// Total size in bytes of all keys, their hashes and the final response.
     pub bytes: u64,
-    /// Bytes of all keys and values: what sending everything would take.
+    /// Total size in bytes of all keys and values, which is the cost of a full copy.
     pub copy_bytes: u64,
 }
 
 impl Diff {
-    /// Hashes of nodes in all messages: the law of 1 + 2 log2 L is about these.
+    /// Returns the number of node hashes in all messages. For one difference, this is 1 + 2 log2 L.
     pub fn hashes(&self) -> u64 {
         self.messages.iter().map(|it| it.hashes).sum()
     }
-    /// Bytes of all messages.
+    /// Returns the total size of all messages in bytes.
     pub fn bytes(&self) -> u64 {
         self.messages.iter().map(|it| it.bytes).sum()
     }
-    /// How many keys differ in one way or another.
+    /// Returns the number of keys that are missing on either side or have different values.
     pub fn len(&self) -> usize {
         self.missing_here.len() + self.missing_there.len() + self.different.len()
     }
-    /// Whether the trees are equal.
+    /// Returns `true` if the trees are equal.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -107,9 +110,9 @@ impl Diff {
 }
 
 impl Tree {
-    /// In what another tree differs from this one.
+    /// Compares this tree with `other` and returns their differences.
     ///
-    /// Takes O(d log L) for d differences, and the size of the buckets in which they are.
+    /// Takes O(d log L) time for d differences, plus time linear in the size of the differing buckets.
     pub fn diff(&self, other: &Self) -> Result<Diff, Error> {
         self.comparable(other)?;
         let mut diff = Diff::default();
@@ -134,12 +137,12 @@ impl Tree {
                 nodes = nodes.iter().flat_map(|it| [2 * it, 2 * it + 1]).collect();
             }
         }
-        self.list(other, nodes, bits, &mut diff);
+        self.compare_leaves(other, nodes, bits, &mut diff);
         self.scan(other, &mut diff);
         Ok(diff)
     }
 
-    /// Why two trees cannot be compared, if so.
+    /// Checks that both trees have the same scheme and shape, and returns [`Error::Mismatch`] otherwise.
     pub fn comparable(&self, other: &Self) -> Result<(), Error> {
         let [ours, theirs] = [self, other].map(|it| it.scheme);
         if ours != theirs {
@@ -150,72 +153,78 @@ impl Tree {
         self.shape.compare(&other.shape)
     }
 
-    /// Compares these leaves key by key.
-    fn list(&self, other: &Self, leaves: Vec<u32>, bits: u64, diff: &mut Diff) {
+    /// Compares the differing leaves key by key, and records the last two messages. `bits` is the size in
+    /// bytes of the response to the last list of hashes.
+    fn compare_leaves(&self, other: &Self, leaves: Vec<u32>, bits: u64, diff: &mut Diff) {
         if leaves.is_empty() {
             return;
         }
-        // The root was sent by this replica, and they take turns: who lists depends on the depth.
+        // This replica sent the root and the replicas alternate, so the depth decides which one lists its
+        // keys.
         let ours_listed = diff.messages.len().is_multiple_of(2);
-        let (lister, answerer) = if ours_listed { (self, other) } else { (other, self) };
+        let (lister, responder) = if ours_listed { (self, other) } else { (other, self) };
         let (mut listed, mut list_bytes, mut unlisted_bytes) = (0, bits, 0);
-        let (mut more, mut fewer, mut unlike) = (vec![], vec![], vec![]);
+        let (mut more, mut fewer, mut differing) = (vec![], vec![], vec![]);
         for leaf in &leaves {
-            list_bytes += NUMBER;
-            let [a, b] = [lister, answerer].map(|it| it.bucket(*leaf, leaf + 1));
-            merge(a, b, |place, which| {
-                let size = place.key.size_bytes() + NUMBER;
-                if which != Which::Second {
+            list_bytes += LENGTH_BYTES;
+            let [a, b] = [lister, responder].map(|it| it.bucket(*leaf, leaf + 1));
+            merge(a, b, |location, presence| {
+                let size = location.key.size_bytes() + LENGTH_BYTES;
+                if presence != Presence::Second {
                     listed += 1;
                     list_bytes += size + self.scheme.width as u64;
                 }
-                match which {
-                    Which::First => fewer.push(place.key.clone()),
-                    Which::Second => {
+                match presence {
+                    Presence::First => fewer.push(location.key.clone()),
+                    Presence::Second => {
                         unlisted_bytes += size;
-                        more.push(place.key.clone());
+                        more.push(location.key.clone());
                     }
-                    Which::Both { differ: true } => unlike.push(place.key.clone()),
-                    Which::Both { differ: false } => {}
+                    Presence::Both { differ: true } => differing.push(location.key.clone()),
+                    Presence::Both { differ: false } => {}
                 }
             });
         }
         diff.send(Content::Keys, 0, listed, list_bytes);
-        diff.send(Content::Verdict, 0, more.len() as u64, listed.div_ceil(8) + NUMBER + unlisted_bytes);
+        diff.send(Content::Verdict, 0, more.len() as u64, listed.div_ceil(8) + LENGTH_BYTES + unlisted_bytes);
         (diff.missing_here, diff.missing_there) = if ours_listed { (more, fewer) } else { (fewer, more) };
-        diff.different = unlike;
+        diff.different = differing;
         diff.leaves = leaves;
     }
 
     fn scan(&self, other: &Self, diff: &mut Diff) {
         let here = self.len() as u64;
         let width = self.scheme.width as u64;
-        let unlisted: u64 = diff.missing_here.iter().map(|it| it.size_bytes() + NUMBER).sum();
+        let unlisted: u64 = diff.missing_here.iter().map(|it| it.size_bytes() + LENGTH_BYTES).sum();
         diff.scan = Scan {
             hashes: here,
-            bytes: self.key_bytes + here * (width + NUMBER) + here.div_ceil(8) + NUMBER + unlisted,
-            copy_bytes: self.key_bytes + self.value_bytes + 2 * NUMBER * here,
+            bytes: self.key_bytes
+                + here * (width + LENGTH_BYTES)
+                + here.div_ceil(8)
+                + LENGTH_BYTES
+                + unlisted,
+            copy_bytes: self.key_bytes + self.value_bytes + 2 * LENGTH_BYTES * here,
         };
         debug_assert_eq!(
             self.len() + diff.missing_here.len(),
             other.len() + diff.missing_there.len(),
-            "what both have is as much here as there"
+            "both trees must have the same number of common keys"
         );
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Which {
+enum Presence {
     First,
     Second,
     Both { differ: bool },
 }
 
-/// Goes through two buckets, in the order of keys.
+/// Merges two sorted buckets, and calls `each` for every key with the buckets that contain it.
 fn merge<'a>(
-    a: impl Iterator<Item = (&'a Place, &'a Pair)>,
-    b: impl Iterator<Item = (&'a Place, &'a Pair)>,
-    mut each: impl FnMut(&Place, Which),
+    a: impl Iterator<Item = (&'a Location, &'a Pair)>,
+    b: impl Iterator<Item = (&'a Location, &'a Pair)>,
+    mut each: impl FnMut(&Location, Presence),
 ) {
     let (mut a, mut b) = (a.peekable(), b.peekable());
     loop {
@@ -228,9 +237,11 @@ fn merge<'a>(
         let first = if order == Ordering::Greater { None } else { a.next() };
         let second = if order == Ordering::Less { None } else { b.next() };
         match (first, second) {
-            (Some((place, x)), Some((_, y))) => each(place, Which::Both { differ: x.hash != y.hash }),
-            (Some((place, _)), None) => each(place, Which::First),
-            (None, Some((place, _))) => each(place, Which::Second),
+            (Some((location, x)), Some((_, y))) => {
+                each(location, Presence::Both { differ: x.hash != y.hash })
+            }
+            (Some((location, _)), None) => each(location, Presence::First),
+            (None, Some((location, _))) => each(location, Presence::Second),
             (None, None) => return,
         }
     }
@@ -248,10 +259,10 @@ mod tests {
     use crate::ring;
 
     #[test]
-    fn differences_are_those_of_the_sets() {
-        for (sort, empty) in trees(32).into_iter().enumerate() {
+    fn diff_matches_the_difference_of_two_maps() {
+        for (variant, empty) in trees(32).into_iter().enumerate() {
             for trial in 0..40 {
-                let mut rng = Rng::stream(trial, Purpose::Hashing, sort as u32, 1);
+                let mut rng = Rng::stream(trial, Purpose::Hashing, variant as u32, 1);
                 let (mut here, mut there) = (empty.clone(), empty.clone());
                 let (mut ours, mut theirs) = (BTreeMap::new(), BTreeMap::new());
                 for _ in 0..rng.below(60) {
@@ -276,23 +287,24 @@ mod tests {
                 let only = |a: &BTreeMap<u64, u64>, b: &BTreeMap<u64, u64>| -> Vec<Key> {
                     a.keys().filter(|it| !b.contains_key(it)).map(|it| (*it).into()).collect()
                 };
-                let unlike: Vec<Key> = ours
+                let differing: Vec<Key> = ours
                     .iter()
                     .filter(|(key, value)| theirs.get(key).is_some_and(|it| it != *value))
                     .map(|(key, _)| (*key).into())
                     .collect();
                 assert_eq!(keys(&diff.missing_here), only(&theirs, &ours));
                 assert_eq!(keys(&diff.missing_there), only(&ours, &theirs));
-                assert_eq!(keys(&diff.different), unlike);
+                assert_eq!(keys(&diff.different), differing);
                 assert_eq!(diff.is_empty(), here.root() == there.root());
-                law(&here, &diff);
-                mirrored(&diff, &there.diff(&here).unwrap());
+                check_hash_count(&here, &diff);
+                check_symmetry(&diff, &there.diff(&here).unwrap());
             }
         }
     }
 
-    /// 0 differences: 1 hash; d: at most 1 + 2 d log2 L, and for one it is exact.
-    fn law(tree: &Tree, diff: &Diff) {
+    /// Checks the number of hashes sent: at most 1 + 2 d log2 L for d differing leaves, with equality for d
+    /// <= 1.
+    fn check_hash_count(tree: &Tree, diff: &Diff) {
         let depth = u64::from(tree.shape().depth());
         let most = 1 + 2 * diff.leaves.len() as u64 * depth;
         assert!(diff.hashes() <= most && diff.leaves.len() <= diff.len());
@@ -306,14 +318,14 @@ mod tests {
         assert!(turns && diff.messages.last().unwrap().content == Content::Verdict);
     }
 
-    fn mirrored(diff: &Diff, back: &Diff) {
+    fn check_symmetry(diff: &Diff, back: &Diff) {
         assert_eq!((&diff.missing_here, &diff.missing_there), (&back.missing_there, &back.missing_here));
         assert_eq!((&diff.different, &diff.compared), (&back.different, &back.compared));
     }
 
     #[test]
-    fn bytes_are_those_of_the_protocol() {
-        // Sixteen leaves with one key each, SHA-1: one difference.
+    fn message_sizes_follow_the_protocol() {
+        // Sixteen leaves with one key each, hashed with SHA-1. One value differs.
         let shape = Shape::quantiles((0..16u64).map(Key::from).collect(), 16).unwrap();
         let scheme = Scheme::new(Hash::Sha1, Encoding::Framed).unwrap();
         let mut here = Tree::new(scheme, shape).unwrap();
@@ -324,7 +336,8 @@ mod tests {
         there.put(5u64.into(), "w".into()).unwrap();
         let diff = here.diff(&there).unwrap();
         let bytes: Vec<_> = diff.messages.iter().map(|it| it.bytes).collect();
-        // Root; four times two hashes and the bits about the hashes before; one key; one bit and "none besides".
+        // The root; four messages with two hashes and one byte of difference bits; one key; and the final
+        // response with one bit and an empty list of extra keys.
         assert_eq!(bytes, [20, 41, 41, 41, 41, 1 + 4 + 4 + 8 + 20, 1 + 4]);
         assert_eq!((diff.hashes(), diff.different), (9, vec![5u64.into()]));
         assert_eq!(diff.scan, Scan { hashes: 16, bytes: 16 * 32 + 2 + 4, copy_bytes: 16 * (8 + 9) });
@@ -333,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn every_leaf_different_costs_every_node() {
+    fn all_nodes_are_sent_when_all_leaves_differ() {
         let (mut here, there) = (trees(64).remove(1), trees(64).remove(1));
         for key in 0..200u64 {
             here.put(key.into(), "v".into()).unwrap();

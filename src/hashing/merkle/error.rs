@@ -1,38 +1,39 @@
-//! What a Merkle tree refuses.
+//! Errors of Merkle trees.
 use distlab_sim::Invalid;
 use thiserror::Error;
 
 use super::key::Key;
 
-/// What a Merkle tree refuses.
+/// An error from building, updating or comparing Merkle trees.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Error {
-    /// A parameter outside of what is allowed.
+    /// A parameter is invalid.
     #[error(transparent)]
     Invalid(#[from] Invalid),
-    /// There is no such key.
+    /// The key is not in the tree.
     #[error("the key is not in the tree")]
     Missing,
-    /// A key that the tree's range does not cover.
+    /// The key's ring position is outside the range that the tree covers.
     #[error("the key is at position {position}, outside of the tree's range from {first} to {last}")]
     Outside {
-        /// Which.
+        /// The rejected key.
         key: Key,
-        /// Where it is on the ring.
+        /// The key's position on the ring.
         position: u128,
         /// The first position of the range.
         first: u128,
-        /// The last one.
+        /// The last position of the range, inclusive.
         last: u128,
     },
-    /// Two trees that cannot be compared: nodes at the same place stand for different things.
+    /// Two trees cannot be compared, because their corresponding nodes cover different keys or use different
+    /// hashes.
     #[error("trees of different {what}: {ours} and {theirs}")]
     Mismatch {
-        /// In what they differ.
+        /// The property that differs, such as `"ranges"` or `"hashes"`.
         what: &'static str,
-        /// What this tree has.
+        /// The value of that property in this tree.
         ours: String,
-        /// What the other one has.
+        /// The value of that property in the other tree.
         theirs: String,
     },
 }

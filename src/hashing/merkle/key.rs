@@ -1,28 +1,30 @@
-//! Keys and values as bytes without ambiguity.
+//! Keys and values of a Merkle tree, with an unambiguous byte encoding.
 use std::cmp::Ordering;
 
 use distlab_data::{Deserialize, Serialize};
 
 use crate::ring;
 
-/// A key. Integers come first, in their order, then bytes in theirs; text is its UTF-8.
+/// A key. Integers sort numerically and before all byte strings, which sort lexicographically. Text is stored
+/// as UTF-8.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Key {
-    /// An integer below zero.
+    /// A negative integer.
     Negative(i64),
-    /// An integer of 64 bits.
+    /// A non-negative integer below 2^64.
     Natural(u64),
-    /// An integer of more: its upper and its lower 64 bits.
+    /// An integer of 2^64 or more, as its upper and lower 64 bits.
     Large(u64, u64),
-    /// Bytes.
+    /// A byte string, and the type that it was converted from.
     Bytes(Box<[u8]>, Form),
 }
 
-/// What bytes were when they were given: to be shown as such again. Text and the equal bytes are one key, so
-/// this takes no part in comparisons.
+/// The original type of a byte-string key, kept so that the key can be returned as that type.
+///
+/// A text and its UTF-8 bytes are the same key, so all values of `Form` compare equal.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Form {
-    /// Just bytes.
+    /// Raw bytes.
     Raw,
     /// Text, in UTF-8.
     Text,
@@ -75,7 +77,7 @@ impl From<&[u8]> for Key {
 }
 
 impl Key {
-    /// The integer of 128 bits.
+    /// Creates a key from a 128-bit integer, using [`Key::Natural`] if it fits in 64 bits.
     pub fn large(number: u128) -> Self {
         match u64::try_from(number) {
             Ok(it) => Self::Natural(it),
@@ -83,8 +85,8 @@ impl Key {
         }
     }
 
-    /// Calls `with` with what sort of key this is, as one byte, and its bytes: integers in little-endian two's
-    /// complement, eight bytes or sixteen.
+    /// Calls `with` with the key's type tag and its bytes. An integer is encoded in 8 or 16 bytes, as
+    /// little-endian two's complement.
     #[inline]
     pub fn with_bytes<T>(&self, with: impl FnOnce(u8, &[u8]) -> T) -> T {
         match self {
@@ -95,7 +97,7 @@ impl Key {
         }
     }
 
-    /// How many bytes it takes on the wire.
+    /// Returns the size of the key in a message, in bytes.
     pub fn size_bytes(&self) -> u64 {
         match self {
             Self::Bytes(bytes, _) => bytes.len() as u64,
@@ -104,7 +106,7 @@ impl Key {
         }
     }
 
-    /// The same key as a ring sees it.
+    /// Converts the key to the form that a hash ring accepts.
     pub fn on_ring(&self) -> ring::Key<'_> {
         match self {
             Self::Bytes(bytes, _) => ring::Key::Bytes(bytes),
@@ -115,12 +117,13 @@ impl Key {
     }
 }
 
-/// A value: bytes, and what they stand for as one byte, so that the integer -1 and its eight bytes differ.
+/// A value: its bytes and a type tag. The tag distinguishes, for example, the integer -1 from its eight
+/// bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Value<'a> {
-    /// The sort: 0 for bytes and text, and what a caller distinguishes besides.
+    /// The type tag: 0 for bytes and text. The caller defines all other tags.
     pub sort: u8,
-    /// What is stored.
+    /// The encoded value.
     pub bytes: &'a [u8],
 }
 

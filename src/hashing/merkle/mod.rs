@@ -1,23 +1,26 @@
-//! Merkle trees: how two replicas find the keys on which they differ without sending everything (notes 2.12,
-//! definition 12.5; Merkle 1987; Dynamo 2007, section 4.7).
+//! Merkle trees for anti-entropy: two replicas find the keys on which they differ without sending all their
+//! data (notes 2.12, definition 12.5; Merkle 1987; Dynamo 2007, section 4.7).
 //!
-//! A [`Tree`] is a perfect binary tree over a key space that is cut into `L = 2^depth` leaves once and for all, so
-//! that the same pairs make the same tree in whatever order they came, and two replicas can compare node by node.
-//! A leaf is a bucket of pairs; its hash is that of the hashes of its pairs. Invariants:
+//! A [`Tree`] is a perfect binary tree over a key space with a fixed partition into `L = 2^depth` leaves. The
+//! same key-value pairs therefore give the same tree in any insertion order, and two replicas can compare
+//! their trees node by node. A leaf is a bucket of pairs, and its hash is computed from the hashes of those
+//! pairs. Invariants:
 //!
-//! 1. A pair is in the leaf that [`Shape::leaf_of`] says, and pairs of a leaf are in the order of their keys.
-//! 2. Every node's hash is what [`Scheme`] makes of what is below it, after every call.
-//! 3. A comparison sends 1 + 2 x (inner nodes that differ) hashes: 1 + 2 log2 L for one difference.
+//! 1. A pair is stored in the leaf that [`Shape::leaf_of`] returns, and the pairs of a leaf are sorted by
+//!    key.
+//! 2. After every public call, each node's hash equals the [`Scheme`]'s hash of its children or pairs.
+//! 3. A comparison sends 1 + 2 x (number of differing inner nodes) hashes, which is 1 + 2 log2 L for one
+//!    difference.
 //!
-//! | file | what |
+//! | module | contents |
 //! |---|---|
-//! | [`key`] | keys and values as bytes without ambiguity |
-//! | [`scheme`] | what is hashed, and by what |
-//! | [`shape`] | which key belongs to which leaf |
-//! | [`tree`] | the tree, kept up to date in O(log n) a change |
-//! | [`build`] | many pairs at once |
-//! | [`compare`] | two trees, from the root down, and what went over the wire |
-//! | [`proof`] | that a pair is in a tree, for someone who knows the root only |
+//! | [`key`] | unambiguous byte encoding of keys and values |
+//! | [`scheme`] | hash functions, and the encoding of pairs and nodes |
+//! | [`shape`] | the mapping of keys to leaves |
+//! | [`tree`] | the tree, with O(log n) updates |
+//! | [`build`] | bulk insertion |
+//! | [`compare`] | top-down comparison of two trees, with its message costs |
+//! | [`proof`] | inclusion proofs, which are verified against the root hash alone |
 pub mod build;
 pub mod compare;
 mod error;

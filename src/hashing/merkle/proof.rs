@@ -1,32 +1,34 @@
-//! That a pair is in a tree, for someone who knows the root only (Merkle's authentication path).
+//! Inclusion proofs (Merkle's authentication paths), which show that a pair is in a tree with a given root
+//! hash.
 use distlab_data::{Deserialize, Serialize};
 
 use super::error::Error;
 use super::key::{Key, Value};
-use super::scheme::{PairHash, Scheme, WIDEST};
+use super::scheme::{MAX_HASH_BYTES, PairHash, Scheme};
 use super::tree::Tree;
 
-/// The hashes from which, together with a pair, the root follows.
+/// An inclusion proof: the hashes needed to recompute the root hash from one pair.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
-    /// What makes hashes.
+    /// The tree's hash function and encoding.
     pub scheme: Scheme,
-    /// The leaf.
+    /// Index of the leaf that holds the pair.
     pub leaf: u32,
-    /// Hashes of the pairs before this one in its leaf.
+    /// Hashes of the pairs that precede the proven pair in its leaf.
     pub before: Vec<Vec<u8>>,
-    /// Hashes of the pairs after it.
+    /// Hashes of the pairs that follow the proven pair in its leaf.
     pub after: Vec<Vec<u8>>,
-    /// The sibling's hash at every node from the leaf up, the root excluded.
+    /// Hashes of the siblings on the path from the leaf to the root, bottom up.
     pub siblings: Vec<Vec<u8>>,
 }
 
 impl Tree {
-    /// A proof that the tree has this key with its value.
+    /// Returns an inclusion proof for `key` and its current value, or [`Error::Missing`] if the key is
+    /// absent.
     pub fn proof(&self, key: &Key) -> Result<Proof, Error> {
-        let place = self.place(key.clone())?;
+        let location = self.locate(key.clone())?;
         let (mut before, mut after, mut found) = (vec![], vec![], false);
-        for (other, pair) in self.bucket(place.leaf, place.leaf + 1) {
+        for (other, pair) in self.bucket(location.leaf, location.leaf + 1) {
             let hash = pair.hash[..self.scheme.width].to_vec();
             match other.key.cmp(key) {
                 std::cmp::Ordering::Less => before.push(hash),
@@ -38,38 +40,41 @@ impl Tree {
             return Err(Error::Missing);
         }
         let sibling = |level: u32| {
-            let index = place.leaf >> (self.shape.depth() - level) ^ 1;
+            let index = location.leaf >> (self.shape.depth() - level) ^ 1;
             self.node(level as usize, index as usize).map(<[u8]>::to_vec)
         };
         let siblings = (1..=self.shape.depth()).rev().filter_map(sibling).collect();
-        Ok(Proof { scheme: self.scheme, leaf: place.leaf, before, after, siblings })
+        Ok(Proof { scheme: self.scheme, leaf: location.leaf, before, after, siblings })
     }
 }
 
 impl Proof {
-    /// Whether the tree with that root has this pair.
+    /// Returns `true` if this proof shows that the pair is in the tree with root hash `root`.
     pub fn verify(&self, root: &[u8], key: &Key, value: Value<'_>) -> bool {
-        self.leads_to(root, &self.scheme.pair(key, value))
+        self.matches_root(root, &self.scheme.pair(key, value))
     }
 
-    /// Whether the tree with that root has a pair of this hash.
+    /// Like [`verify`](Self::verify), but takes the hash of the pair.
     pub fn verify_hash(&self, root: &[u8], hash: &[u8]) -> bool {
-        pair_hash(&self.scheme, hash).is_some_and(|it| self.leads_to(root, &it))
+        pair_hash(&self.scheme, hash).is_some_and(|it| self.matches_root(root, &it))
     }
 
-    fn leads_to(&self, root: &[u8], pair: &PairHash) -> bool {
-        self.climb(pair).is_some_and(|it| it == root)
+    fn matches_root(&self, root: &[u8], pair: &PairHash) -> bool {
+        self.compute_root(pair).is_some_and(|it| it == root)
     }
 
-    /// The root that follows; None from a proof that makes no sense.
-    fn climb(&self, pair: &PairHash) -> Option<Vec<u8>> {
-        if self.scheme.width > WIDEST || self.siblings.len() > 31 || self.leaf >> self.siblings.len() != 0 {
+    /// Recomputes the root hash from the hash of the pair. Returns `None` if the proof is malformed.
+    fn compute_root(&self, pair: &PairHash) -> Option<Vec<u8>> {
+        if self.scheme.width > MAX_HASH_BYTES
+            || self.siblings.len() > 31
+            || self.leaf >> self.siblings.len() != 0
+        {
             return None;
         }
-        let whole = |hashes: &[Vec<u8>]| -> Option<Vec<PairHash>> {
+        let padded = |hashes: &[Vec<u8>]| -> Option<Vec<PairHash>> {
             hashes.iter().map(|it| pair_hash(&self.scheme, it)).collect()
         };
-        let (before, after) = (whole(&self.before)?, whole(&self.after)?);
+        let (before, after) = (padded(&self.before)?, padded(&self.after)?);
         let mut hash = vec![0; self.scheme.width];
         self.scheme.leaf(before.iter().chain([pair]).chain(&after), &mut hash);
         for (height, sibling) in self.siblings.iter().enumerate() {
@@ -85,16 +90,16 @@ impl Proof {
         Some(hash)
     }
 
-    /// Bytes of all its hashes.
+    /// Returns the total size of the proof's hashes in bytes.
     pub fn size_bytes(&self) -> usize {
         self.before.iter().chain(&self.after).chain(&self.siblings).map(Vec::len).sum()
     }
 }
 
 fn pair_hash(scheme: &Scheme, hash: &[u8]) -> Option<PairHash> {
-    let mut whole = [0; WIDEST];
-    (hash.len() == scheme.width).then(|| whole[..hash.len()].copy_from_slice(hash))?;
-    Some(whole)
+    let mut padded = [0; MAX_HASH_BYTES];
+    (hash.len() == scheme.width).then(|| padded[..hash.len()].copy_from_slice(hash))?;
+    Some(padded)
 }
 
 #[cfg(test)]
@@ -103,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn proofs_hold_for_what_is_there_and_for_nothing_else() {
+    fn valid_proofs_verify_and_forged_proofs_do_not() {
         for mut tree in trees(16) {
             for key in 0..70u64 {
                 tree.put(key.into(), key.to_le_bytes()[..].into()).unwrap();

@@ -1,17 +1,18 @@
-//! What is hashed, and by what.
+//! Hash functions of a Merkle tree, and the encoding of pairs and nodes as their input.
 //!
-//! The notes hash a pair as `H(key || value)` and a node as `H(left || right)`. Read literally, two things go
-//! wrong: the pairs ("ab", "c") and ("a", "bc") have one hash, and so have a node and a pair that happens to spell
-//! its children (a second preimage). [`Encoding::Framed`] therefore says first what is hashed, as RFC 6962 does:
+//! The lecture notes hash a pair as `H(key || value)` and a node as `H(left || right)`. That encoding is
+//! ambiguous in two ways. The pairs ("ab", "c") and ("a", "bc") have the same hash. And a pair whose bytes
+//! equal the hashes of a node's children has the same hash as that node (a second-preimage attack).
+//! [`Encoding::Framed`] therefore starts each input with a domain separation byte, as RFC 6962 does:
 //!
 //! | | framed | concatenated (the notes) |
 //! |---|---|---|
-//! | pair | `H(00 sort len(key) key sort value)` | `H(key value)` |
-//! | leaf of one pair | the pair's | the pair's |
-//! | leaf of several, or of none | `H(02 pair pair ...)` | `H(pair pair ...)` |
+//! | pair | `H(00 tag len(key) key tag value)` | `H(key value)` |
+//! | leaf with one pair | the pair's hash | the pair's hash |
+//! | any other leaf | `H(02 pair pair ...)` | `H(pair pair ...)` |
 //! | inner node | `H(01 left right)` | `H(left right)` |
 //!
-//! A sort is one byte, a length eight (little-endian).
+//! A type tag takes one byte, and a length takes eight (little-endian).
 use std::fmt;
 use std::str::FromStr;
 
@@ -21,29 +22,30 @@ use distlab_sim::Invalid;
 
 use super::key::{Key, Value};
 
-/// The longest hash, in bytes.
-pub const WIDEST: usize = 32;
+/// Size in bytes of the longest supported hash.
+pub const MAX_HASH_BYTES: usize = 32;
 
-/// The hash of a pair, in its first bytes.
-pub type PairHash = [u8; WIDEST];
+/// The hash of a pair, stored in the first [`Scheme::width`] bytes and padded with zeros.
+pub type PairHash = [u8; MAX_HASH_BYTES];
 
 /// A hash function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hash {
     /// SHA-256: 32 bytes.
     Sha256,
-    /// SHA-1: 20 bytes; collisions can be made since 2017.
+    /// SHA-1: 20 bytes. Practical collisions have been known since 2017.
     Sha1,
     /// BLAKE3: 32 bytes.
     Blake3,
-    /// MD5: 16 bytes, for old papers' sake; collisions are easy.
+    /// MD5: 16 bytes. Provided to reproduce older papers; collisions are easy to construct.
     Md5,
-    /// No hash: a node is its children side by side, and hashes of pairs are given. For figures.
+    /// No hashing, for diagrams: the caller supplies the hashes of pairs, and an inner node is the
+    /// concatenation of its children.
     Concatenation,
 }
 
 impl Hash {
-    /// All of them, by name.
+    /// All hash functions, with their names.
     pub const ALL: [(&'static str, Self); 5] = [
         ("sha256", Self::Sha256),
         ("sha1", Self::Sha1),
@@ -52,12 +54,12 @@ impl Hash {
         ("concatenation", Self::Concatenation),
     ];
 
-    /// What it is called.
+    /// Returns the name that [`FromStr`] accepts.
     pub fn name(self) -> &'static str {
         Self::ALL.iter().find(|(_, it)| *it == self).map_or("", |(name, _)| name)
     }
 
-    /// How many bytes it gives; for the concatenation, it depends.
+    /// Returns the digest size in bytes, or `None` for [`Hash::Concatenation`], which has no fixed size.
     pub fn width(self) -> Option<usize> {
         match self {
             Self::Sha256 | Self::Blake3 => Some(32),
@@ -67,9 +69,9 @@ impl Hash {
         }
     }
 
-    /// Hashes bytes that come in parts.
+    /// Hashes the concatenation of `parts` into `out`.
     #[inline]
-    fn parts(self, parts: &[&[u8]], out: &mut [u8]) {
+    fn hash_parts(self, parts: &[&[u8]], out: &mut [u8]) {
         match self {
             Self::Sha256 => digest_parts::<sha2::Sha256>(parts, out),
             Self::Sha1 => digest_parts::<sha1::Sha1>(parts, out),
@@ -92,12 +94,12 @@ impl Hash {
         }
     }
 
-    /// Hashes bytes in one piece.
+    /// Hashes one contiguous byte string into `out`.
     #[inline]
-    fn whole(self, bytes: &[u8], out: &mut [u8]) {
+    fn hash_bytes(self, bytes: &[u8], out: &mut [u8]) {
         match self {
             Self::Blake3 => out.copy_from_slice(blake3::hash(bytes).as_bytes()),
-            _ => self.parts(&[bytes], out),
+            _ => self.hash_parts(&[bytes], out),
         }
     }
 }
@@ -120,23 +122,23 @@ impl fmt::Display for Hash {
 impl FromStr for Hash {
     type Err = Invalid;
     fn from_str(text: &str) -> Result<Self, Invalid> {
-        const ALLOWED: &str = "'sha256', 'sha1', 'blake3' or 'md5' ('concatenation' for given hashes)";
+        const ALLOWED: &str = "'sha256', 'sha1', 'blake3' or 'md5' ('concatenation' for precomputed hashes)";
         let found = Self::ALL.iter().find(|(name, _)| *name == text);
         found.map(|(_, it)| *it).ok_or_else(|| Invalid::new("hash", text, ALLOWED))
     }
 }
 
-/// How pairs and nodes become the bytes that are hashed.
+/// The encoding of pairs and nodes as input to the hash function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encoding {
-    /// Without ambiguity.
+    /// With type tags and length prefixes, so that different inputs never have the same encoding.
     Framed,
-    /// As the notes write it.
+    /// Plain concatenation, as in the lecture notes. Different inputs can have the same encoding.
     Concatenated,
 }
 
 impl Encoding {
-    /// What it is called.
+    /// Returns the name that [`FromStr`] accepts.
     pub fn name(self) -> &'static str {
         match self {
             Self::Framed => "framed",
@@ -156,14 +158,14 @@ impl FromStr for Encoding {
     }
 }
 
-/// What makes hashes.
+/// A hash function together with the encoding of its input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scheme {
-    /// The function.
+    /// The hash function.
     pub hash: Hash,
-    /// What it is given.
+    /// The encoding of pairs and nodes.
     pub encoding: Encoding,
-    /// Bytes of the hash of a pair and of a leaf.
+    /// Size in bytes of the hash of a pair or a leaf.
     pub width: usize,
 }
 
@@ -172,32 +174,37 @@ const INNER: u8 = 1;
 const BUCKET: u8 = 2;
 
 impl Scheme {
-    /// With a real hash function.
+    /// Creates a scheme. Fails for [`Hash::Concatenation`]; use [`Scheme::concatenation`] for that.
     pub fn new(hash: Hash, encoding: Encoding) -> Result<Self, Invalid> {
         let width = hash.width().ok_or_else(|| {
-            Invalid::new("hash", hash, "a hash function; 'concatenation' takes given hashes only")
+            Invalid::new("hash", hash, "a hash function; 'concatenation' works only with precomputed hashes")
         })?;
         Ok(Self { hash, encoding, width })
     }
 
-    /// For figures: inner nodes are concatenations of given hashes of so many bytes.
+    /// Creates a scheme for diagrams, in which the caller supplies hashes of `width` bytes and inner nodes
+    /// concatenate them.
     pub fn concatenation(width: usize) -> Result<Self, Invalid> {
-        if !(1..=WIDEST).contains(&width) {
+        if !(1..=MAX_HASH_BYTES).contains(&width) {
             return Err(Invalid::new("hashes", format!("{width} bytes long"), "hashes of 1 to 32 bytes"));
         }
         Ok(Self { hash: Hash::Concatenation, encoding: Encoding::Concatenated, width })
     }
 
-    /// The same, if it is one that can be made.
+    /// Validates a deserialized scheme and returns it.
     pub fn checked(self) -> Result<Self, Invalid> {
-        let made = match self.hash {
+        let rebuilt = match self.hash {
             Hash::Concatenation => Self::concatenation(self.width),
             hash => Self::new(hash, self.encoding),
         }?;
-        if made == self { Ok(made) } else { Err(Invalid::new("width", self.width, "what the hash gives")) }
+        if rebuilt == self {
+            Ok(rebuilt)
+        } else {
+            Err(Invalid::new("width", self.width, "the digest size of the hash function"))
+        }
     }
 
-    /// Bytes of the hash of a node that is `height` above the leaves.
+    /// Returns the size in bytes of the hash of a node `height` levels above the leaves.
     pub fn width_at(&self, height: usize) -> usize {
         match self.hash {
             Hash::Concatenation => self.width << height,
@@ -205,37 +212,38 @@ impl Scheme {
         }
     }
 
-    /// The hash of a pair.
+    /// Returns the hash of a pair.
     #[inline]
     pub fn pair(&self, key: &Key, value: Value<'_>) -> PairHash {
-        let mut out = [0; WIDEST];
-        key.with_bytes(|sort, key| match self.encoding {
-            Encoding::Concatenated => self.hash.parts(&[key, value.bytes], &mut out[..self.width]),
-            Encoding::Framed => self.framed(sort, key, value, &mut out[..self.width]),
+        let mut out = [0; MAX_HASH_BYTES];
+        key.with_bytes(|tag, key| match self.encoding {
+            Encoding::Concatenated => self.hash.hash_parts(&[key, value.bytes], &mut out[..self.width]),
+            Encoding::Framed => self.framed(tag, key, value, &mut out[..self.width]),
         });
         out
     }
 
-    /// Short pairs are put together first: one call of the hash instead of four.
+    /// Hashes a pair in the framed encoding. A short pair is copied into one buffer first, so that the hasher
+    /// is updated once instead of four times.
     #[inline]
-    fn framed(&self, sort: u8, key: &[u8], value: Value<'_>, out: &mut [u8]) {
+    fn framed(&self, tag: u8, key: &[u8], value: Value<'_>, out: &mut [u8]) {
         const HEAD: usize = 10;
         let mut buffer = [0; 256];
         buffer[0] = PAIR;
-        buffer[1] = sort;
+        buffer[1] = tag;
         buffer[2..HEAD].copy_from_slice(&(key.len() as u64).to_le_bytes());
         let total = HEAD + key.len() + 1 + value.bytes.len();
         if total > buffer.len() {
-            self.hash.parts(&[&buffer[..HEAD], key, &[value.sort], value.bytes], out);
+            self.hash.hash_parts(&[&buffer[..HEAD], key, &[value.sort], value.bytes], out);
             return;
         }
         buffer[HEAD..][..key.len()].copy_from_slice(key);
         buffer[HEAD + key.len()] = value.sort;
         buffer[total - value.bytes.len()..total].copy_from_slice(value.bytes);
-        self.hash.whole(&buffer[..total], out);
+        self.hash.hash_bytes(&buffer[..total], out);
     }
 
-    /// The hash of a leaf with these pairs, which are in the order of their keys.
+    /// Writes the hash of a leaf to `out`. `pairs` must be sorted by key.
     pub fn leaf<'a>(&self, mut pairs: impl Iterator<Item = &'a PairHash>, out: &mut [u8]) {
         let (first, second) = (pairs.next(), pairs.next());
         match (first, second) {
@@ -249,25 +257,28 @@ impl Scheme {
                 for pair in first.into_iter().chain(second).chain(pairs) {
                     all.extend_from_slice(&pair[..self.width]);
                 }
-                self.hash.whole(&all, out);
+                self.hash.hash_bytes(&all, out);
             }
         }
     }
 
-    /// The hash of a node whose children's hashes are side by side in `children`.
+    /// Writes the hash of an inner node to `out`. `children` is the concatenation of its children's hashes.
     #[inline]
     pub fn inner(&self, children: &[u8], out: &mut [u8]) {
         match (self.encoding, self.hash) {
             (_, Hash::Concatenation) => out.copy_from_slice(children),
-            (Encoding::Concatenated, _) => self.hash.whole(children, out),
+            (Encoding::Concatenated, _) => self.hash.hash_bytes(children, out),
             (Encoding::Framed, _) => {
-                let mut buffer = [INNER; 1 + 2 * WIDEST];
+                let mut buffer = [INNER; 1 + 2 * MAX_HASH_BYTES];
                 buffer[1..=children.len()].copy_from_slice(children);
-                self.hash.whole(&buffer[..=children.len()], out);
+                self.hash.hash_bytes(&buffer[..=children.len()], out);
             }
         }
     }
 }
+
+#[doc(hidden)]
+pub use self::MAX_HASH_BYTES as WIDEST;
 
 #[cfg(test)]
 mod tests {
@@ -278,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn concatenation_confuses_pairs_that_frames_tell_apart() {
+    fn framing_distinguishes_pairs_that_concatenation_does_not() {
         let pairs = [("ab", "c"), ("a", "bc"), ("abc", ""), ("", "abc")];
         let all = |encoding| {
             let mut hashes =
@@ -292,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn long_pairs_are_hashed_as_short_ones_are() {
+    fn long_and_short_pairs_use_the_same_encoding() {
         for length in 200..300 {
             let key = Key::from("k".repeat(length / 2).as_str());
             let value = vec![b'v'; length - length / 2];
@@ -306,7 +317,7 @@ mod tests {
                 plain.push(0);
                 plain.extend(&value);
                 let mut expected = vec![0; scheme.width];
-                hash.whole(&plain, &mut expected);
+                hash.hash_bytes(&plain, &mut expected);
                 assert_eq!(scheme.pair(&key, value.as_slice().into())[..scheme.width], expected);
             }
         }
@@ -328,12 +339,12 @@ mod tests {
     }
 
     #[test]
-    fn inner_nodes_are_those_of_rfc_6962() {
-        // The test vectors of certificate transparency: leaves "" and 00.
+    fn inner_nodes_match_rfc_6962() {
+        // Test vector from Certificate Transparency: a tree with the leaves "" and 0x00.
         let scheme = scheme(Encoding::Framed);
         let mut children = [0; 64];
-        Hash::Sha256.whole(&[0], &mut children[..32]);
-        Hash::Sha256.whole(&[0, 0], &mut children[32..]);
+        Hash::Sha256.hash_bytes(&[0], &mut children[..32]);
+        Hash::Sha256.hash_bytes(&[0, 0], &mut children[32..]);
         let mut root = [0; 32];
         scheme.inner(&children, &mut root);
         let hex: String = root.iter().map(|it| format!("{it:02x}")).collect();

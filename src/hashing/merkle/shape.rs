@@ -1,4 +1,4 @@
-//! Which key belongs to which leaf.
+//! The mapping of keys to the leaves of a Merkle tree.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -8,13 +8,14 @@ use crate::ring;
 use crate::ring::hash::Word as _;
 use crate::ring::keys::Hashing;
 
-/// The most leaves of a tree, as a power of two.
-pub const DEEPEST: u32 = 24;
+/// Maximum depth of a tree, which therefore has at most 2^24 leaves.
+pub const MAX_DEPTH: u32 = 24;
 
-/// In which order keys are in the leaves.
+/// The order in which keys are distributed over the leaves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
-    /// By their position on a ring; each leaf has an equal part of a range of positions, which may go past zero.
+    /// By position on a hash ring. The leaves divide a range of positions equally; the range may wrap around
+    /// zero.
     Hashed {
         /// The hash function of the ring.
         hash: ring::Hash,
@@ -22,17 +23,18 @@ pub enum Order {
         bits: u32,
         /// The first position of the range.
         first: u128,
-        /// The last one.
+        /// The last position of the range, inclusive.
         last: u128,
     },
-    /// By the keys themselves: a leaf begins with one of these and ends before the next; the first has all below.
+    /// By key. Each split key is the inclusive lower bound of a leaf, and the first leaf holds all keys below
+    /// the first split.
     Sorted {
-        /// Each above the one before.
+        /// The split keys, in strictly increasing order.
         splits: Vec<Key>,
     },
 }
 
-/// Which key belongs to which leaf.
+/// The depth of a tree and its mapping of keys to leaves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shape {
     depth: u32,
@@ -40,7 +42,8 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// Leaves that have equal parts of the positions from `first` round to `last`, both included.
+    /// Creates a shape whose leaves divide the ring positions from `first` clockwise to `last`, inclusive,
+    /// into equal parts.
     pub fn hashed(
         leaves: u64,
         hash: ring::Hash,
@@ -48,11 +51,11 @@ impl Shape {
         first: u128,
         last: u128,
     ) -> Result<Self, Invalid> {
-        if !leaves.is_power_of_two() || leaves > 1 << DEEPEST {
+        if !leaves.is_power_of_two() || leaves > 1 << MAX_DEPTH {
             return Err(Invalid::new("leaves", leaves, "a power of two from 1 to 2^24"));
         }
         if !(1..=hash.bits()).contains(&bits) {
-            return Err(Invalid::new("bits", bits, "at most as many as the ring's hash has"));
+            return Err(Invalid::new("bits", bits, "from 1 to the width of the ring's hash function"));
         }
         for (name, position) in [("range.first", first), ("range.last", last)] {
             if position > u128::MAX >> (128 - bits) {
@@ -62,21 +65,23 @@ impl Shape {
         Ok(Self { depth: leaves.trailing_zeros(), order: Order::Hashed { hash, bits, first, last } })
     }
 
-    /// Leaves that begin with these keys, after a first one; empty ones are added up to a power of two.
+    /// Creates a shape with one leaf below the first split key and one leaf starting at each split key. Empty
+    /// leaves are appended to reach a power of two.
     pub fn sorted(splits: Vec<Key>) -> Result<Self, Invalid> {
         if !splits.is_sorted_by(|a, b| a < b) {
-            return Err(Invalid::new("splits", "not in order", "keys that rise"));
+            return Err(Invalid::new("splits", "not in order", "keys in strictly increasing order"));
         }
-        if splits.len() >= 1 << DEEPEST {
-            return Err(Invalid::new("splits", splits.len(), "less than 2^24 keys"));
+        if splits.len() >= 1 << MAX_DEPTH {
+            return Err(Invalid::new("splits", splits.len(), "fewer than 2^24 keys"));
         }
         let depth = (splits.len() + 1).next_power_of_two().trailing_zeros();
         Ok(Self { depth, order: Order::Sorted { splits } })
     }
 
-    /// `leaves` leaves with equally many of these keys each; one key each, if there are not more keys.
+    /// Creates a shape that divides `keys` evenly among `leaves` leaves. With fewer keys than leaves, each
+    /// key gets its own leaf.
     pub fn quantiles(mut keys: Vec<Key>, leaves: u64) -> Result<Self, Invalid> {
-        if !(1..=1 << DEEPEST).contains(&leaves) {
+        if !(1..=1 << MAX_DEPTH).contains(&leaves) {
             return Err(Invalid::new("leaves", leaves, "from 1 to 2^24"));
         }
         keys.sort_unstable();
@@ -86,7 +91,7 @@ impl Shape {
         Self::sorted(splits.collect())
     }
 
-    /// The same, if it is one that can be made.
+    /// Validates a deserialized shape and returns it.
     pub fn checked(self) -> Result<Self, Invalid> {
         match self.order {
             Order::Hashed { hash, bits, first, last } => {
@@ -96,22 +101,22 @@ impl Shape {
         }
     }
 
-    /// log2 of the number of leaves.
+    /// Returns log2 of the number of leaves.
     pub fn depth(&self) -> u32 {
         self.depth
     }
 
-    /// How many leaves.
+    /// Returns the number of leaves.
     pub fn leaves(&self) -> usize {
         1 << self.depth
     }
 
-    /// How keys are ordered.
+    /// Returns the order of keys across the leaves.
     pub fn order(&self) -> &Order {
         &self.order
     }
 
-    /// Where a key is on the ring, if that is what keys are ordered by.
+    /// Returns the ring position of `key`, or `None` if the leaves are ordered by key.
     pub fn position(&self, key: &Key) -> Result<Option<u128>, Error> {
         match self.order {
             Order::Sorted { .. } => Ok(None),
@@ -119,7 +124,7 @@ impl Shape {
         }
     }
 
-    /// The leaf of a key.
+    /// Returns the index of the leaf that holds `key`.
     #[inline]
     pub fn leaf_of(&self, key: &Key) -> Result<u32, Error> {
         match &self.order {
@@ -138,7 +143,8 @@ impl Shape {
         }
     }
 
-    /// The positions of a leaf, from the first round to the last; None if it has none.
+    /// Returns the first and last ring position of a leaf. Returns `None` if the leaf covers no positions or
+    /// the leaves are ordered by key.
     pub fn positions(&self, leaf: u32) -> Option<(u128, u128)> {
         let Order::Hashed { bits, first, last, .. } = &self.order else { return None };
         if self.depth == 0 {
@@ -152,7 +158,8 @@ impl Shape {
         Some((first.wrapping_add(from) & mask, first.wrapping_add(to) & mask))
     }
 
-    /// The keys at which the leaf begins and before which it ends; None where there is no bound.
+    /// Returns the inclusive lower and exclusive upper key bound of a leaf, each `None` if unbounded. Returns
+    /// `None` for a padding leaf, or if the leaves are ordered by hash.
     pub fn bounds(&self, leaf: u32) -> Option<(Option<&Key>, Option<&Key>)> {
         let Order::Sorted { splits } = &self.order else { return None };
         let from = (leaf as usize).checked_sub(1).map(|it| splits.get(it));
@@ -163,7 +170,7 @@ impl Shape {
         }
     }
 
-    /// Why nodes of trees of these shapes do not stand for the same keys, if so.
+    /// Checks that both shapes map keys to leaves in the same way, and returns [`Error::Mismatch`] otherwise.
     pub fn compare(&self, other: &Self) -> Result<(), Error> {
         let mismatch = |what, ours: String, theirs| Err(Error::Mismatch { what, ours, theirs });
         match (&self.order, &other.order) {
@@ -198,7 +205,7 @@ impl Shape {
 }
 
 impl Order {
-    /// What it is called.
+    /// Returns the name of the order: `"hash"` or `"key"`.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Hashed { .. } => "hash",
@@ -207,7 +214,7 @@ impl Order {
     }
 }
 
-/// Where a key is on a ring.
+/// Returns the position of `key` on a ring with 2^`bits` positions.
 #[inline]
 pub fn position(hash: ring::Hash, bits: u32, key: &Key) -> Result<u128, Invalid> {
     let hashing = Hashing { hash, bits, decimal: false };
@@ -217,12 +224,12 @@ pub fn position(hash: ring::Hash, bits: u32, key: &Key) -> Result<u128, Invalid>
     }
 }
 
-/// In which of 2^depth equal parts of `0..=end` is that offset? The last parts are smaller, or empty, where the
-/// division leaves a rest.
+/// Divides `0..=end` into 2^`depth` equal parts and returns the index of the part that contains `offset`. If
+/// the division has a remainder, the last parts are smaller or empty.
 #[inline]
 fn part(offset: u128, end: u128, depth: u32) -> u32 {
     if depth == 0 {
-        return 0; // Its width may be 2^128.
+        return 0; // The width could be 2^128, which would overflow below.
     }
     let width = (end >> depth) + 1;
     match (u64::try_from(offset), u64::try_from(width)) {
@@ -231,6 +238,9 @@ fn part(offset: u128, end: u128, depth: u32) -> u32 {
         _ => (offset / width) as u32,
     }
 }
+
+#[doc(hidden)]
+pub use self::MAX_DEPTH as DEEPEST;
 
 #[cfg(test)]
 mod tests {
@@ -241,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_among_the_positions_of_its_leaf() {
+    fn key_position_lies_in_the_range_of_its_leaf() {
         let ranges = [(0, 511), (100, 399), (400, 99), (7, 7), (3, 9), (511, 0), (256, 255)];
         for (first, last) in ranges {
             for leaves in [1, 2, 8, 64, 1024] {
@@ -265,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn leaves_of_a_whole_ring_are_the_first_bits() {
+    fn leaf_index_on_a_full_ring_is_the_top_bits() {
         for bits in [9, 64, 65, 128] {
             let shape = shape(8, bits, 0, u128::MAX >> (128 - bits));
             let top = Key::large(5 << (bits - 3) | 1);
@@ -274,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_have_equally_many_keys_each() {
+    fn quantiles_divide_keys_evenly() {
         for count in 1..40u64 {
             for leaves in 1..20 {
                 let shape = Shape::quantiles((0..count).map(Key::from).collect(), leaves).unwrap();
@@ -290,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn shapes_that_make_no_sense_are_refused() {
+    fn invalid_shapes_are_rejected() {
         assert!(Shape::hashed(3, ring::Hash::Xxh3, 64, 0, 1).is_err());
         assert!(Shape::hashed(0, ring::Hash::Xxh3, 64, 0, 1).is_err());
         assert!(Shape::hashed(4, ring::Hash::Xxh64, 65, 0, 1).is_err());

@@ -1,4 +1,4 @@
-//! The tree, kept up to date in O(log n) a change.
+//! The Merkle tree itself, with O(log n) insertion and deletion.
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::hash::Hasher;
@@ -6,44 +6,45 @@ use std::hash::Hasher;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
-use super::build::PATIENCE;
+use super::build::CANCEL_CHECK_INTERVAL;
 use super::error::Error;
 use super::key::{Key, Value};
-use super::scheme::{Hash, PairHash, Scheme, WIDEST};
+use super::scheme::{Hash, MAX_HASH_BYTES, PairHash, Scheme};
 use super::shape::Shape;
 
-/// The most bytes that hashes of nodes may take: a tree of concatenations grows by its depth.
-const MOST_BYTES: u64 = 1 << 31;
+/// Maximum total size of a tree's node hashes. With [`Hash::Concatenation`], the size also grows with the
+/// depth.
+const MAX_NODE_BYTES: u64 = 1 << 31;
 
-/// A Merkle tree. It holds keys and hashes of pairs, not values: those are in the store that it describes.
+/// A Merkle tree. It stores keys and the hashes of key-value pairs; the values stay in the caller's store.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "Saved", into = "Saved")]
 pub struct Tree {
     pub(super) scheme: Scheme,
     pub(super) shape: Shape,
-    /// By distance from the root, the hashes of all nodes side by side.
+    /// For each level, starting at the root, the concatenated hashes of its nodes.
     pub(super) levels: Vec<Vec<u8>>,
-    pub(super) pairs: BTreeMap<Place, Pair>,
-    /// Bytes of all keys, and of all values.
+    pub(super) pairs: BTreeMap<Location, Pair>,
+    /// Total size of all keys in bytes. `value_bytes` is the same for the values.
     pub(super) key_bytes: u64,
     pub(super) value_bytes: u64,
 }
 
-/// Where a pair is: its leaf, and there in the order of keys.
+/// The sort key of a stored pair: by leaf first, then by key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub leaf: u32,
     pub key: Key,
 }
 
-/// What is kept of a pair.
+/// The data stored for a key-value pair: its hash and the size of its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Pair {
     pub hash: PairHash,
     pub value_bytes: u64,
 }
 
-/// A tree at rest: inner nodes follow from the pairs.
+/// The serialized form of a tree. Node hashes are recomputed from the pairs on loading.
 #[derive(Serialize, Deserialize)]
 struct Saved {
     scheme: Scheme,
@@ -51,7 +52,7 @@ struct Saved {
     pairs: Vec<(Key, Pair)>,
 }
 
-/// Of trees of one scheme and shape; the pairs say everything.
+/// Compares only the pairs, which determine the whole tree. Both trees must have the same scheme and shape.
 impl PartialEq for Tree {
     fn eq(&self, other: &Self) -> bool {
         self.pairs == other.pairs
@@ -76,7 +77,7 @@ impl std::hash::Hash for Tree {
 
 impl From<Tree> for Saved {
     fn from(tree: Tree) -> Self {
-        let pairs = tree.pairs.into_iter().map(|(place, pair)| (place.key, pair)).collect();
+        let pairs = tree.pairs.into_iter().map(|(location, pair)| (location.key, pair)).collect();
         Self { scheme: tree.scheme, shape: tree.shape, pairs }
     }
 }
@@ -95,12 +96,12 @@ impl TryFrom<Saved> for Tree {
 }
 
 impl Tree {
-    /// Without pairs.
+    /// Creates an empty tree.
     pub fn new(scheme: Scheme, shape: Shape) -> Result<Self, Invalid> {
         let depth = shape.depth() as usize;
         let bytes: u64 = (0..=depth).map(|level| (scheme.width_at(depth - level) as u64) << level).sum();
-        if scheme.hash == Hash::Concatenation && depth > 16 || bytes > MOST_BYTES {
-            let allowed = "at most 2 GB of hashes, and 2^16 leaves of concatenated ones";
+        if scheme.hash == Hash::Concatenation && depth > 16 || bytes > MAX_NODE_BYTES {
+            let allowed = "few enough leaves for 2 GB of hashes, and at most 2^16 with 'concatenation'";
             return Err(Invalid::new("leaves", shape.leaves(), allowed));
         }
         let mut levels = Vec::with_capacity(depth + 1);
@@ -116,84 +117,90 @@ impl Tree {
         Ok(Self { scheme, shape, levels, pairs: BTreeMap::new(), key_bytes: 0, value_bytes: 0 })
     }
 
-    /// What makes hashes.
+    /// Returns the tree's hash function and encoding.
     pub fn scheme(&self) -> &Scheme {
         &self.scheme
     }
 
-    /// Which key belongs to which leaf.
+    /// Returns the tree's mapping of keys to leaves.
     pub fn shape(&self) -> &Shape {
         &self.shape
     }
 
-    /// How many pairs.
+    /// Returns the number of pairs.
     pub fn len(&self) -> usize {
         self.pairs.len()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if the tree holds no pairs.
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty()
     }
 
-    /// The hash of the root.
+    /// Returns the root hash.
     pub fn root(&self) -> &[u8] {
         &self.levels[0]
     }
 
-    /// The hash of a node: so many below the root, and there from the left. None if there is no such node.
+    /// Returns the hash of node `index` at `level`, where the root is level 0, or `None` if there is no such
+    /// node.
     pub fn node(&self, level: usize, index: usize) -> Option<&[u8]> {
         let hashes = self.levels.get(level)?;
         let width = hashes.len() >> level;
         hashes.get(index.checked_mul(width)?..(index + 1).checked_mul(width)?)
     }
 
-    /// About how much memory it takes.
+    /// Returns the approximate memory use in bytes.
     pub fn size_bytes(&self) -> u64 {
         let nodes: usize = self.levels.iter().map(Vec::len).sum();
-        let pair = size_of::<Place>() + size_of::<Pair>();
+        let pair = size_of::<Location>() + size_of::<Pair>();
         nodes as u64 + self.pairs.len() as u64 * pair as u64 + self.key_bytes
     }
 
-    /// The hash of the pair with that key.
+    /// Returns the hash of the pair stored under `key`, if any.
     pub fn pair(&self, key: &Key) -> Result<Option<&[u8]>, Error> {
-        let place = self.place(key.clone())?;
-        Ok(self.pairs.get(&place).map(|it| &it.hash[..self.scheme.width]))
+        let location = self.locate(key.clone())?;
+        Ok(self.pairs.get(&location).map(|it| &it.hash[..self.scheme.width]))
     }
 
-    /// All keys with the hashes of their pairs, leaf by leaf, from that leaf on to before another.
+    /// Iterates over the keys in the leaves `from..to`, with the hashes of their pairs.
     pub fn keys(&self, from: u32, to: u32) -> impl Iterator<Item = (&Key, &[u8])> {
         let width = self.scheme.width;
-        self.bucket(from, to).map(move |(place, pair)| (&place.key, &pair.hash[..width]))
+        self.bucket(from, to).map(move |(location, pair)| (&location.key, &pair.hash[..width]))
     }
 
-    pub(super) fn bucket(&self, from: u32, to: u32) -> impl Iterator<Item = (&Place, &Pair)> {
-        let lowest = |leaf| Place { leaf, key: Key::Negative(i64::MIN) };
+    pub(super) fn bucket(&self, from: u32, to: u32) -> impl Iterator<Item = (&Location, &Pair)> {
+        let lowest = |leaf| Location { leaf, key: Key::Negative(i64::MIN) };
         self.pairs.range(lowest(from)..lowest(to.max(from)))
     }
 
-    /// Adds a pair, or replaces the one that has its key. Whether it is a new key.
+    /// Inserts a pair, replacing any pair with the same key. Returns `true` if the key is new.
     pub fn put(&mut self, key: Key, value: Value<'_>) -> Result<bool, Error> {
         if self.scheme.hash == Hash::Concatenation {
-            return Err(Invalid::new("hash", self.scheme.hash, "a hash function; put hashes instead").into());
+            return Err(Invalid::new(
+                "hash",
+                self.scheme.hash,
+                "a hash function; with 'concatenation', put hashes instead of values",
+            )
+            .into());
         }
         let pair = Pair { hash: self.scheme.pair(&key, value), value_bytes: value.bytes.len() as u64 };
         self.put_pair(key, pair)
     }
 
-    /// Adds a pair of which only the hash is known, or replaces the one that has its key. Whether it is new.
+    /// Like [`put`](Self::put), but takes the hash of the pair instead of its value.
     pub fn put_hash(&mut self, key: Key, hash: &[u8]) -> Result<bool, Error> {
-        let pair = self.given(hash)?;
+        let pair = self.pair_from_hash(hash)?;
         self.put_pair(key, pair)
     }
 
-    /// A pair of which only the hash is known.
-    fn given(&self, hash: &[u8]) -> Result<Pair, Error> {
+    /// Builds a [`Pair`] from a precomputed hash, after checking its length.
+    fn pair_from_hash(&self, hash: &[u8]) -> Result<Pair, Error> {
         if hash.len() != self.scheme.width {
-            const ALLOWED: &str = "as many bytes as hashes of this tree have";
+            const ALLOWED: &str = "a hash of the same length as the tree's other hashes";
             return Err(Invalid::new("hash", format!("{} bytes", hash.len()), ALLOWED).into());
         }
-        let mut whole = [0; WIDEST];
+        let mut whole = [0; MAX_HASH_BYTES];
         whole[..hash.len()].copy_from_slice(hash);
         Ok(Pair { hash: whole, value_bytes: 0 })
     }
@@ -204,31 +211,32 @@ impl Tree {
         Ok(is_new)
     }
 
-    /// Takes a pair out.
+    /// Removes the pair stored under `key`, or returns [`Error::Missing`].
     pub fn delete(&mut self, key: Key) -> Result<(), Error> {
-        let leaf = self.take(key)?;
+        let leaf = self.remove_pair(key)?;
         self.rehash_leaf(leaf);
         Ok(())
     }
 
-    pub(super) fn place(&self, key: Key) -> Result<Place, Error> {
-        Ok(Place { leaf: self.shape.leaf_of(&key)?, key })
+    pub(super) fn locate(&self, key: Key) -> Result<Location, Error> {
+        Ok(Location { leaf: self.shape.leaf_of(&key)?, key })
     }
 
-    /// Adds a pair and says in which leaf, and whether it is new; the nodes above are then out of date.
+    /// Inserts a pair without updating node hashes. Returns its leaf and whether the key is new.
     fn insert(&mut self, key: Key, pair: Pair) -> Result<(u32, bool), Error> {
-        let place = self.place(key)?;
-        let leaf = place.leaf;
-        if self.scheme.hash == Hash::Concatenation && self.bucket(leaf, leaf + 1).any(|it| *it.0 != place) {
-            return Err(Invalid::new("hashes", "two in one leaf", "one hash a leaf").into());
+        let location = self.locate(key)?;
+        let leaf = location.leaf;
+        if self.scheme.hash == Hash::Concatenation && self.bucket(leaf, leaf + 1).any(|it| *it.0 != location)
+        {
+            return Err(Invalid::new("hashes", "two in one leaf", "one hash per leaf").into());
         }
-        Ok((leaf, self.insert_at(place, pair)))
+        Ok((leaf, self.insert_at(location, pair)))
     }
 
-    /// Adds a pair and says whether it is new; the nodes above are then out of date.
-    pub(super) fn insert_at(&mut self, place: Place, pair: Pair) -> bool {
-        let key_bytes = place.key.size_bytes();
-        let before = self.pairs.insert(place, pair);
+    /// Inserts a pair at a known location without updating node hashes. Returns `true` if the key is new.
+    pub(super) fn insert_at(&mut self, location: Location, pair: Pair) -> bool {
+        let key_bytes = location.key.size_bytes();
+        let before = self.pairs.insert(location, pair);
         self.value_bytes += pair.value_bytes;
         match before {
             Some(before) => self.value_bytes -= before.value_bytes,
@@ -237,13 +245,13 @@ impl Tree {
         before.is_none()
     }
 
-    /// Takes a pair out and says of which leaf; the nodes above are then out of date.
-    fn take(&mut self, key: Key) -> Result<u32, Error> {
-        let place = self.place(key)?;
-        let pair = self.pairs.remove(&place).ok_or(Error::Missing)?;
-        self.key_bytes -= place.key.size_bytes();
+    /// Removes a pair without updating node hashes, and returns its leaf.
+    fn remove_pair(&mut self, key: Key) -> Result<u32, Error> {
+        let location = self.locate(key)?;
+        let pair = self.pairs.remove(&location).ok_or(Error::Missing)?;
+        self.key_bytes -= location.key.size_bytes();
         self.value_bytes -= pair.value_bytes;
-        Ok(place.leaf)
+        Ok(location.leaf)
     }
 
     fn rehash_leaf(&mut self, leaf: u32) {
@@ -255,7 +263,7 @@ impl Tree {
         }
     }
 
-    /// Brings the nodes above these leaves up to date, each once.
+    /// Recomputes the hashes of these leaves and their ancestors, each node once.
     pub(super) fn rehash(&mut self, mut leaves: Vec<u32>) {
         leaves.sort_unstable();
         leaves.dedup();
@@ -265,18 +273,19 @@ impl Tree {
         self.rehash_above(leaves, &mut || true);
     }
 
-    /// Brings the inner nodes above these leaves, which rise, up to date, as long as one may go on.
-    pub(super) fn rehash_above(&mut self, mut nodes: Vec<u32>, go_on: &mut dyn FnMut() -> bool) -> bool {
+    /// Recomputes the ancestors of the leaves in `nodes`, which must be sorted. Returns `false` if
+    /// `keep_going` cancels the work.
+    pub(super) fn rehash_above(&mut self, mut nodes: Vec<u32>, keep_going: &mut dyn FnMut() -> bool) -> bool {
         for level in (0..self.shape.depth() as usize).rev() {
             for node in &mut nodes {
                 *node /= 2;
             }
             nodes.dedup();
-            for some in nodes.chunks(PATIENCE) {
+            for some in nodes.chunks(CANCEL_CHECK_INTERVAL) {
                 for node in some {
                     self.hash_inner(level, *node as usize);
                 }
-                if !go_on() {
+                if !keep_going() {
                     return false;
                 }
             }
@@ -285,7 +294,7 @@ impl Tree {
     }
 
     fn hash_leaf(&mut self, leaf: u32) {
-        let mut hash = [0; WIDEST];
+        let mut hash = [0; MAX_HASH_BYTES];
         let hash = &mut hash[..self.scheme.width];
         self.scheme.leaf(self.bucket(leaf, leaf + 1).map(|(_, it)| &it.hash), hash);
         self.set_leaf(leaf, hash);
@@ -313,7 +322,7 @@ pub(super) mod tests {
     use super::*;
     use crate::ring;
 
-    /// An empty tree of every sort.
+    /// Returns an empty tree for each combination of hash function, encoding and order.
     pub fn trees(leaves: u64) -> Vec<Tree> {
         let mut trees = Vec::new();
         for (_, hash) in &Hash::ALL[..4] {
@@ -328,13 +337,13 @@ pub(super) mod tests {
         trees
     }
 
-    /// Every hash of the tree from nothing but its pairs, by the definition.
+    /// Reference implementation: computes all node hashes from the pairs alone.
     fn by_definition(tree: &Tree) -> Vec<Vec<u8>> {
         let depth = tree.shape.depth() as usize;
         let width = tree.scheme.width;
         let mut below = vec![];
         for leaf in 0..tree.shape.leaves() as u32 {
-            let all: Vec<_> = tree.pairs.iter().filter(|(place, _)| place.leaf == leaf).collect();
+            let all: Vec<_> = tree.pairs.iter().filter(|(location, _)| location.leaf == leaf).collect();
             let mut hash = vec![0; width];
             tree.scheme.leaf(all.iter().map(|(_, pair)| &pair.hash), &mut hash);
             below.extend(hash);
@@ -353,37 +362,37 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_tree_changed_step_by_step_is_the_tree_built_at_once() {
-        for (sort, mut tree) in trees(16).into_iter().enumerate() {
-            let mut rng = Rng::stream(7, Purpose::Hashing, sort as u32, 0);
-            let mut truth = BTreeMap::new();
+    fn incremental_updates_match_a_bulk_build() {
+        for (variant, mut tree) in trees(16).into_iter().enumerate() {
+            let mut rng = Rng::stream(7, Purpose::Hashing, variant as u32, 0);
+            let mut model = BTreeMap::new();
             for step in 0..300 {
                 let key = rng.below(60);
                 if rng.below(3) > 0 {
                     let value = rng.below(4).to_le_bytes();
                     let is_new = tree.put(key.into(), value[..].into()).unwrap();
-                    assert_eq!(is_new, truth.insert(key, value).is_none());
+                    assert_eq!(is_new, model.insert(key, value).is_none());
                 } else {
-                    assert_eq!(tree.delete(key.into()).is_ok(), truth.remove(&key).is_some());
+                    assert_eq!(tree.delete(key.into()).is_ok(), model.remove(&key).is_some());
                 }
                 if step % 50 == 49 {
                     assert_eq!(tree.levels, by_definition(&tree));
                     let mut builder = Builder::new(tree.scheme, &tree.shape).unwrap();
-                    for (key, value) in truth.iter().rev() {
+                    for (key, value) in model.iter().rev() {
                         builder.push((*key).into(), value[..].into()).unwrap();
                     }
                     let mut built = Tree::new(tree.scheme, tree.shape.clone()).unwrap();
                     built.extend(builder.finish());
                     assert_eq!((&built.levels, &built.pairs), (&tree.levels, &tree.pairs));
                     assert_eq!((built.key_bytes, built.value_bytes), (tree.key_bytes, tree.value_bytes));
-                    assert_eq!(tree.key_bytes, 8 * truth.len() as u64);
+                    assert_eq!(tree.key_bytes, 8 * model.len() as u64);
                 }
             }
         }
     }
 
     #[test]
-    fn a_tree_is_the_same_after_a_rest() {
+    fn tree_survives_serialization() {
         for mut tree in trees(8) {
             for key in 0..50u64 {
                 tree.put(key.into(), "v".into()).unwrap();
@@ -395,7 +404,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn order_of_arrival_does_not_matter() {
+    fn insertion_order_does_not_matter() {
         let [mut up, mut down] = [0, 1].map(|_| trees(4).remove(0));
         for i in 0..40u64 {
             up.put(i.into(), "x".into()).unwrap();
@@ -405,7 +414,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_notes_tree_of_concatenations() {
+    fn concatenation_tree_matches_the_lecture_notes() {
         let splits = ["B", "C", "D"].map(Key::from).to_vec();
         let shape = Shape::sorted(splits).unwrap();
         let mut tree = Tree::new(Scheme::concatenation(1).unwrap(), shape).unwrap();

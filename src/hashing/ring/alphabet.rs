@@ -1,5 +1,5 @@
-//! Ranges of keys in their order (notes 2.9, "alphabetical"): no hash, so neighbours stay together, and so does
-//! everything that begins alike.
+//! Range partitioning (notes 2.9, "alphabetical"). Keys are not hashed, so adjacent keys and keys with a
+//! common prefix tend to be on the same server.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -7,11 +7,13 @@ use super::keys::{Key, Keys};
 use super::placement::{Placement, Tally, unweighted};
 use super::servers::{Error, Server, Servers};
 
-/// Text and bytes are ordered by their bytes, integers by their value; each of the two is cut into one range a
-/// server. A range begins at its boundary and ends before the next one; the first one has no beginning.
+/// Assigns each server one range of byte strings and one range of integers.
 ///
-/// Boundaries are quantiles of a sample. Who joins gets the upper half of the fullest range, as the sample has
-/// it; the range of one who leaves goes to its neighbour below.
+/// Text and bytes are ordered lexicographically, and integers by value. A range includes its lower boundary
+/// and excludes the next one. The first range has no lower boundary.
+///
+/// The boundaries are quantiles of a sample of keys. A new server takes the upper half of the range with the
+/// most sample keys. The range of a removed server is merged into the range below it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Alphabet {
     servers: Servers,
@@ -21,34 +23,34 @@ pub struct Alphabet {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Ranges<T> {
-    /// In order, where each range but the first begins.
+    /// The lower boundaries of all ranges but the first, in increasing order.
     starts: Vec<T>,
-    /// In the same order, and of the first one too: whose it is.
+    /// The server of each range, including the first.
     owners: Vec<u32>,
-    /// In order, keys to find further boundaries by.
+    /// A sorted sample of keys, used to split a range when a server is added.
     sample: Vec<T>,
 }
 
-/// How many keys a sample keeps.
-const MOST: usize = 1 << 16;
+/// Maximum number of keys kept in a sample.
+const MAX_SAMPLE_KEYS: usize = 1 << 16;
 const NO_WEIGHTS: &str = "1: ranges have no weights";
 
 impl<T: Ord + Clone> Ranges<T> {
-    /// One range a server, each with as many keys of a sorted sample as the others, as near as can be.
+    /// Creates one range per server, dividing the sorted `sample` as evenly as possible.
     fn quantiles(sample: Vec<T>, servers: usize) -> Result<Self, Invalid> {
         let starts: Vec<T> = (1..servers).map(|i| sample[i * sample.len() / servers].clone()).collect();
-        Self::cut(starts, sample, servers)
+        Self::with_boundaries(starts, sample, servers)
     }
 
-    fn cut(starts: Vec<T>, sample: Vec<T>, servers: usize) -> Result<Self, Invalid> {
+    fn with_boundaries(starts: Vec<T>, sample: Vec<T>, servers: usize) -> Result<Self, Invalid> {
         if !starts.is_sorted_by(|a, b| a < b) {
-            let allowed = "increasing; a sample needs several different keys a node";
+            let allowed = "increasing boundaries; a sample needs several distinct keys per node";
             return Err(Invalid::new("boundaries", "not increasing", allowed));
         }
         if starts.len() + 1 != servers {
             return Err(Invalid::new("boundaries", starts.len(), "one fewer than there are nodes"));
         }
-        let step = sample.len().div_ceil(MOST).max(1);
+        let step = sample.len().div_ceil(MAX_SAMPLE_KEYS).max(1);
         let sample = sample.into_iter().step_by(step).collect();
         Ok(Self { starts, owners: (0..servers as u32).collect(), sample })
     }
@@ -57,7 +59,7 @@ impl<T: Ord + Clone> Ranges<T> {
         self.owners[self.starts.partition_point(|it| it <= key)]
     }
 
-    /// Gives the upper half of the fullest range to a new owner.
+    /// Splits the range with the most sample keys, and gives its upper half to `owner`.
     fn split(&mut self, owner: u32) -> Result<(), Invalid> {
         let inside = |i: usize| {
             let from =
@@ -72,7 +74,7 @@ impl<T: Ord + Clone> Ranges<T> {
         let fullest = fullest.unwrap_or(0);
         let keys = inside(fullest);
         let middle = keys.get(keys.len() / 2).filter(|it| **it > keys[0]);
-        // Of a half that begins as the whole does, the first key that differs.
+        // If the median equals the range's smallest key, split at the first larger key.
         let start = middle.or_else(|| keys.iter().find(|it| **it > keys[0])).cloned();
         let start = start.ok_or_else(|| {
             Invalid::new("nodes", "one more", "a sample with several different keys in the fullest range")
@@ -82,7 +84,8 @@ impl<T: Ord + Clone> Ranges<T> {
         Ok(())
     }
 
-    /// Gives the ranges of those who leave to their neighbours below (the lowest: above).
+    /// Merges the range of each removed server into the range below it, or above it for the lowest range.
+    /// `moved` maps old server indices to new ones, with `None` for removed servers.
     fn merge(&mut self, moved: &[Option<u32>]) {
         while let Some(i) = self.owners.iter().position(|it| moved[*it as usize].is_none()) {
             self.owners.remove(i);
@@ -94,8 +97,9 @@ impl<T: Ord + Clone> Ranges<T> {
     }
 }
 
-/// So many texts, evenly between a and z; and so many integers, evenly up to 2^64.
-fn evenly(servers: usize) -> (Vec<Vec<u8>>, Vec<i128>) {
+/// Returns default samples for `servers` servers: evenly spaced strings over a to z, and evenly spaced
+/// integers below 2^64.
+fn default_samples(servers: usize) -> (Vec<Vec<u8>>, Vec<i128>) {
     let count = servers * 1024usize.div_ceil(servers);
     let text = |i: usize| {
         let mut rest = i as u64 * 26u64.pow(6) / count as u64;
@@ -132,14 +136,14 @@ fn sorted(keys: &Keys<'_>) -> (Vec<Vec<u8>>, Vec<i128>) {
 }
 
 impl Alphabet {
-    /// Of these servers, with boundaries by a sample; where that has no text or no integers, evenly between a
-    /// and z, or up to 2^64.
+    /// Creates ranges whose boundaries are quantiles of `sample`. If the sample has no text keys, text is
+    /// divided evenly from a to z. If it has no integers, they are divided evenly up to 2^64.
     pub fn by_sample(servers: Vec<Server>, sample: &Keys<'_>) -> Result<Self, Error> {
         let (texts, integers) = sorted(sample);
         let servers = Servers::new(servers)?;
         unweighted(&servers, NO_WEIGHTS)?;
         let count = servers.len();
-        let (even_texts, even_integers) = evenly(count);
+        let (even_texts, even_integers) = default_samples(count);
         let texts = if texts.is_empty() { even_texts } else { texts };
         let integers = if integers.is_empty() { even_integers } else { integers };
         Ok(Self {
@@ -149,8 +153,8 @@ impl Alphabet {
         })
     }
 
-    /// Of these servers, with boundaries by hand, all of one kind: keys at which the second range begins, and so
-    /// on. The other kind is cut evenly.
+    /// Creates ranges with explicit boundaries, which are the first keys of all ranges but the first. The
+    /// boundaries must be all text or all integers; keys of the other type are divided evenly.
     pub fn by_boundaries(servers: Vec<Server>, boundaries: &Keys<'_>) -> Result<Self, Error> {
         let mut both = Self::by_sample(servers, &Keys::Mixed(&[]))?;
         let count = both.servers.len();
@@ -163,19 +167,19 @@ impl Alphabet {
             return Err(Invalid::new("boundaries", "text and integers", "all text or all integers").into());
         }
         if integers.is_empty() {
-            both.texts = Ranges::cut(texts, both.texts.sample, count)?;
+            both.texts = Ranges::with_boundaries(texts, both.texts.sample, count)?;
         } else {
-            both.integers = Ranges::cut(integers, both.integers.sample, count)?;
+            both.integers = Ranges::with_boundaries(integers, both.integers.sample, count)?;
         }
         Ok(both)
     }
 
-    /// Where the ranges of text but the first begin, and whose all are.
+    /// Returns the lower boundaries of the text ranges (except the first), and the server of each range.
     pub fn texts(&self) -> (&[Vec<u8>], &[u32]) {
         (&self.texts.starts, &self.texts.owners)
     }
 
-    /// Where the ranges of integers but the first begin, and whose all are.
+    /// Returns the lower boundaries of the integer ranges (except the first), and the server of each range.
     pub fn integers(&self) -> (&[i128], &[u32]) {
         (&self.integers.starts, &self.integers.owners)
     }
@@ -191,7 +195,7 @@ impl Placement for Alphabet {
         keys.visit(from, out.len(), |key| {
             let owner = match value(key) {
                 Ok(it) => self.integers.owner(&it),
-                // Not by `owner`: the bytes are borrowed, and there is no vector to be had without a copy.
+                // `Ranges::owner` takes a `Vec`, which would require copying the borrowed bytes.
                 Err(bytes) => {
                     self.texts.owners[self.texts.starts.partition_point(|it| it.as_slice() <= bytes)]
                 }
@@ -232,7 +236,7 @@ impl Placement for Alphabet {
     fn size_bytes(&self) -> usize {
         let text = |it: &Vec<u8>| size_of::<Vec<u8>>() + it.len();
         let texts: usize = self.texts.starts.iter().map(text).sum();
-        // The sample is not needed to look anything up.
+        // The sample is not counted, because lookups do not use it.
         self.servers.size_bytes()
             + texts
             + size_of_val(&*self.texts.owners) * 2
@@ -267,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn who_joins_halves_the_fullest_and_who_leaves_gives_to_a_neighbour() {
+    fn add_splits_the_largest_range_and_remove_merges_into_a_neighbour() {
         let bits: Vec<u64> = (0..1000).collect();
         let sample = Keys::Ints { bits: &bits, signed: false };
         let mut it = Alphabet::by_sample(of(4), &sample).unwrap();

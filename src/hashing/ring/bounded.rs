@@ -1,7 +1,8 @@
-//! Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam 2018): a key goes on round the ring
-//! until it finds a server that is not full.
+//! Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam 2018): a key goes to the first
+//! server clockwise that is below its capacity.
 //!
-//! Invariant: of K keys, no server of weight w has more than ceil((1 + epsilon) K w / W), W the sum of weights.
+//! Invariant: with K keys, a server of weight w holds at most ceil((1 + epsilon) K w / W) of them, where W is
+//! the total weight.
 use std::collections::BTreeMap;
 
 use distlab_data::{Deserialize, Serialize};
@@ -12,23 +13,23 @@ use super::keys::{Key, Keys};
 use super::placement::{Placement, Tally};
 use super::servers::{Error, Server, Servers};
 
-/// A ring whose servers have room for little more than their part, and the keys that it holds.
+/// A hash ring that stores its keys and limits each server to `1 + epsilon` times its fair share.
 ///
-/// When a key is released and the room shrinks, servers that are too full send keys on. When servers join or
-/// leave, all keys are placed again in the order in which they came.
+/// Releasing a key can lower the capacities; servers that then exceed theirs move keys to other servers. When
+/// the set of servers changes, all keys are placed again in their original insertion order.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BoundedRing {
     ring: HashRing,
     epsilon: f64,
-    /// By key, its number: they increase in the order in which keys came.
+    /// The sequence number of each key, in insertion order.
     numbers: BTreeMap<Name, u64>,
     held: BTreeMap<u64, Held>,
     next: u64,
-    /// By server, the numbers of its keys.
+    /// For each server, the sequence numbers of its keys.
     stacks: Vec<std::collections::BTreeSet<u64>>,
 }
 
-/// What a key is, to be remembered.
+/// An owned copy of a [`Key`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Name {
     Int(u64, bool),
@@ -62,7 +63,7 @@ impl Name {
 }
 
 impl BoundedRing {
-    /// A ring without keys whose servers have room for `1 + epsilon` times their part.
+    /// Creates an empty ring in which each server's capacity is `1 + epsilon` times its fair share.
     pub fn new(settings: Settings, servers: Vec<Server>, epsilon: f64) -> Result<Self, Error> {
         if !(epsilon.is_finite() && epsilon > 0.0) {
             return Err(Invalid::new("epsilon", epsilon, "a finite number above 0").into());
@@ -72,45 +73,45 @@ impl BoundedRing {
         Ok(Self { ring, epsilon, numbers: BTreeMap::new(), held: BTreeMap::new(), next: 0, stacks })
     }
 
-    /// The ring below.
+    /// Returns the underlying hash ring.
     pub fn ring(&self) -> &HashRing {
         &self.ring
     }
 
-    /// How much more than their part servers have room for.
+    /// Returns the fraction by which a server may exceed its fair share.
     pub fn epsilon(&self) -> f64 {
         self.epsilon
     }
 
-    /// How many keys it holds.
+    /// Returns the number of stored keys.
     pub fn len(&self) -> usize {
         self.held.len()
     }
 
-    /// Whether it holds none.
+    /// Returns `true` if no keys are stored.
     pub fn is_empty(&self) -> bool {
         self.held.is_empty()
     }
 
-    /// How many keys each server holds.
+    /// Returns the number of keys on each server.
     pub fn loads(&self) -> Vec<u64> {
         self.stacks.iter().map(|it| it.len() as u64).collect()
     }
 
-    /// For how many of so many keys each server has room.
+    /// Returns the capacity of each server when the ring holds `keys` keys in total.
     pub fn room(&self, keys: u64) -> Vec<u64> {
         let all = self.ring.servers().all();
         let total: f64 = all.iter().map(|it| it.weight).sum();
         all.iter().map(|it| ((1.0 + self.epsilon) * keys as f64 * it.weight / total).ceil() as u64).collect()
     }
 
-    /// The server that holds a key.
+    /// Returns the server that holds `key`, or `None` if the key is not stored.
     pub fn holder(&self, key: Key<'_>) -> Option<u32> {
         let number = self.numbers.get(&Name::of(key))?;
         self.held.get(number).map(|it| it.server)
     }
 
-    /// Gives a key to a server, unless one has it.
+    /// Stores `key` and returns its server. A key that is already stored stays where it is.
     pub fn place(&mut self, key: Key<'_>) -> Result<u32, Error> {
         if let Some(server) = self.holder(key) {
             return Ok(server);
@@ -123,18 +124,18 @@ impl BoundedRing {
         Ok(self.put(number, Held { name: Name::of(key), slot, server: 0 }, &room))
     }
 
-    /// Takes a key away, and says how many others moved because there is less room now.
+    /// Removes `key`, and returns the number of other keys that moved because the capacities shrank.
     pub fn release(&mut self, key: Key<'_>) -> Result<usize, Invalid> {
         let held = self.numbers.remove(&Name::of(key)).and_then(|it| Some((it, self.held.remove(&it)?)));
         let Some((number, held)) = held else {
-            return Err(Invalid::new("key", "not here", "a key that was placed"));
+            return Err(Invalid::new("key", "not on the ring", "a key that was placed"));
         };
         self.stacks[held.server as usize].remove(&number);
         let room = self.room(self.held.len() as u64);
         let mut moved = 0;
         for server in 0..self.stacks.len() {
             while self.stacks[server].len() as u64 > room[server] {
-                // The last to come is the first to go on.
+                // Move the most recently inserted key first.
                 let Some(number) = self.stacks[server].pop_last() else { break };
                 if let Some(held) = self.held.remove(&number) {
                     self.put(number, held, &room);
@@ -147,14 +148,14 @@ impl BoundedRing {
 
     fn put(&mut self, number: u64, mut held: Held, room: &[u64]) -> u32 {
         let full = |it: u32| self.stacks[it as usize].len() as u64 >= room[it as usize];
-        held.server = first_with_room(self.ring.owners(), held.slot, full);
+        held.server = first_below_capacity(self.ring.owners(), held.slot, full);
         self.stacks[held.server as usize].insert(number);
         let server = held.server;
         self.held.insert(number, held);
         server
     }
 
-    /// Changes the ring and places all keys again.
+    /// Applies `change` to the ring and places all keys again.
     fn change(&mut self, change: impl FnOnce(&mut HashRing) -> Result<(), Error>) -> Result<(), Error> {
         change(&mut self.ring)?;
         self.stacks = vec![Default::default(); self.ring.servers().len()];
@@ -167,8 +168,9 @@ impl BoundedRing {
     }
 }
 
-/// The first server from that slot on that is not full; rooms add up to more than there are keys, so there is one.
-fn first_with_room(owners: &[u32], slot: usize, full: impl Fn(u32) -> bool) -> u32 {
+/// Returns the first server clockwise from `slot` that is not full. One exists, because the total capacity
+/// exceeds the number of keys.
+fn first_below_capacity(owners: &[u32], slot: usize, full: impl Fn(u32) -> bool) -> u32 {
     let slot = slot % owners.len();
     let round = owners[slot..].iter().chain(&owners[..slot]);
     round.copied().find(|it| !full(*it)).unwrap_or(owners[slot])
@@ -179,8 +181,8 @@ impl Placement for BoundedRing {
         self.ring.servers()
     }
 
-    /// Where these keys go together, in their order, onto a ring without others. One key alone: where it is, or
-    /// where it would go.
+    /// Assigns the batch in order, as if the ring held no other keys. If `tally.total` is 0, looks up a
+    /// single key instead: the result is its current server, or the server that `place` would choose.
     fn assign(
         &self,
         keys: &Keys<'_>,
@@ -194,7 +196,7 @@ impl Placement for BoundedRing {
             let mut slots = [0];
             self.ring.slots(keys, from, &mut slots)?;
             let full = |it: u32| self.stacks[it as usize].len() as u64 >= room[it as usize];
-            let mut found = first_with_room(owners, slots[0], full);
+            let mut found = first_below_capacity(owners, slots[0], full);
             keys.visit(from, 1, |key| found = self.holder(key).unwrap_or(found));
             out.fill(found as i32);
             return Ok(());
@@ -204,7 +206,8 @@ impl Placement for BoundedRing {
         let mut slots = vec![0; out.len()];
         self.ring.slots(keys, from, &mut slots)?;
         for (out, slot) in out.iter_mut().zip(slots) {
-            let server = first_with_room(owners, slot, |it| tally.loads[it as usize] >= room[it as usize]);
+            let server =
+                first_below_capacity(owners, slot, |it| tally.loads[it as usize] >= room[it as usize]);
             tally.loads[server as usize] += 1;
             *out = server as i32;
         }
@@ -255,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_ever_too_full() {
+    fn no_server_exceeds_its_capacity() {
         for seed in 0..20 {
             let mut rng = Rng::stream(seed, Purpose::Hashing, 0, 0);
             let mut it = ring(2 + rng.below(8) as u32, 0.05 + rng.unit());
@@ -282,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn together_means_one_by_one_with_the_room_of_all() {
+    fn batch_assignment_uses_the_capacities_of_the_whole_batch() {
         let it = ring(7, 0.25);
         let bits: Vec<u64> = (0..1000).collect();
         let keys = Keys::Ints { bits: &bits, signed: false };

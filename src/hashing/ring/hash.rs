@@ -1,7 +1,9 @@
-//! The hash functions that put keys and servers on a ring, and words as wide as the ring needs.
+//! Hash functions that map keys and servers to ring positions, and the 64-bit and 128-bit words that hold the
+//! hashes.
 //!
-//! A hash is *left-aligned*: its first bit is the most significant bit of the word, and a ring of `m` bits
-//! looks at the first `m` only. So one hash serves rings of every width up to the word's, and no lookup shifts.
+//! Hashes are *left-aligned*: the first bit of a hash is the most significant bit of the word, and a ring of
+//! `m` bits uses only the top `m` bits. One hash thus works for every ring width up to the word size, and
+//! lookups need no shift.
 use std::fmt;
 use std::str::FromStr;
 
@@ -14,11 +16,11 @@ use xxhash_rust::xxh64::xxh64;
 /// A hash function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hash {
-    /// XXH3 of 64 bits, of 128 on wider rings: fast, and spreads well; not for adversaries.
+    /// XXH3: 64 bits, or 128 on wider rings. Fast and well distributed, but not cryptographic.
     Xxh3,
     /// XXH64: 64 bits.
     Xxh64,
-    /// MD5: 128 bits, as Dynamo has it.
+    /// MD5: 128 bits. Used by Dynamo.
     Md5,
     /// SHA-1: the first 128 of its 160 bits.
     Sha1,
@@ -26,16 +28,16 @@ pub enum Hash {
     Sha256,
     /// BLAKE3: the first 128 bits.
     Blake3,
-    /// The first four bytes of MD5 as a little-endian number: 32 bits, what ketama does.
+    /// The first four bytes of MD5 as a little-endian integer: 32 bits. Used by ketama.
     Ketama,
-    /// No hash: the integer itself, modulo the ring.
+    /// No hashing: an integer key is its own position, modulo the ring size.
     Identity,
-    /// Bob Jenkins's one-at-a-time: 32 bits, what libmemcached hashes with unless it is told otherwise.
+    /// Bob Jenkins's one-at-a-time hash: 32 bits. The default of libmemcached.
     OneAtATime,
 }
 
 impl Hash {
-    /// All of them, by name.
+    /// All hash functions, with their names.
     pub const ALL: [(&'static str, Self); 9] = [
         ("xxh3", Self::Xxh3),
         ("xxh64", Self::Xxh64),
@@ -48,12 +50,12 @@ impl Hash {
         ("one-at-a-time", Self::OneAtATime),
     ];
 
-    /// What it is called.
+    /// Returns the name that [`FromStr`] accepts.
     pub fn name(self) -> &'static str {
         Self::ALL.iter().find(|(_, it)| *it == self).map_or("", |(name, _)| name)
     }
 
-    /// How many bits it gives at most.
+    /// Returns the maximum output width in bits.
     pub fn bits(self) -> u32 {
         match self {
             Self::Xxh64 => 64,
@@ -62,7 +64,7 @@ impl Hash {
         }
     }
 
-    /// The left-aligned hash of `bytes` (of the identity: of the big-endian number that they are).
+    /// Returns the left-aligned hash of `bytes`. [`Hash::Identity`] reads them as a big-endian integer.
     pub fn of_bytes<W: Word>(self, bytes: &[u8]) -> W {
         match self {
             Self::Xxh3 => W::hash::<Xxh3>(bytes),
@@ -94,15 +96,15 @@ impl FromStr for Hash {
     }
 }
 
-/// A hash function as a type, so that loops over keys are compiled for each.
+/// A hash function as a type, so that loops over keys are monomorphized for each function.
 pub trait Function {
-    /// Left-aligned in 64 bits.
+    /// Returns the hash of `bytes`, left-aligned in 64 bits.
     fn narrow(bytes: &[u8]) -> u64 {
         (Self::wide(bytes) >> 64) as u64
     }
-    /// Left-aligned in 128 bits.
+    /// Returns the hash of `bytes`, left-aligned in 128 bits.
     fn wide(bytes: &[u8]) -> u128;
-    /// Of an integer: of its eight bytes, little-endian.
+    /// Returns the 64-bit hash of an integer's eight little-endian bytes.
     #[inline]
     fn narrow_int(int: u64) -> u64 {
         Self::narrow(&int.to_le_bytes())
@@ -119,9 +121,9 @@ pub struct Blake3;
 pub struct Ketama;
 /// See [`Hash::OneAtATime`].
 pub struct OneAtATime;
-/// See [`Hash::Identity`]; here of bytes, which nothing but a test of its own would ask for.
+/// See [`Hash::Identity`]. Only [`Hash::of_bytes`] uses this type; rings handle integer keys directly.
 pub struct Identity;
-/// A digest of at least 16 bytes.
+/// Adapts a [`Digest`] whose output has at least 16 bytes.
 pub struct Of<D>(std::marker::PhantomData<D>);
 
 impl Function for Xxh3 {
@@ -184,7 +186,7 @@ impl<D: Digest> Function for Of<D> {
     }
 }
 
-/// The four points of 32 bits that ketama makes of one MD5.
+/// Returns the four 32-bit ring positions that ketama derives from the MD5 digest of `bytes`.
 pub fn ketama_points(bytes: &[u8]) -> [u32; 4] {
     let digest = first_16(&md5::Md5::digest(bytes)).to_be_bytes();
     [0, 4, 8, 12].map(|i| u32::from_le_bytes([digest[i], digest[i + 1], digest[i + 2], digest[i + 3]]))
@@ -199,25 +201,25 @@ pub fn xxh3_of_8(int: u64) -> u64 {
     Xxh3::narrow_int(int)
 }
 
-/// What a place on a ring is counted in: 64 bits, or 128 for wider rings.
+/// The integer type of a left-aligned hash: `u64`, or `u128` for rings wider than 64 bits.
 pub trait Word: Copy + Ord + Send + Sync + fmt::Debug + 'static {
-    /// How many bits.
+    /// Width of the word in bits.
     const BITS: u32;
-    /// All ones.
+    /// The word with all bits set.
     const MAX: Self;
-    /// Left-aligned hash.
+    /// Returns the left-aligned hash of `bytes`.
     fn hash<F: Function>(bytes: &[u8]) -> Self;
-    /// Left-aligned hash of an integer.
+    /// Returns the left-aligned hash of an integer.
     fn hash_int<F: Function>(int: u64) -> Self;
-    /// The first bits, all but `shift` of 64.
+    /// Returns the top `64 - shift` bits.
     fn top(self, shift: u32) -> usize;
-    /// A left-aligned position on a ring of `bits`.
+    /// Left-aligns a position on a ring with 2^`bits` positions.
     fn at(position: u128, bits: u32) -> Self;
-    /// The position on a ring of `bits`.
+    /// Returns the position of this hash on a ring with 2^`bits` positions.
     fn position(self, bits: u32) -> u128;
-    /// The last hash of a ring of `bits` that is on the same position.
+    /// Returns the largest hash that has the same position on a ring with 2^`bits` positions.
     fn last(self, bits: u32) -> Self;
-    /// One less, and from zero round to the last.
+    /// Returns `self - 1`, wrapping around at zero.
     fn before(self) -> Self;
 }
 
@@ -284,7 +286,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn short_cut_for_integers_is_xxh3() {
+    fn integer_hash_equals_xxh3_of_its_bytes() {
         for i in 0..10_000u64 {
             let int = i.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ i;
             assert_eq!(xxh3_of_8(int), xxh3_64(&int.to_le_bytes()), "{int}");
@@ -292,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn digests_of_abc_are_the_published_ones() {
+    fn digests_match_published_test_vectors() {
         let first = |hash: Hash| hash.of_bytes::<u128>(b"abc");
         assert_eq!(first(Hash::Md5), 0x9001_5098_3cd2_4fb0_d696_3f7d_28e1_7f72);
         assert_eq!(first(Hash::Sha1), 0xa999_3e36_4706_816a_ba3e_2571_7850_c26c);

@@ -1,8 +1,9 @@
-//! The ring of consistent hashing (notes, definitions 9.3 and 9.4; Karger et al. 1997).
+//! The consistent hashing ring (notes, definitions 9.3 and 9.4; Karger et al. 1997).
 //!
-//! 2^m positions, numbered clockwise. Every server has virtual nodes at some of them; a key belongs to the first
-//! virtual node at its position or after it. Of two virtual nodes on one position, the one whose server's name
-//! comes first has it; so a ring depends on who is in it and not on the order in which they came.
+//! The ring has 2^m positions, numbered clockwise. Each server has virtual nodes at some positions, called
+//! its tokens. A key belongs to the first virtual node at or after the key's position. If two virtual nodes
+//! share a position, the server whose name sorts first wins, so the ring does not depend on the order in
+//! which servers were added. Rules that emulate other libraries break ties as those libraries do.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -13,34 +14,35 @@ use super::points::{Point, Points};
 use super::servers::{Error, Server, Servers};
 use super::tokens::{self, Rule};
 
-/// What a ring is made of, beside its servers.
+/// The parameters of a ring, other than its servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     /// The ring has 2^bits positions.
     pub bits: u32,
-    /// How keys, and names of servers, become positions.
+    /// The hash function for keys and server names.
     pub hash: Hash,
-    /// Virtual nodes of a server of weight 1; with ketama, of how many digests it has four each.
+    /// Number of virtual nodes for a server of weight 1. With the ketama rules, the number of digests, each
+    /// of which gives four virtual nodes.
     pub vnodes: u32,
-    /// Where they are.
+    /// The rule that positions the virtual nodes.
     pub rule: Rule,
-    /// Other seeds, other positions of hashed virtual nodes.
+    /// Seed for the positions of hashed virtual nodes.
     pub seed: u64,
-    /// Whether an integer is hashed as its decimal digits.
+    /// If `true`, an integer key is hashed as its decimal digits instead of its bytes.
     pub decimal: bool,
 }
 
-/// A ring and its servers.
+/// A consistent hashing ring with its servers and their virtual nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "State", into = "State")]
 pub struct HashRing {
     settings: Settings,
     servers: Servers,
     tokens: Vec<Vec<u128>>,
-    points: Either,
+    points: Lookup,
 }
 
-/// What is saved of a ring.
+/// The serialized form of a ring. The lookup table is rebuilt on loading.
 #[derive(Clone, Serialize, Deserialize)]
 struct State {
     settings: Settings,
@@ -48,31 +50,31 @@ struct State {
     tokens: Vec<Vec<u128>>,
 }
 
-/// Rings of up to 64 bits, and of more.
+/// The lookup table of a ring: `Narrow` for up to 64 bits, `Wide` for more.
 #[derive(Clone, Debug)]
-enum Either {
+enum Lookup {
     Narrow(Points<u64>),
     Wide(Points<u128>),
 }
 
-/// Positions from `first` round to `last`, both included; `last` is below `first` where they go past zero.
+/// The positions from `first` clockwise to `last`, inclusive. If the range wraps around zero, `last < first`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Range {
     /// The first position.
     pub first: u128,
     /// The last position.
     pub last: u128,
-    /// Whose they are.
+    /// Index of the server that owns the range.
     pub owner: u32,
 }
 
 impl Range {
-    /// How many positions, less one: all of 2^128 would not fit.
+    /// Returns the number of positions minus one. The number itself could be 2^128, which would overflow.
     pub fn width_less_one(&self, bits: u32) -> u128 {
         self.last.wrapping_sub(self.first) & (u128::MAX >> (128 - bits))
     }
 
-    /// Which part of the ring.
+    /// Returns the fraction of the ring that the range covers.
     pub fn share(&self, bits: u32) -> f64 {
         (self.width_less_one(bits) as f64 + 1.0) / libm::exp2(f64::from(bits))
     }
@@ -85,14 +87,14 @@ impl Settings {
         }
         if self.bits > self.hash.bits() {
             let allowed =
-                "at most the bits of the hash: 64 with 'xxh64', 32 with 'ketama' and 'one-at-a-time'";
+                "at most the width of the hash: 64 with 'xxh64', 32 with 'ketama' and 'one-at-a-time'";
             return Err(Invalid::new("bits", self.bits, allowed));
         }
         if self.vnodes == 0 {
             return Err(Invalid::new("vnodes", 0, "at least one virtual node"));
         }
         if self.hash == Hash::Identity && !matches!(self.rule, Rule::Even | Rule::Given) {
-            let allowed = "'even' or tokens of one's own where the hash is 'identity'";
+            let allowed = "'even' or explicit tokens when the hash is 'identity'";
             return Err(Invalid::new("placement", "hashed", allowed));
         }
         Ok(())
@@ -104,55 +106,58 @@ impl Settings {
 }
 
 impl HashRing {
-    /// A ring of these servers, with virtual nodes by the rule of the settings.
+    /// Creates a ring whose virtual nodes are positioned by `settings.rule`.
     pub fn new(settings: Settings, servers: Vec<Server>) -> Result<Self, Error> {
         settings.check()?;
         let servers = Servers::new(servers)?;
-        let tokens = first_tokens(&settings, &servers)?;
+        let tokens = initial_tokens(&settings, &servers)?;
         Self::with(settings, servers, tokens)
     }
 
-    /// A ring with tokens of one's own, some for every server.
+    /// Creates a ring with explicit tokens. `tokens` must have a non-empty list for each server.
     pub fn given(settings: Settings, servers: Vec<Server>, tokens: Vec<Vec<u128>>) -> Result<Self, Error> {
         settings.check()?;
         Self::with(Settings { rule: Rule::Given, ..settings }, Servers::new(servers)?, tokens)
     }
 
     fn with(settings: Settings, servers: Servers, tokens: Vec<Vec<u128>>) -> Result<Self, Error> {
-        let most = u128::MAX >> (128 - settings.bits);
-        if let Some(it) = tokens.iter().flatten().find(|it| **it > most) {
+        let max = u128::MAX >> (128 - settings.bits);
+        if let Some(it) = tokens.iter().flatten().find(|it| **it > max) {
             return Err(Invalid::new("tokens", it, "positions from 0 to 2^bits - 1").into());
         }
         if tokens.len() != servers.len() {
             return Err(Invalid::new("tokens", tokens.len(), "a list for every node").into());
         }
-        let lone = tokens.iter().position(Vec::is_empty);
-        if let (Some(lone), false) = (lone, settings.rule.is_relative()) {
-            let name = servers.all()[lone].name.clone();
-            return Err(
-                Invalid::new("tokens", format!("none of {name:?}"), "at least one of every node").into()
-            );
+        let without_tokens = tokens.iter().position(Vec::is_empty);
+        if let (Some(without_tokens), false) = (without_tokens, settings.rule.is_relative()) {
+            let name = servers.all()[without_tokens].name.clone();
+            return Err(Invalid::new(
+                "tokens",
+                format!("none for {name:?}"),
+                "at least one token for every node",
+            )
+            .into());
         }
         let total: usize = tokens.iter().map(Vec::len).sum();
-        tokens::few(total as u128)?;
+        tokens::check_total(total as u128)?;
         if total == 0 {
             return Err(Invalid::new("vnodes", total, "at least one virtual node").into());
         }
-        let points = Either::new(&settings, &servers, &tokens);
+        let points = Lookup::new(&settings, &servers, &tokens);
         Ok(Self { settings, servers, tokens, points })
     }
 
-    /// What it is made of.
+    /// Returns the ring's settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// The positions of a server's virtual nodes, in the order in which it got them.
+    /// Returns the tokens of each server, in the order in which they were assigned.
     pub fn tokens(&self) -> &[Vec<u128>] {
         &self.tokens
     }
 
-    /// Where a key is.
+    /// Returns the ring position of `key`.
     pub fn position(&self, key: Key<'_>) -> Result<u128, Invalid> {
         let (hashing, bits) = (self.settings.hashing(), self.settings.bits);
         match bits {
@@ -161,7 +166,7 @@ impl HashRing {
         }
     }
 
-    /// Where the keys `from..from + out.len()` are.
+    /// Writes the ring positions of the keys `from..from + out.len()` to `out`.
     pub fn positions(&self, keys: &Keys<'_>, from: usize, out: &mut [u128]) -> Result<(), Invalid> {
         let (hashing, bits) = (self.settings.hashing(), self.settings.bits);
         match bits {
@@ -170,7 +175,7 @@ impl HashRing {
         }
     }
 
-    /// All virtual nodes round the ring: position and server.
+    /// Returns all virtual nodes as `(position, server)`, in clockwise order.
     pub fn points(&self) -> Vec<(u128, u32)> {
         let mut all: Vec<_> =
             self.tokens.iter().zip(0..).flat_map(|(it, i)| it.iter().map(move |t| (*t, i))).collect();
@@ -179,8 +184,8 @@ impl HashRing {
         all
     }
 
-    /// The ring cut into ranges with one owner each, from the first virtual node's on; neighbours of one owner
-    /// are one range.
+    /// Divides the ring into ranges with one owner each, starting with the range of the first virtual node.
+    /// Adjacent ranges with the same owner are merged.
     pub fn ranges(&self) -> Vec<Range> {
         let mut points = self.points();
         points.dedup_by_key(|(token, _)| *token);
@@ -206,7 +211,7 @@ impl HashRing {
         ranges
     }
 
-    /// Which part of the ring is whose.
+    /// Returns the fraction of the ring that each server owns.
     pub fn shares(&self) -> Vec<f64> {
         let mut shares = vec![0.0; self.servers.len()];
         for range in self.ranges() {
@@ -215,14 +220,17 @@ impl HashRing {
         shares
     }
 
-    /// The first `count` different servers from the key on, clockwise. With racks apart, a server of a rack that has one
-    /// already is passed over, but for as many as there are fewer racks than `count`.
+    /// Returns the preference list of `key`: the first `count` distinct servers clockwise from its position.
+    ///
+    /// With `racks_apart`, servers in a rack that is already in the list are skipped. If there are fewer than
+    /// `count` racks, just enough repeated racks are accepted to fill the list.
     pub fn preference(&self, key: Key<'_>, count: usize, racks_apart: bool) -> Result<Vec<u32>, Error> {
         let walk = self.walk(count, racks_apart)?;
         Ok(walk.from(self.points.slot(&self.settings.hashing(), key)?))
     }
 
-    /// The preference lists of keys `from..`, one row of `count` each.
+    /// Writes the preference lists of the keys starting at `from` to `out`, one row of `walk.count()` servers
+    /// per key.
     pub fn preferences(
         &self,
         keys: &Keys<'_>,
@@ -232,29 +240,30 @@ impl HashRing {
     ) -> Result<(), Invalid> {
         let hashing = self.settings.hashing();
         match &self.points {
-            Either::Narrow(points) => rows(points, &hashing, keys, from, walk, out),
-            Either::Wide(points) => rows(points, &hashing, keys, from, walk, out),
+            Lookup::Narrow(points) => rows(points, &hashing, keys, from, walk, out),
+            Lookup::Wide(points) => rows(points, &hashing, keys, from, walk, out),
         }
     }
 
-    /// The slots among [`owners`](Self::owners) where the keys `from..from + out.len()` begin.
+    /// Writes the slots of the keys `from..from + out.len()` to `out`. A slot is the index into
+    /// [`owners`](Self::owners) of the first virtual node at or after the key.
     pub fn slots(&self, keys: &Keys<'_>, from: usize, out: &mut [usize]) -> Result<(), Invalid> {
         let hashing = self.settings.hashing();
         match &self.points {
-            Either::Narrow(points) => find(&hashing, keys, from, out, |hash| points.slot(hash)),
-            Either::Wide(points) => find(&hashing, keys, from, out, |hash| points.slot(hash)),
+            Lookup::Narrow(points) => find(&hashing, keys, from, out, |hash| points.slot(hash)),
+            Lookup::Wide(points) => find(&hashing, keys, from, out, |hash| points.slot(hash)),
         }
     }
 
-    /// The slot where one key begins.
+    /// Returns the slot of one key; see [`slots`](Self::slots).
     pub fn slot(&self, key: Key<'_>) -> Result<usize, Invalid> {
         self.points.slot(&self.settings.hashing(), key)
     }
 
-    /// The way round the ring for lists of `count` servers.
+    /// Prepares a [`Walk`] that computes preference lists of `count` servers.
     pub fn walk(&self, count: usize, racks_apart: bool) -> Result<Walk<'_>, Error> {
-        let most = self.tokens.iter().filter(|it| !it.is_empty()).count();
-        if count == 0 || count > most {
+        let max = self.tokens.iter().filter(|it| !it.is_empty()).count();
+        if count == 0 || count > max {
             let allowed = "from 1 to the number of nodes on the ring";
             return Err(Invalid::new("n", count, allowed).into());
         }
@@ -271,22 +280,23 @@ impl HashRing {
         Ok(Walk { owners: self.points.owners(), count, rack_of, racks: racks.len() })
     }
 
-    /// The last position of each slot, in order.
+    /// Returns the last ring position that maps to each slot, in slot order.
     pub fn lasts(&self) -> Vec<u128> {
         let bits = self.settings.bits;
         match &self.points {
-            Either::Narrow(points) => points.lasts().iter().map(|it| it.position(bits)).collect(),
-            Either::Wide(points) => points.lasts().iter().map(|it| it.position(bits)).collect(),
+            Lookup::Narrow(points) => points.lasts().iter().map(|it| it.position(bits)).collect(),
+            Lookup::Wide(points) => points.lasts().iter().map(|it| it.position(bits)).collect(),
         }
     }
 
-    /// The servers round the ring in the order of the slots that lookups find.
+    /// Returns the server of each slot, in clockwise order.
     pub fn owners(&self) -> &[u32] {
         self.points.owners()
     }
 
-    /// A saved ring of whole names, as one of libmemcached where both have the same points.
-    fn renewed(self) -> Self {
+    /// Converts a loaded [`Rule::WholeNames`] ring to [`Rule::Libmemcached`] if both rules give the same
+    /// points.
+    fn migrated(self) -> Self {
         let settings = Settings { rule: Rule::Libmemcached, ..self.settings };
         let now = Self::new(settings, self.servers.all().to_vec());
         now.ok().filter(|now| now.points() == self.points()).unwrap_or(self)
@@ -301,12 +311,12 @@ impl HashRing {
         Ok(())
     }
 
-    fn fresh(&self, name: &str, from: usize, to: usize) -> Vec<u128> {
+    fn hashed_tokens(&self, name: &str, from: usize, to: usize) -> Vec<u128> {
         let Settings { rule, hash, bits, seed, .. } = self.settings;
         tokens::hashed(rule, hash, bits, seed, name, from, to)
     }
 
-    /// Adds servers that have tokens of their own.
+    /// Adds servers with explicit tokens, and changes the ring's rule to [`Rule::Given`].
     pub fn add_given(&mut self, more: Vec<Server>, tokens: Vec<Vec<u128>>) -> Result<(), Error> {
         let mut servers = self.servers.clone();
         servers.add(more)?;
@@ -324,8 +334,8 @@ impl Placement for HashRing {
     fn assign(&self, keys: &Keys<'_>, from: usize, _: &mut Tally, out: &mut [i32]) -> Result<(), Invalid> {
         let hashing = self.settings.hashing();
         match &self.points {
-            Either::Narrow(points) => find(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32),
-            Either::Wide(points) => find(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32),
+            Lookup::Narrow(points) => find(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32),
+            Lookup::Wide(points) => find(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32),
         }
     }
 
@@ -339,10 +349,14 @@ impl Placement for HashRing {
         let joined = &servers.all()[self.servers.len()..];
         let counts = joined.iter().map(|it| tokens::count(rule, vnodes, it.weight));
         let counts = counts.collect::<Result<Vec<_>, _>>()?;
-        tokens::few(counts.iter().map(|it| *it as u128).sum())?;
+        tokens::check_total(counts.iter().map(|it| *it as u128).sum())?;
         let more = match rule {
             Rule::Even | Rule::Given => tokens::in_gaps(&self.tokens, &counts, bits)?,
-            _ => joined.iter().zip(&counts).map(|(it, count)| self.fresh(&it.name, 0, *count)).collect(),
+            _ => joined
+                .iter()
+                .zip(&counts)
+                .map(|(it, count)| self.hashed_tokens(&it.name, 0, *count))
+                .collect(),
         };
         let tokens = self.tokens.iter().cloned().chain(more).collect();
         self.change(servers, tokens)
@@ -366,11 +380,13 @@ impl Placement for HashRing {
         }
         let count = tokens::count(rule, vnodes, weight)?;
         let mut tokens = self.tokens.clone();
-        let has = tokens[number].len();
+        let current_count = tokens[number].len();
         let more = match rule {
-            _ if count <= has => Vec::new(),
-            Rule::Even | Rule::Given => tokens::in_gaps(&tokens, &[count - has], bits)?.swap_remove(0),
-            _ => self.fresh(name, has, count),
+            _ if count <= current_count => Vec::new(),
+            Rule::Even | Rule::Given => {
+                tokens::in_gaps(&tokens, &[count - current_count], bits)?.swap_remove(0)
+            }
+            _ => self.hashed_tokens(name, current_count, count),
         };
         tokens[number].truncate(count);
         tokens[number].extend(more);
@@ -379,15 +395,15 @@ impl Placement for HashRing {
 
     fn size_bytes(&self) -> usize {
         let points = match &self.points {
-            Either::Narrow(points) => points.size_bytes(),
-            Either::Wide(points) => points.size_bytes(),
+            Lookup::Narrow(points) => points.size_bytes(),
+            Lookup::Wide(points) => points.size_bytes(),
         };
         let tokens: usize = self.tokens.iter().map(|it| size_of_val(&**it)).sum();
         points + tokens + self.servers.size_bytes()
     }
 }
 
-/// Rings that are made of the same things put the same keys in the same places.
+/// Ignores the lookup table, which is derived from the settings, servers and tokens.
 impl PartialEq for HashRing {
     fn eq(&self, other: &Self) -> bool {
         self.settings == other.settings && self.servers == other.servers && self.tokens == other.tokens
@@ -399,7 +415,7 @@ impl TryFrom<State> for HashRing {
     fn try_from(state: State) -> Result<Self, Error> {
         state.settings.check()?;
         let ring = Self::with(state.settings, state.servers, state.tokens)?;
-        Ok(if ring.settings.rule == Rule::WholeNames { ring.renewed() } else { ring })
+        Ok(if ring.settings.rule == Rule::WholeNames { ring.migrated() } else { ring })
     }
 }
 
@@ -409,7 +425,7 @@ impl From<HashRing> for State {
     }
 }
 
-fn first_tokens(settings: &Settings, servers: &Servers) -> Result<Vec<Vec<u128>>, Error> {
+fn initial_tokens(settings: &Settings, servers: &Servers) -> Result<Vec<Vec<u128>>, Error> {
     let Settings { rule, hash, bits, vnodes, seed, .. } = *settings;
     if rule.is_relative() {
         return Ok(tokens::relative(rule, vnodes, servers.all())?);
@@ -419,13 +435,14 @@ fn first_tokens(settings: &Settings, servers: &Servers) -> Result<Vec<Vec<u128>>
     if rule == Rule::Even {
         return tokens::even(&counts, bits);
     }
-    tokens::few(counts.iter().map(|it| *it as u128).sum())?;
+    tokens::check_total(counts.iter().map(|it| *it as u128).sum())?;
     let hashed = |(it, count): (&Server, &usize)| tokens::hashed(rule, hash, bits, seed, &it.name, 0, *count);
     Ok(servers.all().iter().zip(&counts).map(hashed).collect())
 }
 
-/// Who goes first on a position that several share: by name; in memcached clients, who was named first; in uhashring,
-/// who was named last.
+/// Returns each server's rank for breaking ties between equal tokens; the lowest rank wins. Servers are
+/// ranked by name, except that memcached clients prefer the server listed first, and uhashring the server
+/// listed last.
 fn ranks(settings: &Settings, servers: &Servers) -> Vec<u32> {
     let mut order: Vec<usize> = (0..servers.len()).collect();
     if settings.rule.passes_equals() {
@@ -440,7 +457,7 @@ fn ranks(settings: &Settings, servers: &Servers) -> Vec<u32> {
     ranks
 }
 
-impl Either {
+impl Lookup {
     fn new(settings: &Settings, servers: &Servers, tokens: &[Vec<u128>]) -> Self {
         let ranks = ranks(settings, servers);
         match settings.bits {
@@ -469,7 +486,7 @@ fn sorted<W: Word>(settings: &Settings, ranks: &[u32], tokens: &[Vec<u128>]) -> 
     for (tokens, owner) in tokens.iter().zip(0..) {
         for token in tokens {
             let at = W::at(*token, settings.bits);
-            // Where equals are passed, a virtual node's last hash is the one before its own.
+            // Under this rule, a key at exactly the token's position belongs to the next virtual node.
             let last = if settings.rule.passes_equals() { at.before() } else { at.last(settings.bits) };
             points.push(Point { last, owner });
         }
@@ -481,7 +498,7 @@ fn sorted<W: Word>(settings: &Settings, ranks: &[u32], tokens: &[Vec<u128>]) -> 
     Points::new(&points)
 }
 
-/// Hashes keys in blocks and says for each hash what it finds.
+/// Hashes the keys in blocks, and writes `find(hash)` to `out` for each key.
 #[inline]
 fn find<W: Word, T>(
     hashing: &Hashing,
@@ -526,27 +543,28 @@ fn rows<W: Word>(
     Ok(())
 }
 
-/// A way round the ring that collects different servers.
+/// Computes preference lists by walking clockwise around a ring and collecting distinct servers.
 #[derive(Clone, Debug)]
 pub struct Walk<'a> {
     owners: &'a [u32],
     count: usize,
-    /// By server, its rack; empty where racks do not matter.
+    /// The rack index of each server. Empty if racks are ignored.
     rack_of: Vec<u32>,
     racks: usize,
 }
 
 impl Walk<'_> {
-    /// How many servers it collects.
+    /// Returns the length of each preference list.
     pub fn count(&self) -> usize {
         self.count
     }
 
-    /// The servers from that slot on.
+    /// Returns the preference list that starts at `slot`.
     pub fn from(&self, slot: usize) -> Vec<u32> {
         let mut list: Vec<u32> = Vec::with_capacity(self.count);
         let mut racks: Vec<u32> = Vec::new();
-        // Cassandra's acceptableRackRepeats: the first ones that are met fill up what racks cannot.
+        // As with Cassandra's `acceptableRackRepeats`: if there are too few racks, the first servers found in
+        // repeated racks fill the remaining entries.
         let mut repeats = self.count.saturating_sub(self.racks);
         let slot = slot % self.owners.len();
         for owner in self.owners[slot..].iter().chain(&self.owners[..slot]) {
@@ -593,7 +611,7 @@ mod tests {
     }
 
     #[test]
-    fn saved_rings_of_whole_names_keep_their_points_and_go_on_by_their_rule() {
+    fn loaded_whole_names_ring_keeps_its_points_and_its_rule() {
         let mut whole = saved(&["a:11211", "b:11211"]);
         assert_eq!(whole.settings().rule, Rule::WholeNames);
         whole.add(vec![Server::new("c:11211")]).unwrap();

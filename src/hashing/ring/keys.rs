@@ -1,23 +1,23 @@
-//! Keys: what they are, and how whole columns of them become hashes.
+//! Keys, columns of keys, and batch hashing.
 //!
-//! A key means the same wherever it comes from: text is its UTF-8, an integer its eight bytes (little-endian,
-//! two's complement), whether alone, in a list or in an array. So text and the equal bytes are one key, and -1
-//! and 2^64 - 1 are hashed alike.
+//! A key has the same hash whether it is passed alone, in a list or in an array. Text is hashed as UTF-8, and
+//! an integer as its eight bytes (little-endian two's complement). A text and its UTF-8 bytes are therefore
+//! the same key, and -1 has the same hash as 2^64 - 1.
 use distlab_sim::Invalid;
 
 use super::hash::{self, Hash, Word};
 
-/// How many keys are hashed at a time: small enough to stay in the first cache.
+/// Number of keys hashed per batch, chosen so that the hashes fit in the L1 cache.
 pub const BLOCK: usize = 512;
 
 /// One key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Key<'a> {
-    /// An integer of 64 bits.
+    /// A 64-bit integer.
     Int {
-        /// Its two's complement.
+        /// The value in two's complement.
         bits: u64,
-        /// Whether it is below zero.
+        /// `true` if the value is negative.
         negative: bool,
     },
     /// A larger integer, 2^64 or more.
@@ -43,61 +43,61 @@ impl<'a> From<&'a [u8]> for Key<'a> {
 pub enum Keys<'a> {
     /// Integers, as two's complement.
     Ints {
-        /// One each.
+        /// The 64-bit value of each key.
         bits: &'a [u64],
-        /// Whether the highest bit is a sign.
+        /// `true` if the values are signed.
         signed: bool,
     },
-    /// Bytes in fields of one width, filled up with zeros that do not count.
+    /// Byte strings in fixed-width fields. Trailing zeros are padding.
     Fixed {
-        /// All fields.
+        /// The concatenated fields.
         data: &'a [u8],
-        /// Bytes a field.
+        /// Bytes per field.
         width: usize,
     },
-    /// Code points in fields of one width, filled up with zeros that do not count.
+    /// Unicode code points in fixed-width fields. Trailing zeros are padding.
     Wide {
-        /// All fields.
+        /// The concatenated fields.
         data: &'a [u32],
-        /// Code points a field.
+        /// Code points per field.
         width: usize,
     },
-    /// Bytes one after the other.
+    /// Variable-length byte strings in one buffer.
     Texts {
-        /// All of them.
+        /// The concatenated strings.
         data: &'a [u8],
-        /// Where each ends.
+        /// The end offset of each string in `data`.
         ends: &'a [usize],
     },
-    /// Of several kinds.
+    /// Keys of mixed types.
     Mixed(&'a [Key<'a>]),
 }
 
-/// How keys are hashed.
+/// The parameters for hashing keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hashing {
-    /// The function.
+    /// The hash function.
     pub hash: Hash,
-    /// How many bits of it count (the identity needs to know).
+    /// Width of the ring in bits. Only [`Hash::Identity`] uses it.
     pub bits: u32,
-    /// Whether an integer is hashed as its decimal digits, not as its bytes.
+    /// If `true`, an integer is hashed as its decimal digits instead of its bytes.
     pub decimal: bool,
 }
 
 impl Hashing {
-    /// A hash of 64 bits, integers as bytes.
+    /// Returns the parameters for a 64-bit ring on which integers are hashed as bytes.
     pub const fn of(hash: Hash) -> Self {
         Self { hash, bits: 64, decimal: false }
     }
 
-    /// The left-aligned hash of one key; integers only where the hash is the identity.
+    /// Returns the left-aligned hash of one key. With [`Hash::Identity`], the key must be an integer.
     pub fn one<W: Word>(&self, key: Key<'_>) -> Result<W, Invalid> {
         let mut hash = [W::MAX];
         self.block(&Keys::Mixed(&[key]), 0, &mut hash)?;
         Ok(hash[0])
     }
 
-    /// The left-aligned hashes of keys `from..from + out.len()`.
+    /// Writes the left-aligned hashes of the keys `from..from + out.len()` to `out`.
     pub fn block<W: Word>(&self, keys: &Keys<'_>, from: usize, out: &mut [W]) -> Result<(), Invalid> {
         match self.hash {
             Hash::Xxh3 => self.each::<W, hash::Xxh3>(keys, from, out),
@@ -129,7 +129,7 @@ impl Hashing {
             Keys::Fixed { width: 0, .. } | Keys::Wide { width: 0, .. } => out.fill(W::hash::<F>(b"")),
             Keys::Fixed { data, width } => {
                 for (out, field) in out.iter_mut().zip(data[from * width..].chunks_exact(width)) {
-                    *out = W::hash::<F>(filled(field));
+                    *out = W::hash::<F>(strip_padding(field));
                 }
             }
             Keys::Wide { data, width } => {
@@ -167,7 +167,7 @@ impl Hashing {
             let number = match *keys {
                 Keys::Ints { bits, signed: true } => i128::from(bits[from + i] as i64) as u128,
                 Keys::Ints { bits, signed: false } => u128::from(bits[from + i]),
-                Keys::Mixed(keys) => whole(keys[from + i])?,
+                Keys::Mixed(keys) => integer_value(keys[from + i])?,
                 Keys::Fixed { .. } | Keys::Wide { .. } | Keys::Texts { .. } => return Err(not_integers()),
             };
             *out = W::at(number & u128::MAX >> (128 - self.bits), self.bits);
@@ -177,10 +177,10 @@ impl Hashing {
 }
 
 fn not_integers() -> Invalid {
-    Invalid::new("keys", "text", "integers where the hash is 'identity'")
+    Invalid::new("keys", "text", "integers when the hash is 'identity'")
 }
 
-fn whole(key: Key<'_>) -> Result<u128, Invalid> {
+fn integer_value(key: Key<'_>) -> Result<u128, Invalid> {
     match key {
         Key::Int { bits, negative: true } => Ok(i128::from(bits as i64) as u128),
         Key::Int { bits, negative: false } => Ok(u128::from(bits)),
@@ -198,9 +198,9 @@ fn digits(key: Key<'_>) -> String {
     }
 }
 
-/// What is in a field, without the zeros that fill it up.
+/// Returns a field without its trailing zero padding.
 #[inline]
-fn filled(field: &[u8]) -> &[u8] {
+fn strip_padding(field: &[u8]) -> &[u8] {
     let mut length = field.len();
     while length > 0 && field[length - 1] == 0 {
         length -= 1;
@@ -208,10 +208,12 @@ fn filled(field: &[u8]) -> &[u8] {
     &field[..length]
 }
 
-/// The UTF-8 of a field of code points. What is no code point cannot come from Python's text, but for lone
-/// surrogates: those take three bytes, as Python's "surrogatepass" has it.
+/// Encodes a padded field of code points as UTF-8, using `text` as the buffer.
+///
+/// The only invalid code points that a Python string can contain are lone surrogates. They are encoded in
+/// three bytes, as with Python's "surrogatepass".
 fn utf8<'a>(field: &[u32], text: &'a mut Vec<u8>) -> &'a [u8] {
-    // Mostly all are ASCII: narrow the whole field in one go, and see afterwards whether that was right.
+    // Most keys are ASCII: truncate all code points to bytes in one pass, then check whether that was valid.
     text.resize(field.len(), 0);
     let mut all = 0;
     for (byte, point) in text.iter_mut().zip(field) {
@@ -219,7 +221,7 @@ fn utf8<'a>(field: &[u32], text: &'a mut Vec<u8>) -> &'a [u8] {
         all |= point;
     }
     if all < 128 {
-        return filled(text);
+        return strip_padding(text);
     }
     text.clear();
     let length = field.len() - field.iter().rev().take_while(|it| **it == 0).count();
@@ -238,7 +240,7 @@ fn utf8<'a>(field: &[u32], text: &'a mut Vec<u8>) -> &'a [u8] {
 }
 
 impl<'a> Keys<'a> {
-    /// How many.
+    /// Returns the number of keys.
     pub fn len(&self) -> usize {
         match *self {
             Self::Ints { bits, .. } => bits.len(),
@@ -249,12 +251,12 @@ impl<'a> Keys<'a> {
         }
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no keys.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Calls `each` with the keys `from..from + count`, one by one.
+    /// Calls `each` for every key in `from..from + count`.
     pub fn visit(&self, from: usize, count: usize, mut each: impl FnMut(Key<'_>)) {
         let mut text = Vec::new();
         for i in from..from + count {
@@ -262,7 +264,9 @@ impl<'a> Keys<'a> {
                 Self::Ints { bits, signed } => {
                     each(Key::Int { bits: bits[i], negative: signed && (bits[i] as i64) < 0 });
                 }
-                Self::Fixed { data, width } => each(Key::Bytes(filled(&data[i * width..(i + 1) * width]))),
+                Self::Fixed { data, width } => {
+                    each(Key::Bytes(strip_padding(&data[i * width..(i + 1) * width])))
+                }
                 Self::Wide { data, width } => {
                     each(Key::Bytes(utf8(&data[i * width..(i + 1) * width], &mut text)));
                 }
@@ -281,7 +285,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_hashed_alike_in_every_column() {
+    fn key_has_the_same_hash_in_every_column_format() {
         let texts = ["", "a", "long enough to be mixed in several rounds, and more", "\u{e9}\u{1f600}x"];
         let width = 64;
         let mut fixed = vec![0; width * texts.len()];
@@ -319,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn integers_are_their_bytes_or_their_digits() {
+    fn integers_are_hashed_as_bytes_or_as_digits() {
         let hashing = Hashing::of(Hash::Md5);
         let minus: u64 = hashing.one(Key::Int { bits: u64::MAX, negative: true }).unwrap();
         assert_eq!(minus, hashing.one::<u64>(Key::Bytes(&[255; 8])).unwrap());
@@ -332,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn identity_puts_integers_where_they_are() {
+    fn identity_uses_the_integer_as_its_position() {
         let hashing = Hashing { hash: Hash::Identity, bits: 9, decimal: false };
         let at = |key| hashing.one::<u64>(key).unwrap().position(9);
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Placements that number the servers: the remainder of a division, and jump consistent hash.
+//! Placements that map a hash directly to a server index: modulo hashing and jump consistent hash.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -7,22 +7,25 @@ use super::keys::Keys;
 use super::placement::{Placement, Tally, by_hash, unweighted};
 use super::servers::{Error, Server, Servers};
 
-/// The hash modulo the number of servers (notes, figure 2.49): whoever joins or leaves moves nearly all keys.
+/// Assigns a key to server `hash % n` (notes, figure 2.49). Adding or removing a server moves nearly all
+/// keys.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Modulo {
     servers: Servers,
     hash: Hash,
 }
 
-/// Jump consistent hash (Lamping and Veach 2014): as even as can be without a table, in O(ln n), but servers can
-/// only leave from the end of the list. So the last one takes the place of one that leaves from elsewhere.
+/// Jump consistent hash (Lamping and Veach 2014): near-perfect balance with no table, and O(ln n) lookups.
+///
+/// The algorithm can only remove the last bucket. When any other server is removed, the last server takes
+/// over its index.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Jump {
     servers: Servers,
     hash: Hash,
 }
 
-/// The bucket of a key among `buckets`, bit for bit as the paper's C++ has it.
+/// Returns the bucket of `key` in `0..buckets`. The result is bit-exact with the C++ code in the paper.
 #[inline]
 pub fn jump(mut key: u64, buckets: u32) -> u32 {
     let (mut bucket, mut next) = (0i64, 0i64);
@@ -37,7 +40,7 @@ pub fn jump(mut key: u64, buckets: u32) -> u32 {
 const NO_WEIGHTS: &str = "1: only rings, rendezvous, Maglev and random tables have weights";
 
 impl Modulo {
-    /// Of these servers.
+    /// Creates a placement over `servers`, which must all have weight 1.
     pub fn new(servers: Vec<Server>, hash: Hash) -> Result<Self, Error> {
         let servers = Servers::new(servers)?;
         unweighted(&servers, NO_WEIGHTS)?;
@@ -46,7 +49,7 @@ impl Modulo {
 }
 
 impl Jump {
-    /// Of these servers.
+    /// Creates a placement over `servers`, which must all have weight 1.
     pub fn new(servers: Vec<Server>, hash: Hash) -> Result<Self, Error> {
         let servers = Servers::new(servers)?;
         unweighted(&servers, NO_WEIGHTS)?;
@@ -125,8 +128,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn jump_is_the_published_one() {
-        // From the test of Guava's Hashing.consistentHash, which is the same function.
+    fn jump_matches_published_test_vectors() {
+        // Test vectors of Guava's `Hashing.consistentHash`, which implements the same function.
         assert_eq!(jump(10_863_919_174_838_991, 11), 6);
         assert_eq!(jump(2_016_238_256_797_177_309, 11), 3);
         assert_eq!(jump(1_673_758_223_894_951_030, 11), 5);
@@ -136,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_more_moves_keys_only_into_it() {
+    fn adding_a_bucket_moves_keys_only_into_it() {
         for key in 0..2_000 {
             for n in 1..40 {
                 let (few, more) = (jump(key, n), jump(key, n + 1));

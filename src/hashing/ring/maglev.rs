@@ -1,29 +1,33 @@
-//! Maglev hashing (Eisenbud et al. 2016): a table that the servers fill in turn, each in an order of its own.
+//! Maglev hashing (Eisenbud et al. 2016): the servers take turns claiming entries of a lookup table, each
+//! following its own permutation of the entries.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
 use super::hash::Hash;
 use super::keys::Keys;
-use super::placement::{Made, Placement, Tally, by_hash};
+use super::placement::{Params, Placement, Tally, by_hash};
 use super::servers::{Error, Server, Servers};
 
-/// Servers hold as many entries of the table as each other, give or take one; a key is in the entry of its hash
-/// modulo the table's size, which is a prime. Whoever joins or leaves moves a little more than needed.
+/// A Maglev lookup table. A key maps to entry `hash % size`, where the size is prime.
+///
+/// With equal weights, the servers' numbers of entries differ by at most one. Adding or removing a server
+/// moves slightly more keys than the minimum.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(try_from = "Made", into = "Made")]
+#[serde(try_from = "Params", into = "Params")]
 pub struct Maglev {
-    made: Made,
+    params: Params,
     table: Vec<u32>,
 }
 
-const NO_ONE: u32 = u32::MAX;
+const EMPTY: u32 = u32::MAX;
 
-/// The table of so many entries, a prime, that servers of these offsets, skips and weights fill.
+/// Fills a lookup table with `size` entries, where `size` is prime. `orders` holds each server's
+/// `(offset, skip)`, which defines its permutation.
 ///
-/// In a round each server of the highest weight takes the next entry of its order that is free; the others take
-/// turns in proportion to their weights.
+/// In each round, every server with the maximum weight claims the next free entry of its permutation. Lighter
+/// servers get turns in proportion to their weights.
 pub fn populate(orders: &[(u64, u64)], weights: &[f64], size: u32) -> Vec<u32> {
-    let mut table = vec![NO_ONE; size as usize];
+    let mut table = vec![EMPTY; size as usize];
     let heaviest = weights.iter().copied().fold(0.0, f64::max);
     let mut next: Vec<u64> = orders.iter().map(|it| it.0).collect();
     let mut credit = vec![0.0; orders.len()];
@@ -36,7 +40,7 @@ pub fn populate(orders: &[(u64, u64)], weights: &[f64], size: u32) -> Vec<u32> {
             }
             credit[server] -= 1.0;
             let entry = &mut next[server];
-            while table[*entry as usize] != NO_ONE {
+            while table[*entry as usize] != EMPTY {
                 *entry = (*entry + skip) % u64::from(size);
             }
             table[*entry as usize] = server as u32;
@@ -53,62 +57,67 @@ fn is_prime(number: u32) -> bool {
 }
 
 impl Maglev {
-    /// Of these servers and a table of that size, a prime above their number.
+    /// Creates a table with `size` entries. `size` must be a prime greater than the number of servers.
     pub fn new(servers: Vec<Server>, hash: Hash, seed: u64, size: u32) -> Result<Self, Error> {
-        Self::try_from(Made { servers: Servers::new(servers)?, hash, seed, size })
+        Self::try_from(Params { servers: Servers::new(servers)?, hash, seed, size })
     }
 
-    /// The server of each entry.
+    /// Returns the server index of each table entry.
     pub fn table(&self) -> &[u32] {
         &self.table
     }
 
     fn change(&mut self, change: impl FnOnce(&mut Servers) -> Result<(), Error>) -> Result<(), Error> {
-        let mut made = self.made.clone();
-        change(&mut made.servers)?;
-        *self = Self::try_from(made)?;
+        let mut params = self.params.clone();
+        change(&mut params.servers)?;
+        *self = Self::try_from(params)?;
         Ok(())
     }
 }
 
-impl TryFrom<Made> for Maglev {
+impl TryFrom<Params> for Maglev {
     type Error = Error;
-    fn try_from(made: Made) -> Result<Self, Error> {
-        const MOST: u32 = 1 << 26;
+    fn try_from(params: Params) -> Result<Self, Error> {
+        const MAX_SIZE: u32 = 1 << 26;
         let allowed = "a prime above the number of nodes, at most 2^26";
-        if !is_prime(made.size) || made.size as usize <= made.servers.len() || made.size > MOST {
-            return Err(Invalid::new("size", made.size, allowed).into());
+        if !is_prime(params.size) || params.size as usize <= params.servers.len() || params.size > MAX_SIZE {
+            return Err(Invalid::new("size", params.size, allowed).into());
         }
-        let size = u64::from(made.size);
+        let size = u64::from(params.size);
         let order = |it: &Server| {
-            let hashes = made.of_name(it, 2);
+            let hashes = params.of_name(it, 2);
             (hashes[0] % size, hashes[1] % (size - 1) + 1)
         };
-        let orders: Vec<_> = made.servers.all().iter().map(order).collect();
-        let weights: Vec<_> = made.servers.all().iter().map(|it| it.weight).collect();
-        let table = populate(&orders, &weights, made.size);
-        let mut idle = vec![true; orders.len()];
-        table.iter().for_each(|it| idle[*it as usize] = false);
-        if let Some(it) = idle.iter().position(|it| *it) {
-            return Err(Invalid::new("weights", weights[it], "enough for one entry of the table").into());
+        let orders: Vec<_> = params.servers.all().iter().map(order).collect();
+        let weights: Vec<_> = params.servers.all().iter().map(|it| it.weight).collect();
+        let table = populate(&orders, &weights, params.size);
+        let mut without_entry = vec![true; orders.len()];
+        table.iter().for_each(|it| without_entry[*it as usize] = false);
+        if let Some(it) = without_entry.iter().position(|it| *it) {
+            return Err(Invalid::new(
+                "weights",
+                weights[it],
+                "a weight large enough to get at least one table entry",
+            )
+            .into());
         }
-        Ok(Self { made, table })
+        Ok(Self { params, table })
     }
 }
 
-impl From<Maglev> for Made {
+impl From<Maglev> for Params {
     fn from(it: Maglev) -> Self {
-        it.made
+        it.params
     }
 }
 
 impl Placement for Maglev {
     fn servers(&self) -> &Servers {
-        &self.made.servers
+        &self.params.servers
     }
     fn assign(&self, keys: &Keys<'_>, from: usize, _: &mut Tally, out: &mut [i32]) -> Result<(), Invalid> {
         let size = self.table.len() as u64;
-        by_hash(self.made.hash, keys, from, out, |hash| self.table[(hash % size) as usize])
+        by_hash(self.params.hash, keys, from, out, |hash| self.table[(hash % size) as usize])
     }
     fn add(&mut self, more: Vec<Server>) -> Result<(), Error> {
         self.change(|it| it.add(more))
@@ -120,7 +129,7 @@ impl Placement for Maglev {
         self.change(|it| it.reweight(it.number(name)?, weight))
     }
     fn size_bytes(&self) -> usize {
-        self.made.size_bytes() + size_of_val(&*self.table)
+        self.params.size_bytes() + size_of_val(&*self.table)
     }
 }
 
@@ -129,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn table_1_of_the_paper() {
+    fn populate_reproduces_table_1_of_the_paper() {
         let [b0, b1, b2] = [(3, 4), (0, 2), (3, 1)];
         assert_eq!(populate(&[b0, b1, b2], &[1.0; 3], 7), [1, 0, 1, 0, 2, 2, 0]);
         assert_eq!(populate(&[b0, b2], &[1.0; 2], 7), [0, 0, 0, 0, 1, 1, 1]);
@@ -151,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn only_primes_above_the_number_of_servers_will_do() {
+    fn size_must_be_a_prime_above_the_number_of_servers() {
         let of = |size| Maglev::new(vec![Server::new("a"), Server::new("b")], Hash::Xxh3, 0, size);
         assert!([0, 1, 2, 4, 65_536, 65_535].into_iter().all(|it| of(it).is_err()));
         assert!(of(3).is_ok() && of(65_537).is_ok());

@@ -1,12 +1,13 @@
-//! What libmemcached calls a server when it places it on its ring.
+//! The server labels that libmemcached hashes to position servers on its ring.
 use std::borrow::Cow;
 
-/// The port that is left out.
+/// The default memcached port, which is omitted from labels.
 const STANDARD_PORT: u16 = 11211;
 
-/// The name that is hashed, of a server as people write it: `host`, `host:port`, or the path of a socket.
+/// Returns the label that libmemcached hashes for a server given as `host`, `host:port` or a socket path.
 ///
-/// A host with several colons is an IPv6 address without a port; in brackets it may have one, and keeps them.
+/// A name with several colons is an IPv6 address without a port. An address in brackets may have a port, and
+/// keeps its brackets.
 ///
 /// ```
 /// use distlab_hashing::ring::memcached::label;
@@ -19,9 +20,9 @@ pub fn label(name: &str) -> Cow<'_, str> {
         return format!("{name}:0").into();
     }
     let Some((host, port)) = name.rsplit_once(':') else { return name.into() };
-    let alone = !host.is_empty() && (!host.contains(':') || host.starts_with('[') && host.ends_with(']'));
+    let is_host = !host.is_empty() && (!host.contains(':') || host.starts_with('[') && host.ends_with(']'));
     let digits = port.bytes().all(|it| it.is_ascii_digit());
-    match port.parse::<u16>().ok().filter(|_| alone && digits) {
+    match port.parse::<u16>().ok().filter(|_| is_host && digits) {
         Some(0 | STANDARD_PORT) => host.into(),
         Some(port) => format!("{host}:{port}").into(),
         None => name.into(),
@@ -33,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_are_libmemcacheds() {
+    fn labels_match_libmemcached() {
         for (name, expected) in [
             ("localhost", "localhost"),
             ("localhost:0", "localhost"),

@@ -1,19 +1,20 @@
-//! Placements of keys on servers: consistent hashing and its alternatives (notes 2.9).
+//! Algorithms that assign keys to servers: consistent hashing and its alternatives (notes 2.9).
 //!
-//! | file | placement | source |
+//! | module | algorithm | source |
 //! |---|---|---|
-//! | [`hashring`] | a ring of virtual nodes | Karger et al. 1997; Dynamo 2007 |
-//! | [`bounded`] | a ring whose servers can be full | Mirrokni, Thorup, Zadimoghaddam 2018 |
-//! | [`multiprobe`] | one point a server, several probes a key | Appleton, O'Reilly 2015 |
-//! | [`rendezvous`] | the highest of numbers that servers draw | Thaler, Ravishankar 1998 |
-//! | [`maglev`] | a table that servers fill in turn | Eisenbud et al. 2016 |
-//! | [`listed`] | jump consistent hash; the remainder of a division | Lamping, Veach 2014; notes |
-//! | [`table`] | a table drawn at random | notes |
-//! | [`alphabet`] | ranges of keys in their order | notes |
+//! | [`hashring`] | hash ring with virtual nodes | Karger et al. 1997; Dynamo 2007 |
+//! | [`bounded`] | consistent hashing with bounded loads | Mirrokni, Thorup, Zadimoghaddam 2018 |
+//! | [`multiprobe`] | multi-probe consistent hashing | Appleton, O'Reilly 2015 |
+//! | [`rendezvous`] | rendezvous (highest random weight) hashing | Thaler, Ravishankar 1998 |
+//! | [`maglev`] | Maglev lookup table | Eisenbud et al. 2016 |
+//! | [`listed`] | jump consistent hash; hash modulo n | Lamping, Veach 2014; notes |
+//! | [`table`] | random lookup table | notes |
+//! | [`alphabet`] | range partitioning | notes |
 //!
-//! All are a [`Placement`]: servers join, leave and change their weights, and columns of keys are assigned to
-//! them. Keys and their hashes are in [`keys`] and [`hash`](mod@hash), the positions of virtual nodes (and other
-//! people's rules for them, bit for bit) in [`tokens`] and [`memcached`], what has to be copied when a ring changes in [`plan`].
+//! Each implements [`Placement`], which adds, removes and reweights servers and assigns batches of keys to
+//! them. [`keys`] and [`hash`](mod@hash) hash the keys. [`tokens`] and [`memcached`] compute the positions of
+//! virtual nodes, including bit-exact versions of other libraries' rules. [`plan`] computes the data
+//! transfers after a ring changes.
 pub mod alphabet;
 pub mod bounded;
 pub mod hash;

@@ -1,4 +1,4 @@
-//! What every placement of keys on servers can do.
+//! The interface of all placement algorithms, and helpers that they share.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -6,85 +6,89 @@ use super::hash::Hash;
 use super::keys::{BLOCK, Hashing, Keys};
 use super::servers::{Error, Server, Servers};
 
-/// Says for every key which server holds it.
+/// An algorithm that assigns each key to a server.
 pub trait Placement {
-    /// The servers, in the order of their numbers.
+    /// Returns the servers, in index order.
     fn servers(&self) -> &Servers;
 
-    /// The numbers of the servers that hold the keys `from..from + out.len()`, after those that the tally knows.
+    /// Writes the server indices of the keys `from..from + out.len()` to `out`. `tally` carries the loads
+    /// from earlier calls for the same batch.
     fn assign(&self, keys: &Keys<'_>, from: usize, tally: &mut Tally, out: &mut [i32])
     -> Result<(), Invalid>;
 
-    /// Servers join.
+    /// Adds servers.
     fn add(&mut self, more: Vec<Server>) -> Result<(), Error>;
 
-    /// Servers leave; at least one stays.
+    /// Removes the named servers. At least one server must remain.
     fn remove(&mut self, names: &[String]) -> Result<(), Error>;
 
-    /// A server gets another weight, where weights mean something.
+    /// Changes the weight of a server. Algorithms without weights accept only 1.
     fn reweight(&mut self, name: &str, weight: f64) -> Result<(), Error>;
 
-    /// What it takes in memory, names included.
+    /// Returns the approximate memory use in bytes, including server names.
     fn size_bytes(&self) -> usize;
 }
 
-/// What has been assigned so far of keys that are assigned together: matters where servers can be full.
+/// The progress of a batch assignment. Only placements with bounded loads use it.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    /// How many keys there will be.
+    /// Total number of keys in the batch, or 0 for the lookup of a single key.
     pub total: u64,
-    /// How many each server has; empty at the start.
+    /// Number of keys assigned to each server so far. Empty before the first call.
     pub loads: Vec<u64>,
 }
 
 impl Tally {
-    /// Of so many keys, none assigned yet.
+    /// Creates the tally for a batch of `total` keys.
     pub fn of(total: usize) -> Self {
         Self { total: total as u64, loads: Vec::new() }
     }
 }
 
-/// What a placement without a history is made of.
+/// The parameters that fully determine a placement that does not depend on the order of past changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Made {
+#[serde(rename = "Made")]
+pub struct Params {
     /// The servers.
     pub servers: Servers,
-    /// How keys and names are hashed.
+    /// The hash function for keys and server names.
     pub hash: Hash,
-    /// Other seeds, other hashes of the names.
+    /// Seed for the hashes of server names.
     pub seed: u64,
-    /// A table's size, or a number of probes.
+    /// The table size, or the number of probes per key.
     pub size: u32,
 }
 
-impl Made {
-    /// As many hashes of a server's name, the positions of its virtual nodes.
+impl Params {
+    /// Returns `count` hashes of the server's name, computed like the tokens of virtual nodes on a 64-bit
+    /// ring.
     pub fn of_name(&self, server: &Server, count: usize) -> Vec<u64> {
         let hashed = super::tokens::Rule::Hashed;
-        let tokens = super::tokens::hashed(hashed, self.named(), 64, self.seed, &server.name, 0, count);
+        let tokens = super::tokens::hashed(hashed, self.name_hash(), 64, self.seed, &server.name, 0, count);
         tokens.into_iter().map(|it| it as u64).collect()
     }
 
-    /// The hash of names: integers that are keys may be their own hashes, names cannot.
-    fn named(&self) -> Hash {
+    /// Returns the hash function for server names. XXH3 replaces functions that cannot hash a name to 64
+    /// bits.
+    fn name_hash(&self) -> Hash {
         match self.hash {
             Hash::Identity | Hash::Ketama | Hash::OneAtATime => Hash::Xxh3,
             hash => hash,
         }
     }
 
-    /// Of a list without weights.
+    /// Checks that all servers have weight 1. `what` describes the allowed values in the error.
     pub fn unweighted(&self, what: &'static str) -> Result<(), Invalid> {
         unweighted(&self.servers, what)
     }
 
-    /// What it takes in memory.
+    /// Returns the approximate memory use in bytes.
     pub fn size_bytes(&self) -> usize {
         self.servers.size_bytes()
     }
 }
 
-/// Refuses weights where they mean nothing.
+/// Checks that all servers have weight 1. `allowed` describes the allowed values in the error.
 pub fn unweighted(servers: &Servers, allowed: &'static str) -> Result<(), Invalid> {
     match servers.all().iter().find(|it| it.weight != 1.0) {
         Some(it) => Err(Invalid::new("weights", it.weight, allowed)),
@@ -92,7 +96,7 @@ pub fn unweighted(servers: &Servers, allowed: &'static str) -> Result<(), Invali
     }
 }
 
-/// Assigns keys by their 64-bit hashes.
+/// Hashes the keys `from..from + out.len()` to 64 bits, and writes `place(hash)` to `out` for each.
 #[inline]
 pub fn by_hash(
     hash: Hash,
@@ -115,10 +119,13 @@ pub fn by_hash(
     Ok(())
 }
 
-/// The finalizer of SplitMix64: a bijection that spreads every bit over all.
+/// Applies the SplitMix64 finalizer, a bijection in which every input bit affects every output bit.
 #[inline]
 pub const fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     bits ^ bits >> 31
 }
+
+#[doc(hidden)]
+pub use self::Params as Made;

@@ -1,8 +1,9 @@
-//! What has to be copied from whom to whom when the servers of a ring change.
+//! Rebalancing plans: the data transfers needed when the servers of a ring change.
 //!
-//! The virtual nodes of both rings cut it into arcs whose keys are all held by the same servers before, and all
-//! by the same after. Whoever is new among the holders of an arc gets a copy: from a holder that gives its own
-//! up, if there is one, else from whoever has sent the least so far.
+//! The virtual nodes of the old and the new ring together divide the ring into arcs. All keys in an arc have
+//! the same replicas before the change, and the same replicas after it. Each new replica of an arc receives a
+//! copy. The source is a replica that gives up the arc, if there is one, and otherwise the replica that has
+//! sent the fewest bytes so far.
 use std::collections::BTreeMap;
 
 use distlab_sim::Invalid;
@@ -12,7 +13,8 @@ use super::keys::Keys;
 use super::placement::Placement as _;
 use super::servers::Error;
 
-/// Positions, from the first round to the last, whose keys are held by the same servers.
+/// The positions from `first` clockwise to `last`, with their slots in the old ring (`before`) and the new
+/// ring (`after`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Arc {
     first: u128,
@@ -21,92 +23,92 @@ struct Arc {
     after: usize,
 }
 
-/// A copy of the keys at some positions.
+/// A transfer of the keys in a range of ring positions from one server to another.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Transfer {
     /// The first position.
     pub first: u128,
-    /// The last position; below the first one where they go past zero.
+    /// The last position, inclusive. It is below `first` if the range wraps around zero.
     pub last: u128,
-    /// Who sends.
+    /// Index of the sending server in [`Moves::nodes`].
     pub source: u32,
-    /// Who receives.
+    /// Index of the receiving server in [`Moves::nodes`].
     pub target: u32,
-    /// How many bytes.
+    /// Size of the transfer in bytes.
     pub bytes: u64,
-    /// How many holders of before are still there.
+    /// Number of the range's old replicas that have not failed.
     pub survivors: u32,
 }
 
-/// What has to be copied.
+/// The transfers needed to go from one ring to another.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Moves {
-    /// The servers of before, and behind them those that are new.
+    /// Names of the old ring's servers, followed by those of the added servers.
     pub nodes: Vec<String>,
-    /// Copies, in the order of the ring.
+    /// The transfers, in ring order.
     pub transfers: Vec<Transfer>,
-    /// Bytes of which nobody has a copy any more.
+    /// Bytes of data whose replicas have all failed.
     pub lost_bytes: u64,
 }
 
-/// How much there is on an arc.
+/// The data stored on the ring, which determines the sizes of transfers.
 #[derive(Clone, Copy, Debug)]
 pub enum Content<'a> {
-    /// So many bytes on the ring, evenly.
+    /// This many bytes in total, spread evenly over the ring.
     Even(u64),
     /// Keys and their sizes in bytes.
     Keys(&'a Keys<'a>, &'a [u64]),
 }
 
-/// What is asked of a plan.
+/// Options of a rebalancing plan.
 #[derive(Clone, Copy, Debug)]
-pub struct Wanted<'a> {
-    /// How many servers hold each key.
+pub struct Options<'a> {
+    /// The replication factor: the number of servers that hold each key.
     pub copies: usize,
-    /// Whether they are in different racks, as far as can be.
+    /// If `true`, replicas are placed in different racks where possible.
     pub racks_apart: bool,
-    /// Who of before has nothing to send any more.
+    /// Names of old servers that have failed and cannot be the source of a transfer.
     pub lost: &'a [String],
 }
 
-/// What has to be copied from one ring to the other.
+/// Computes the transfers needed to move the data from ring `before` to ring `after`.
 pub fn moves(
     before: &HashRing,
     after: &HashRing,
     content: Content<'_>,
-    wanted: &Wanted<'_>,
+    options: &Options<'_>,
 ) -> Result<Moves, Error> {
     let (old, new) = (before.settings(), after.settings());
     if (old.bits, old.hash, old.decimal) != (new.bits, new.hash, new.decimal) {
         let given = format!("{} of {} bits", new.hash, new.bits);
-        return Err(Invalid::new("after", given, "a ring of the same bits and hash").into());
+        return Err(Invalid::new("after", given, "a ring with the same bits and hash").into());
     }
     let arcs = arcs(before, after);
     let bytes = bytes(&arcs, before, content)?;
-    // No sum of what is copied can overflow, then.
-    let all: u128 = bytes.iter().map(|it| u128::from(*it)).sum::<u128>() * wanted.copies as u128;
+    // This bound ensures that no sum of transfer sizes overflows.
+    let all: u128 = bytes.iter().map(|it| u128::from(*it)).sum::<u128>() * options.copies as u128;
     if all > u128::from(u64::MAX) {
-        return Err(Invalid::new("bytes", all, "less than 2^64 in all copies together").into());
+        return Err(Invalid::new("bytes", all, "less than 2^64 bytes over all replicas").into());
     }
     let walks =
-        (before.walk(wanted.copies, wanted.racks_apart)?, after.walk(wanted.copies, wanted.racks_apart)?);
+        (before.walk(options.copies, options.racks_apart)?, after.walk(options.copies, options.racks_apart)?);
     let mut nodes: Vec<String> = before.servers().all().iter().map(|it| it.name.clone()).collect();
     let known: BTreeMap<String, u32> = nodes.iter().cloned().zip(0..).collect();
-    let mut renamed = Vec::new();
+    let mut new_indices = Vec::new();
     for server in after.servers().all() {
-        renamed.push(known.get(&server.name).copied().unwrap_or_else(|| {
+        new_indices.push(known.get(&server.name).copied().unwrap_or_else(|| {
             nodes.push(server.name.clone());
             nodes.len() as u32 - 1
         }));
     }
-    let mut gone = vec![false; nodes.len()];
-    for name in wanted.lost {
-        gone[before.servers().number(name)?] = true;
+    let mut failed = vec![false; nodes.len()];
+    for name in options.lost {
+        failed[before.servers().number(name)?] = true;
     }
     let mut all =
-        Collected { sent: vec![0; nodes.len()], open: BTreeMap::new(), transfers: Vec::new(), lost: 0 };
+        PlanBuilder { sent: vec![0; nodes.len()], open: BTreeMap::new(), transfers: Vec::new(), lost: 0 };
     for (arc, bytes) in arcs.iter().zip(bytes) {
-        all.arc(arc, bytes, &walks, &renamed, &gone);
+        all.arc(arc, bytes, &walks, &new_indices, &failed);
     }
     Ok(Moves { nodes, transfers: all.transfers, lost_bytes: all.lost })
 }
@@ -133,7 +135,7 @@ fn arcs(before: &HashRing, after: &HashRing) -> Vec<Arc> {
     arcs
 }
 
-/// The bytes on each arc; they add up to all.
+/// Returns the number of bytes stored in each arc. The results sum to the total.
 fn bytes(arcs: &[Arc], ring: &HashRing, content: Content<'_>) -> Result<Vec<u64>, Error> {
     let bits = ring.settings().bits;
     match content {
@@ -159,36 +161,43 @@ fn bytes(arcs: &[Arc], ring: &HashRing, content: Content<'_>) -> Result<Vec<u64>
                 let arc = arcs.partition_point(|it| it.last < *position) % arcs.len();
                 bytes[arc] = bytes[arc]
                     .checked_add(*size)
-                    .ok_or_else(|| Invalid::new("sizes", size, "less than 2^64 bytes in all"))?;
+                    .ok_or_else(|| Invalid::new("sizes", size, "less than 2^64 bytes in total"))?;
             }
             Ok(bytes)
         }
     }
 }
 
-struct Collected {
-    /// By server, what it sends.
+struct PlanBuilder {
+    /// Bytes sent by each server so far.
     sent: Vec<u64>,
-    /// By source and target, the last transfer so far.
+    /// For each `(source, target)` pair, the index of its latest transfer.
     open: BTreeMap<(u32, u32), usize>,
     transfers: Vec<Transfer>,
     lost: u64,
 }
 
-impl Collected {
-    fn arc(&mut self, arc: &Arc, bytes: u64, walks: &(Walk<'_>, Walk<'_>), renamed: &[u32], gone: &[bool]) {
+impl PlanBuilder {
+    fn arc(
+        &mut self,
+        arc: &Arc,
+        bytes: u64,
+        walks: &(Walk<'_>, Walk<'_>),
+        new_indices: &[u32],
+        failed: &[bool],
+    ) {
         let old = walks.0.from(arc.before);
-        let new: Vec<u32> = walks.1.from(arc.after).iter().map(|it| renamed[*it as usize]).collect();
-        let alive: Vec<u32> = old.iter().copied().filter(|it| !gone[*it as usize]).collect();
+        let new: Vec<u32> = walks.1.from(arc.after).iter().map(|it| new_indices[*it as usize]).collect();
+        let alive: Vec<u32> = old.iter().copied().filter(|it| !failed[*it as usize]).collect();
         if alive.is_empty() {
             self.lost += bytes;
             return;
         }
-        let mut giving: Vec<u32> = alive.iter().copied().filter(|it| !new.contains(it)).rev().collect();
-        // Who comes back under the name of one who is lost has to be filled again.
-        for target in new.iter().copied().filter(|it| !old.contains(it) || gone[*it as usize]) {
+        let mut releasing: Vec<u32> = alive.iter().copied().filter(|it| !new.contains(it)).rev().collect();
+        // A new server that reuses the name of a failed one has no data, so it needs a copy too.
+        for target in new.iter().copied().filter(|it| !old.contains(it) || failed[*it as usize]) {
             let least = alive.iter().copied().min_by_key(|it| self.sent[*it as usize]);
-            let Some(source) = giving.pop().or(least) else { continue };
+            let Some(source) = releasing.pop().or(least) else { continue };
             self.sent[source as usize] += bytes;
             self.push(Transfer {
                 first: arc.first,
@@ -201,10 +210,11 @@ impl Collected {
         }
     }
 
-    /// Adds a transfer, to the one before it if that one ends where this one begins.
+    /// Appends a transfer, or merges it into the previous one between the same servers if their ranges are
+    /// adjacent and equally replicated.
     fn push(&mut self, next: Transfer) {
-        let place = self.open.entry((next.source, next.target)).or_insert(usize::MAX);
-        if let Some(open) = self.transfers.get_mut(*place)
+        let latest = self.open.entry((next.source, next.target)).or_insert(usize::MAX);
+        if let Some(open) = self.transfers.get_mut(*latest)
             && open.last.wrapping_add(1) == next.first
             && open.survivors == next.survivors
         {
@@ -212,35 +222,38 @@ impl Collected {
             open.bytes += next.bytes;
             return;
         }
-        *place = self.transfers.len();
+        *latest = self.transfers.len();
         self.transfers.push(next);
     }
 }
 
-/// What goes first.
+/// The priority order of transfers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// What has the fewest holders left, and of that the largest.
+    /// Fewest surviving replicas first, then largest first.
     Endangered,
-    /// The largest.
+    /// Largest first.
     Largest,
-    /// As they come round the ring.
+    /// In ring order.
     Ring,
 }
 
-/// When each transfer starts and stops, in seconds, if every server sends one at a time and receives one at a
-/// time, at no more than its rates in bytes a second, and none waits that could start.
+/// Schedules the transfers, and returns the start and end time of each in seconds.
+///
+/// A server sends at most one transfer at a time and receives at most one at a time. `send` and `receive`
+/// hold each server's bandwidth in bytes per second. The schedule is greedy: a transfer starts as soon as
+/// both of its servers are free.
 pub fn schedule(transfers: &[Transfer], order: Order, send: &[f64], receive: &[f64]) -> Vec<(f64, f64)> {
     schedule_while(transfers, order, send, receive, &|| true)
 }
 
-/// Like [`schedule`], but returns early, with an incomplete result, once `go_on` returns `false`.
+/// Like [`schedule`], but returns early, with an incomplete result, once `keep_going` returns `false`.
 pub fn schedule_while(
     transfers: &[Transfer],
     order: Order,
     send: &[f64],
     receive: &[f64],
-    go_on: &dyn Fn() -> bool,
+    keep_going: &dyn Fn() -> bool,
 ) -> Vec<(f64, f64)> {
     let mut rank: Vec<usize> = (0..transfers.len()).collect();
     let largest = |it: &usize| (std::cmp::Reverse(transfers[*it].bytes), *it);
@@ -249,11 +262,11 @@ pub fn schedule_while(
         Order::Largest => rank.sort_by_key(largest),
         Order::Ring => {}
     }
-    // By source and target, what is still to do, the first at the end.
+    // Pending transfers for each `(source, target)` pair, with the highest priority last.
     let mut waiting: BTreeMap<(u32, u32), Vec<usize>> = BTreeMap::new();
-    let mut place = vec![0; transfers.len()];
+    let mut priority = vec![0; transfers.len()];
     for (i, transfer) in rank.iter().enumerate().rev() {
-        place[*transfer] = i;
+        priority[*transfer] = i;
         let Transfer { source, target, .. } = transfers[*transfer];
         waiting.entry((source, target)).or_default().push(*transfer);
     }
@@ -261,12 +274,12 @@ pub fn schedule_while(
     let (mut sending, mut receiving) = (vec![false; send.len()], vec![false; send.len()]);
     let mut running: Vec<(f64, usize)> = Vec::new();
     let mut now = 0.0;
-    while go_on() {
+    while keep_going() {
         let idle = waiting
             .iter()
             .filter(|((source, target), _)| !sending[*source as usize] && !receiving[*target as usize]);
         let mut heads: Vec<usize> = idle.filter_map(|(_, queue)| queue.last().copied()).collect();
-        heads.sort_unstable_by_key(|it| place[*it]);
+        heads.sort_unstable_by_key(|it| priority[*it]);
         for transfer in heads {
             let Transfer { source, target, bytes, .. } = transfers[transfer];
             let (source, target) = (source as usize, target as usize);
@@ -298,6 +311,9 @@ pub fn schedule_while(
     times
 }
 
+#[doc(hidden)]
+pub use self::Options as Wanted;
+
 #[cfg(test)]
 mod tests {
     use distlab_sim::{Purpose, Rng};
@@ -314,32 +330,32 @@ mod tests {
         HashRing::new(settings, names.iter().enumerate().map(server).collect()).unwrap()
     }
 
-    fn wanted(copies: usize) -> Wanted<'static> {
-        Wanted { copies, racks_apart: false, lost: &[] }
+    fn options(copies: usize) -> Options<'static> {
+        Options { copies, racks_apart: false, lost: &[] }
     }
 
     #[test]
-    fn when_b_leaves_the_notes_ring_c_gets_its_range() {
+    fn successor_receives_the_range_of_a_removed_server() {
         let before = ring(Rule::Even, 9, 1, &["A", "B", "C", "D"]);
         let mut after = before.clone();
         after.remove(&["B".into()]).unwrap();
-        let plan = moves(&before, &after, Content::Even(512), &wanted(1)).unwrap();
+        let plan = moves(&before, &after, Content::Even(512), &options(1)).unwrap();
         let only = Transfer { first: 1, last: 128, source: 1, target: 2, bytes: 128, survivors: 1 };
         assert_eq!((plan.transfers, plan.lost_bytes), (vec![only], 0));
-        let lost = Wanted { lost: &["B".into()], ..wanted(1) };
+        let lost = Options { lost: &["B".into()], ..options(1) };
         let plan = moves(&before, &after, Content::Even(512), &lost).unwrap();
         assert_eq!((plan.transfers.len(), plan.lost_bytes), (0, 128));
-        let lost = Wanted { lost: &["B".into()], ..wanted(2) };
+        let lost = Options { lost: &["B".into()], ..options(2) };
         let plan = moves(&before, &after, Content::Even(512), &lost).unwrap();
         let found: Vec<_> =
             plan.transfers.iter().map(|it| (it.source, it.target, it.bytes, it.survivors)).collect();
-        // A's range, copied on B, goes to C; B's, copied on C, to D.
+        // A's range lost its replica on B and is copied to C. B's range survives on C and is copied to D.
         assert_eq!((found, plan.lost_bytes), (vec![(0, 2, 128, 1), (2, 3, 128, 1)], 0));
     }
 
-    /// The obvious way: every key on its own.
+    /// Compares the plan with a reference that computes the replicas of each key separately.
     #[test]
-    fn every_key_gets_the_copies_that_it_lacks() {
+    fn plan_copies_each_key_to_exactly_its_new_replicas() {
         for seed in 0..60 {
             let mut rng = Rng::stream(seed, Purpose::Hashing, 9, 0);
             let bits = [6, 20, 64, 128][rng.below(4) as usize];
@@ -350,15 +366,15 @@ mod tests {
             let copies = 1 + rng.below(3) as usize;
             let keys: Vec<u64> = (0..200).map(|_| rng.next_u64()).collect();
             let column = Keys::Ints { bits: &keys, signed: false };
-            let wanted = Wanted { racks_apart: rng.below(2) == 0, ..wanted(copies) };
-            let plan = moves(&before, &after, Content::Keys(&column, &[1; 200]), &wanted).unwrap();
+            let options = Options { racks_apart: rng.below(2) == 0, ..options(copies) };
+            let plan = moves(&before, &after, Content::Keys(&column, &[1; 200]), &options).unwrap();
             let name = |ring: &HashRing, it: &u32| ring.servers().all()[*it as usize].name.clone();
             let mut total = 0;
             for key in keys {
                 let key: Key<'_> = key.into();
                 let position = before.position(key).unwrap();
                 let list = |ring: &HashRing| -> Vec<String> {
-                    let list = ring.preference(key, copies, wanted.racks_apart).unwrap();
+                    let list = ring.preference(key, copies, options.racks_apart).unwrap();
                     list.iter().map(|it| name(ring, it)).collect()
                 };
                 let (old, new) = (list(&before), list(&after));
@@ -381,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_does_two_things_at_once_and_nobody_idles() {
+    fn schedule_has_no_conflicts_and_no_needless_waits() {
         for seed in 0..200 {
             let mut rng = Rng::stream(seed, Purpose::Hashing, 8, 0);
             let transfer = |rng: &mut Rng| {
@@ -403,7 +419,7 @@ mod tests {
                         transfers.iter().zip(&times).enumerate().filter(|(j, (b, _))| *j != i && shares(b));
                     let others: Vec<_> = others.map(|(_, (_, times))| *times).collect();
                     assert!(others.iter().all(|(s, e)| e <= start || s >= stop || s == e), "seed {seed}");
-                    // Whatever starts later than at once starts when something in its way has just stopped.
+                    // A delayed transfer starts exactly when a conflicting transfer ends.
                     assert!(*start == 0.0 || others.iter().any(|(_, e)| e == start), "seed {seed}");
                 }
             }

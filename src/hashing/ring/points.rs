@@ -1,39 +1,41 @@
-//! Virtual nodes in their order round the ring, and an index that finds the one that a hash belongs to.
+//! The sorted virtual nodes of a ring, with an index that maps a hash to its virtual node.
 //!
-//! The ring is cut into 2^b equal buckets, several a virtual node; the index says for each bucket which virtual
-//! node is the first that ends in it or after it. So a lookup is one load of the index and, mostly, no step.
+//! The index divides the ring into 2^b equal buckets, several per virtual node. For each bucket it stores the
+//! first virtual node whose range ends in or after that bucket. A lookup is therefore one load from the
+//! index, followed by a scan that is usually empty.
 use super::hash::Word;
 
-/// How many buckets a virtual node has at least.
-const BUCKETS_A_POINT: usize = 4;
-/// The index has at most 2^22 buckets, 16 MiB.
-const MOST_BITS: u32 = 22;
+/// Minimum number of index buckets per virtual node, until the index reaches its maximum size.
+const BUCKETS_PER_POINT: usize = 4;
+/// The index has at most 2^22 buckets, which take 16 MiB.
+const MAX_INDEX_BITS: u32 = 22;
 
-/// A virtual node, before it has its place in the order.
+/// A virtual node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Point<W> {
-    /// The last left-aligned hash that belongs to it.
+    /// The largest left-aligned hash that maps to this virtual node.
     pub last: W,
-    /// Which server it is of.
+    /// Index of the server that owns the virtual node.
     pub owner: u32,
 }
 
-/// All virtual nodes of a ring, in order.
+/// All virtual nodes of a ring, in clockwise order.
 #[derive(Clone, Debug)]
 pub struct Points<W> {
     lasts: Vec<W>,
     owners: Vec<u32>,
-    /// By bucket, the first point whose last hash is in it or later; the number of points where there is none.
+    /// For each bucket, the index of the first point whose `last` is in or after the bucket, or the number of
+    /// points if there is none.
     first: Vec<u32>,
     shift: u32,
 }
 
 impl<W: Word> Points<W> {
-    /// Of points in the order of their last hashes; at least one.
+    /// Builds the index. `points` must be non-empty and sorted by `last`.
     pub fn new(points: &[Point<W>]) -> Self {
         assert!(points.is_sorted_by_key(|it| it.last), "points out of order");
-        let buckets = (points.len() * BUCKETS_A_POINT).next_power_of_two();
-        let bits = buckets.trailing_zeros().clamp(1, MOST_BITS);
+        let buckets = (points.len() * BUCKETS_PER_POINT).next_power_of_two();
+        let bits = buckets.trailing_zeros().clamp(1, MAX_INDEX_BITS);
         let shift = 64 - bits;
         let mut first = Vec::with_capacity(1 << bits);
         for (i, point) in points.iter().enumerate() {
@@ -43,7 +45,7 @@ impl<W: Word> Points<W> {
             }
         }
         first.resize(1 << bits, points.len() as u32);
-        // One more behind the end, the first one again: who passes the last point is back at the start.
+        // Append a sentinel with the first point's owner, so that hashes beyond the last point wrap around.
         let round = points.first().map(|it| Point { last: W::MAX, owner: it.owner });
         let round = points.iter().copied().chain(round);
         Self {
@@ -54,16 +56,18 @@ impl<W: Word> Points<W> {
         }
     }
 
-    /// How many virtual nodes.
+    /// Returns the number of virtual nodes.
     pub fn len(&self) -> usize {
         self.lasts.len().saturating_sub(1)
     }
 
-    /// The virtual node that a hash belongs to; the number of all where it is the first, once round.
+    /// Returns the index of the virtual node that owns `hash`. A hash that wraps around to the first virtual
+    /// node gives `self.len()`.
     #[inline]
     pub fn slot(&self, hash: W) -> usize {
         let mut i = self.first[hash.top(self.shift)] as usize;
-        // Most often no step or one; the first without a branch, since nobody can predict it.
+        // The scan usually takes zero steps or one. The first step is branchless, because it is
+        // unpredictable.
         i += usize::from(self.lasts[i] < hash);
         while self.lasts[i] < hash {
             i += 1;
@@ -71,30 +75,30 @@ impl<W: Word> Points<W> {
         i
     }
 
-    /// The server that a hash belongs to.
+    /// Returns the server that owns `hash`.
     #[inline]
     pub fn owner_of(&self, hash: W) -> u32 {
         self.owners[self.slot(hash)]
     }
 
-    /// The servers round the ring, one a virtual node.
+    /// Returns the server of each virtual node, in clockwise order.
     pub fn owners(&self) -> &[u32] {
         &self.owners[..self.len()]
     }
 
-    /// The last hashes of the virtual nodes, in order.
+    /// Returns the last hash of each virtual node, in clockwise order.
     pub fn lasts(&self) -> &[W] {
         &self.lasts[..self.len()]
     }
 
-    /// What it takes in memory.
+    /// Returns the memory use in bytes.
     pub fn size_bytes(&self) -> usize {
         size_of_val(&*self.lasts) + size_of_val(&*self.owners) + size_of_val(&*self.first)
     }
 }
 
 impl Points<u64> {
-    /// How far it is from a hash to the next virtual node, and whose that is.
+    /// Returns the clockwise distance from `hash` to the next virtual node, and that node's server.
     #[inline]
     pub fn ahead(&self, hash: u64) -> (u64, u32) {
         let slot = self.slot(hash);
@@ -109,13 +113,13 @@ mod tests {
 
     use super::*;
 
-    /// The obvious way: the first whose last hash is not before, or the first of all.
-    fn obvious(points: &[Point<u64>], hash: u64) -> u32 {
+    /// Reference implementation: a linear search for the first point at or after `hash`, wrapping around.
+    fn linear_search(points: &[Point<u64>], hash: u64) -> u32 {
         points.iter().find(|it| it.last >= hash).unwrap_or(&points[0]).owner
     }
 
     #[test]
-    fn index_finds_what_a_walk_round_the_ring_finds() {
+    fn index_matches_a_linear_search() {
         for seed in 0..300 {
             let mut rng = Rng::stream(seed, Purpose::Hashing, 0, 0);
             let bits = 1 + rng.below(64) as u32;
@@ -131,7 +135,7 @@ mod tests {
                 points.iter().flat_map(|it| [it.last.wrapping_sub(1), it.last, it.last.wrapping_add(1)]);
             let far: Vec<_> = (0..100).map(|_| rng.next_u64()).collect();
             for hash in near.chain(far).chain([0, u64::MAX]) {
-                assert_eq!(ring.owner_of(hash), obvious(&points, hash), "seed {seed}, hash {hash}");
+                assert_eq!(ring.owner_of(hash), linear_search(&points, hash), "seed {seed}, hash {hash}");
             }
         }
     }

@@ -1,65 +1,67 @@
-//! Rendezvous hashing (Thaler and Ravishankar 1998): every server draws a number for the key, the highest wins.
+//! Rendezvous hashing (Thaler and Ravishankar 1998): each server gets a pseudo-random score for a key, and
+//! the highest score wins.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
 use super::hash::Hash;
 use super::keys::Keys;
-use super::placement::{Made, Placement, Tally, by_hash, mix};
+use super::placement::{Params, Placement, Tally, by_hash, mix};
 use super::servers::{Error, Server, Servers};
 
-/// No table, no virtual nodes, exact weights; but O(n) a look-up.
+/// Rendezvous (highest random weight) hashing. It needs no table or virtual nodes and follows weights
+/// exactly, but a lookup takes O(n) time.
 ///
-/// With weights a server's number is `-weight / ln(u)`, u uniform in (0, 1): the highest of them is a server's
-/// with a probability in proportion to its weight (Mosharaf et al. call it weighted rendezvous hashing).
+/// With weights, a server's score is `-weight / ln(u)`, where u is uniform in (0, 1). Each server then has
+/// the highest score with a probability proportional to its weight (weighted rendezvous hashing).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "Made", into = "Made")]
+#[serde(from = "Params", into = "Params")]
 pub struct Rendezvous {
-    made: Made,
-    /// By server, the hash of its name.
+    params: Params,
+    /// The hash of each server's name.
     seeds: Vec<u64>,
-    /// By server, one over its weight; empty where all weigh the same.
-    slowness: Vec<f64>,
+    /// `1 / weight` for each server. Empty if all weights are equal.
+    inverse_weights: Vec<f64>,
 }
 
 impl Rendezvous {
-    /// Of these servers.
+    /// Creates a placement over `servers`.
     pub fn new(servers: Vec<Server>, hash: Hash, seed: u64) -> Result<Self, Error> {
-        Ok(Made { servers: Servers::new(servers)?, hash, seed, size: 0 }.into())
+        Ok(Params { servers: Servers::new(servers)?, hash, seed, size: 0 }.into())
     }
 
     fn change(&mut self, change: impl FnOnce(&mut Servers) -> Result<(), Error>) -> Result<(), Error> {
-        let mut made = self.made.clone();
-        change(&mut made.servers)?;
-        *self = made.into();
+        let mut params = self.params.clone();
+        change(&mut params.servers)?;
+        *self = params.into();
         Ok(())
     }
 
-    /// Who draws the highest number; of equal ones, who comes first.
+    /// Returns the server with the highest score, ignoring weights. The lowest index wins a tie.
     #[inline]
     fn highest(&self, hash: u64) -> u32 {
         let (mut best, mut winner) = (0, 0);
         for (server, seed) in self.seeds.iter().enumerate() {
-            // 53 bits, as many as the numbers with weights have.
-            let drawn = mix(hash ^ seed) >> 11;
-            if drawn > best {
-                (best, winner) = (drawn, server);
+            // Keep 53 bits, so that the result equals that of the weighted version, which uses `f64`.
+            let score = mix(hash ^ seed) >> 11;
+            if score > best {
+                (best, winner) = (score, server);
             }
         }
         winner as u32
     }
 
-    /// The lowest of `-ln(u) / weight` is the highest of `-weight / ln(u)`.
-    fn soonest(&self, hash: u64) -> u32 {
+    /// Returns the server with the highest weighted score `-weight / ln(u)`, by minimizing `-ln(u) / weight`.
+    fn highest_weighted(&self, hash: u64) -> u32 {
         const STEP: f64 = 1.0 / (1u64 << 53) as f64;
         let (mut best, mut winner) = (f64::INFINITY, 0);
-        for (server, (seed, slowness)) in self.seeds.iter().zip(&self.slowness).enumerate() {
-            let drawn = mix(hash ^ seed) >> 11;
-            // -ln(u) >= 1 - u: who cannot be sooner by this much need not take the logarithm.
-            let unit = (drawn as f64 + 0.5) * STEP;
-            if (1.0 - unit) * slowness >= best {
+        for (server, (seed, inverse_weights)) in self.seeds.iter().zip(&self.inverse_weights).enumerate() {
+            let score = mix(hash ^ seed) >> 11;
+            // Since -ln(u) >= 1 - u, this lower bound rules out most servers without computing a logarithm.
+            let unit = (score as f64 + 0.5) * STEP;
+            if (1.0 - unit) * inverse_weights >= best {
                 continue;
             }
-            let time = -libm::log(unit) * slowness;
+            let time = -libm::log(unit) * inverse_weights;
             if time < best {
                 (best, winner) = (time, server);
             }
@@ -68,31 +70,31 @@ impl Rendezvous {
     }
 }
 
-impl From<Made> for Rendezvous {
-    fn from(made: Made) -> Self {
-        let seeds = made.servers.all().iter().map(|it| made.of_name(it, 1)[0]).collect();
-        let slowness = match made.servers.alike() {
+impl From<Params> for Rendezvous {
+    fn from(params: Params) -> Self {
+        let seeds = params.servers.all().iter().map(|it| params.of_name(it, 1)[0]).collect();
+        let inverse_weights = match params.servers.alike() {
             true => Vec::new(),
-            false => made.servers.all().iter().map(|it| 1.0 / it.weight).collect(),
+            false => params.servers.all().iter().map(|it| 1.0 / it.weight).collect(),
         };
-        Self { made, seeds, slowness }
+        Self { params, seeds, inverse_weights }
     }
 }
 
-impl From<Rendezvous> for Made {
+impl From<Rendezvous> for Params {
     fn from(it: Rendezvous) -> Self {
-        it.made
+        it.params
     }
 }
 
 impl Placement for Rendezvous {
     fn servers(&self) -> &Servers {
-        &self.made.servers
+        &self.params.servers
     }
     fn assign(&self, keys: &Keys<'_>, from: usize, _: &mut Tally, out: &mut [i32]) -> Result<(), Invalid> {
-        match self.slowness.is_empty() {
-            true => by_hash(self.made.hash, keys, from, out, |hash| self.highest(hash)),
-            false => by_hash(self.made.hash, keys, from, out, |hash| self.soonest(hash)),
+        match self.inverse_weights.is_empty() {
+            true => by_hash(self.params.hash, keys, from, out, |hash| self.highest(hash)),
+            false => by_hash(self.params.hash, keys, from, out, |hash| self.highest_weighted(hash)),
         }
     }
     fn add(&mut self, more: Vec<Server>) -> Result<(), Error> {
@@ -105,7 +107,7 @@ impl Placement for Rendezvous {
         self.change(|it| it.reweight(it.number(name)?, weight))
     }
     fn size_bytes(&self) -> usize {
-        self.made.size_bytes() + size_of_val(&*self.seeds) + size_of_val(&*self.slowness)
+        self.params.size_bytes() + size_of_val(&*self.seeds) + size_of_val(&*self.inverse_weights)
     }
 }
 
@@ -114,13 +116,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_weights_are_no_weights() {
+    fn equal_weights_match_the_unweighted_result() {
         let servers = || (0..9).map(|i| Server::new(format!("s{i}")));
         let plain = Rendezvous::new(servers().collect(), Hash::Xxh3, 0).unwrap();
         let mut weighted = plain.clone();
-        weighted.slowness = vec![0.5; 9];
+        weighted.inverse_weights = vec![0.5; 9];
         for key in 0..20_000 {
-            assert_eq!(plain.highest(mix(key)), weighted.soonest(mix(key)), "{key}");
+            assert_eq!(plain.highest(mix(key)), weighted.highest_weighted(mix(key)), "{key}");
         }
     }
 }

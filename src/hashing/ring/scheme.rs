@@ -1,4 +1,4 @@
-//! All placements as one value, to be kept, copied, compared and saved.
+//! An enum of all placement algorithms, so that any of them can be stored, cloned, compared and serialized.
 use distlab_data::{Deserialize, Serialize};
 
 use super::alphabet::Alphabet;
@@ -11,31 +11,31 @@ use super::placement::Placement;
 use super::rendezvous::Rendezvous;
 use super::table::RandomTable;
 
-/// A placement of one kind or another.
+/// Any one of the placement algorithms.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Scheme {
-    /// A ring of virtual nodes.
+    /// Consistent hashing with virtual nodes.
     Ring(HashRing),
-    /// A ring whose servers can be full.
+    /// Consistent hashing with bounded loads.
     Bounded(BoundedRing),
-    /// The remainder of a division.
+    /// The hash modulo the number of servers.
     Modulo(Modulo),
     /// Jump consistent hash.
     Jump(Jump),
-    /// The highest of numbers drawn.
+    /// Rendezvous hashing.
     Rendezvous(Rendezvous),
-    /// A table filled in turn.
+    /// Maglev hashing.
     Maglev(Maglev),
-    /// One point a server, several probes a key.
+    /// Multi-probe consistent hashing.
     MultiProbe(MultiProbe),
-    /// A table drawn at random.
+    /// A random table of shards.
     RandomTable(RandomTable),
-    /// Ranges of keys in their order.
+    /// Range partitioning.
     Alphabet(Alphabet),
 }
 
 impl Scheme {
-    /// What all of them can do.
+    /// Returns the algorithm as a [`Placement`].
     pub fn placement(&self) -> &(dyn Placement + Send + Sync) {
         match self {
             Self::Ring(it) => it,
@@ -50,7 +50,7 @@ impl Scheme {
         }
     }
 
-    /// The same, to be changed.
+    /// Returns the algorithm as a mutable [`Placement`].
     pub fn placement_mut(&mut self) -> &mut dyn Placement {
         match self {
             Self::Ring(it) => it,
@@ -65,7 +65,7 @@ impl Scheme {
         }
     }
 
-    /// The ring, of those that have one.
+    /// Returns the underlying hash ring, if the algorithm has one.
     pub fn ring(&self) -> Option<&HashRing> {
         match self {
             Self::Ring(it) => Some(it),

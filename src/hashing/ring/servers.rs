@@ -1,50 +1,50 @@
-//! Who may hold keys: names, weights, racks; and what can be wrong with a list of them.
+//! The validated list of servers of a placement, with their names, weights and racks.
 use std::collections::{BTreeMap, BTreeSet};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 use thiserror::Error;
 
-/// What a placement refuses.
+/// An error from creating or changing a placement.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Error {
-    /// A parameter outside of what is allowed.
+    /// A parameter is invalid.
     #[error(transparent)]
     Invalid(#[from] Invalid),
-    /// No server of that name.
+    /// No server has the given name.
     #[error("no server {name:?}")]
     Unknown {
-        /// Which name.
+        /// The name that was not found.
         name: String,
-        /// Those that there are.
+        /// The names of all servers.
         known: Vec<String>,
     },
 }
 
-/// A server.
+/// A server that can hold keys.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Server {
-    /// Its name, unlike any other.
+    /// The server's name, unique within a placement.
     pub name: String,
-    /// Its share of the keys, relative to the others'.
+    /// The server's relative share of the keys. Must be finite and positive.
     pub weight: f64,
-    /// Where it stands: servers of one rack fail together.
+    /// The server's rack, which is its failure domain.
     pub rack: Option<String>,
 }
 
 impl Server {
-    /// Of weight 1, anywhere.
+    /// Creates a server with weight 1 and no rack.
     pub fn new(name: impl Into<String>) -> Self {
         Self { name: name.into(), weight: 1.0, rack: None }
     }
 }
 
-/// Servers in the order in which they were named; their numbers are places in this order.
+/// A non-empty list of servers in insertion order. Other types refer to a server by its index in this list.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "Vec<Server>")]
 pub struct Servers(Vec<Server>);
 
-/// What was saved is held to the same rules.
+/// Validates a deserialized list in the same way as a new one.
 impl TryFrom<Vec<Server>> for Servers {
     type Error = Error;
     fn try_from(servers: Vec<Server>) -> Result<Self, Error> {
@@ -53,7 +53,7 @@ impl TryFrom<Vec<Server>> for Servers {
 }
 
 impl Servers {
-    /// At least one, no name twice, weights finite and above zero.
+    /// Creates the list. Fails if it is empty, a name occurs twice, or a weight is not finite and positive.
     pub fn new(servers: Vec<Server>) -> Result<Self, Error> {
         let mut all = Self(Vec::new());
         all.add(servers)?;
@@ -63,22 +63,22 @@ impl Servers {
         Ok(all)
     }
 
-    /// All of them.
+    /// Returns all servers.
     pub fn all(&self) -> &[Server] {
         &self.0
     }
 
-    /// How many.
+    /// Returns the number of servers.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Never true.
+    /// Always returns `false`, because the list is never empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The number of the server of that name.
+    /// Returns the index of the server called `name`.
     pub fn number(&self, name: &str) -> Result<usize, Error> {
         self.0.iter().position(|it| it.name == name).ok_or_else(|| self.unknown(name))
     }
@@ -88,16 +88,16 @@ impl Servers {
         Error::Unknown { name: name.to_owned(), known }
     }
 
-    /// Adds servers behind the others.
+    /// Appends servers. On error, the list is unchanged.
     pub fn add(&mut self, more: Vec<Server>) -> Result<(), Error> {
         let mut names: BTreeSet<&str> = self.0.iter().map(|it| it.name.as_str()).collect();
         for server in &more {
             if !names.insert(&server.name) {
                 return Err(
-                    Invalid::new("nodes", format!("{:?} twice", server.name), "names that differ").into()
+                    Invalid::new("nodes", format!("{:?} twice", server.name), "distinct names").into()
                 );
             }
-            right_weight(server.weight)?;
+            check_weight(server.weight)?;
         }
         if names.len() > i32::MAX as usize {
             return Err(Invalid::new("nodes", names.len(), "fewer than 2^31 nodes").into());
@@ -106,7 +106,7 @@ impl Servers {
         Ok(())
     }
 
-    /// Takes servers away and says where each of the old numbers went.
+    /// Removes the named servers. Returns the new index for each old index, with `None` for removed servers.
     pub fn remove(&mut self, names: &[String]) -> Result<Vec<Option<u32>>, Error> {
         let numbers: BTreeMap<&str, usize> =
             self.0.iter().enumerate().map(|(i, it)| (it.name.as_str(), i)).collect();
@@ -114,7 +114,7 @@ impl Servers {
         for name in names {
             let number = numbers.get(name.as_str()).ok_or_else(|| self.unknown(name))?;
             if !std::mem::replace(&mut stays[*number], false) {
-                return Err(Invalid::new("nodes", format!("{name:?} twice"), "names that differ").into());
+                return Err(Invalid::new("nodes", format!("{name:?} twice"), "distinct names").into());
             }
         }
         if stays.iter().all(|it| !it) {
@@ -127,24 +127,24 @@ impl Servers {
         Ok(moved)
     }
 
-    /// Gives a server another weight.
+    /// Sets the weight of the server at index `number`.
     pub fn reweight(&mut self, number: usize, weight: f64) -> Result<(), Error> {
-        right_weight(weight)?;
+        check_weight(weight)?;
         self.0[number].weight = weight;
         Ok(())
     }
 
-    /// The last server takes the place of the one of that number, which goes.
+    /// Removes the server at index `number`, and moves the last server to that index.
     pub fn swap_remove(&mut self, number: usize) {
         self.0.swap_remove(number);
     }
 
-    /// Whether all have one weight.
+    /// Returns `true` if all servers have the same weight.
     pub fn alike(&self) -> bool {
         self.0.iter().all(|it| it.weight == self.0[0].weight)
     }
 
-    /// What they take in memory.
+    /// Returns the memory use in bytes.
     pub fn size_bytes(&self) -> usize {
         self.0
             .iter()
@@ -153,7 +153,7 @@ impl Servers {
     }
 }
 
-fn right_weight(weight: f64) -> Result<(), Invalid> {
+fn check_weight(weight: f64) -> Result<(), Invalid> {
     if weight.is_finite() && weight > 0.0 {
         return Ok(());
     }
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn saved_servers_are_held_to_the_rules() {
+    fn deserialized_servers_are_validated() {
         let one = r#"{"name": "a", "weight": 1.0, "rack": null}"#;
         let read = |text: &str| serde_json::from_str::<Servers>(text);
         assert_eq!(read(&format!("[{one}]")).unwrap().len(), 1);
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn those_who_stay_close_the_ranks() {
+    fn remove_renumbers_the_remaining_servers() {
         let mut servers = of(&["a", "b", "c", "d"]);
         let moved = servers.remove(&["c".into(), "a".into()]).unwrap();
         assert_eq!(moved, [None, Some(0), None, Some(1)]);
@@ -188,17 +188,17 @@ mod tests {
     #[test]
     fn bad_lists_are_refused_and_change_nothing() {
         let mut servers = of(&["a", "b"]);
-        let said = |it: Result<(), Error>| it.unwrap_err().to_string();
+        let message = |it: Result<(), Error>| it.unwrap_err().to_string();
         assert_eq!(
-            said(servers.add(vec![Server::new("a")])),
-            "nodes is \"a\" twice; allowed: names that differ"
+            message(servers.add(vec![Server::new("a")])),
+            "nodes is \"a\" twice; allowed: distinct names"
         );
         for weight in [0.0, -1.0, f64::NAN, f64::INFINITY] {
-            assert!(said(servers.add(vec![Server { weight, ..Server::new("c") }])).contains("above 0"));
+            assert!(message(servers.add(vec![Server { weight, ..Server::new("c") }])).contains("above 0"));
         }
-        assert_eq!(said(servers.remove(&["x".into()]).map(drop)), "no server \"x\"");
-        assert!(said(servers.remove(&["a".into(), "b".into()]).map(drop)).contains("at least one"));
-        assert!(said(servers.remove(&["a".into(), "a".into()]).map(drop)).contains("twice"));
+        assert_eq!(message(servers.remove(&["x".into()]).map(drop)), "no server \"x\"");
+        assert!(message(servers.remove(&["a".into(), "b".into()]).map(drop)).contains("at least one"));
+        assert!(message(servers.remove(&["a".into(), "a".into()]).map(drop)).contains("twice"));
         assert_eq!(servers, of(&["a", "b"]));
         assert!(Servers::new(Vec::new()).is_err());
     }

@@ -1,4 +1,5 @@
-//! A table drawn at random (notes 2.9, "randomized"): balanced, but the table has to be kept and asked.
+//! Placement by a random lookup table (notes 2.9, "randomized"). The load is balanced, but the table must be
+//! stored and consulted for every key.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Invalid, Purpose, Rng};
 
@@ -7,8 +8,10 @@ use super::keys::Keys;
 use super::placement::{Placement, Tally, by_hash};
 use super::servers::{Error, Server, Servers};
 
-/// Shards, each given to a server by lot; a key is in the shard of its hash modulo their number. Who joins gets
-/// shards by lot from all, who leaves gives them to all by lot, and nothing else moves.
+/// A table that assigns each shard to a random server. A key belongs to shard `hash % shards`.
+///
+/// A new server takes random shards from all others, and the shards of a removed server go to random
+/// remaining servers. No other shards move.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RandomTable {
     servers: Servers,
@@ -18,35 +21,36 @@ pub struct RandomTable {
 }
 
 impl RandomTable {
-    /// Of these servers and so many shards.
+    /// Creates a table with `shards` shards, each assigned to a server with a probability proportional to its
+    /// weight.
     pub fn new(servers: Vec<Server>, hash: Hash, seed: u64, shards: u32) -> Result<Self, Error> {
         let servers = Servers::new(servers)?;
         if !(1..=1 << 26).contains(&shards) {
             return Err(Invalid::new("shards", shards, "from 1 to 2^26").into());
         }
         let mut rng = Rng::stream(seed, Purpose::Hashing, 1, 0);
-        let lots = Lots::new(&servers, |_| true);
-        let table = (0..shards).map(|_| lots.draw(&mut rng)).collect();
+        let sampler = WeightedSampler::new(&servers, |_| true);
+        let table = (0..shards).map(|_| sampler.draw(&mut rng)).collect();
         Ok(Self { servers, hash, rng, table })
     }
 
-    /// The server of each shard.
+    /// Returns the server index of each shard.
     pub fn table(&self) -> &[u32] {
         &self.table
     }
 }
 
-/// Servers by lot, in proportion to their weights.
-struct Lots {
-    /// By server, the weights up to and with its own.
+/// Samples servers with probabilities proportional to their weights.
+struct WeightedSampler {
+    /// Cumulative weights: entry i is the total weight of servers `0..=i`.
     sums: Vec<f64>,
 }
 
-impl Lots {
-    fn new(servers: &Servers, takes_part: impl Fn(usize) -> bool) -> Self {
+impl WeightedSampler {
+    fn new(servers: &Servers, is_eligible: impl Fn(usize) -> bool) -> Self {
         let mut sum = 0.0;
         let add = |(i, it): (usize, &Server)| {
-            sum += if takes_part(i) { it.weight } else { 0.0 };
+            sum += if is_eligible(i) { it.weight } else { 0.0 };
             sum
         };
         Self { sums: servers.all().iter().enumerate().map(add).collect() }
@@ -57,9 +61,9 @@ impl Lots {
     }
 
     fn draw(&self, rng: &mut Rng) -> u32 {
-        let lot = rng.unit() * self.total();
-        let server = self.sums.partition_point(|it| *it <= lot);
-        // Rounding up to the total itself would pass the last one who takes part.
+        let sample = rng.unit() * self.total();
+        let server = self.sums.partition_point(|it| *it <= sample);
+        // Rounding can make the sample equal to the total, so clamp to the last eligible server.
         server.min(self.sums.partition_point(|it| *it < self.total())) as u32
     }
 }
@@ -77,8 +81,8 @@ impl Placement for RandomTable {
     fn add(&mut self, more: Vec<Server>) -> Result<(), Error> {
         let old = self.servers.len();
         self.servers.add(more)?;
-        let all = Lots::new(&self.servers, |_| true);
-        let joined = Lots::new(&self.servers, |it| it >= old);
+        let all = WeightedSampler::new(&self.servers, |_| true);
+        let joined = WeightedSampler::new(&self.servers, |it| it >= old);
         let part = joined.total() / all.total();
         for shard in &mut self.table {
             if self.rng.unit() < part {
@@ -90,9 +94,9 @@ impl Placement for RandomTable {
 
     fn remove(&mut self, names: &[String]) -> Result<(), Error> {
         let moved = self.servers.remove(names)?;
-        let lots = Lots::new(&self.servers, |_| true);
+        let sampler = WeightedSampler::new(&self.servers, |_| true);
         for shard in &mut self.table {
-            *shard = moved[*shard as usize].unwrap_or_else(|| lots.draw(&mut self.rng));
+            *shard = moved[*shard as usize].unwrap_or_else(|| sampler.draw(&mut self.rng));
         }
         Ok(())
     }
@@ -100,16 +104,16 @@ impl Placement for RandomTable {
     fn reweight(&mut self, name: &str, weight: f64) -> Result<(), Error> {
         let number = self.servers.number(name)?;
         let part = |it: &Servers| it.all()[number].weight / it.all().iter().map(|it| it.weight).sum::<f64>();
-        let was = part(&self.servers);
+        let old_share = part(&self.servers);
         self.servers.reweight(number, weight)?;
-        let is = part(&self.servers);
-        let others = Lots::new(&self.servers, |it| it != number);
+        let new_share = part(&self.servers);
+        let others = WeightedSampler::new(&self.servers, |it| it != number);
         for shard in &mut self.table {
             if *shard == number as u32 {
-                if self.rng.unit() < (was - is) / was && others.total() > 0.0 {
+                if self.rng.unit() < (old_share - new_share) / old_share && others.total() > 0.0 {
                     *shard = others.draw(&mut self.rng);
                 }
-            } else if self.rng.unit() < (is - was) / (1.0 - was) {
+            } else if self.rng.unit() < (new_share - old_share) / (1.0 - old_share) {
                 *shard = number as u32;
             }
         }
@@ -131,7 +135,7 @@ mod tests {
         counts
     }
 
-    /// Within five standard deviations of the binomial distribution.
+    /// Returns `true` if `count` is within five standard deviations of the binomial mean.
     fn near(count: f64, shards: f64, part: f64) -> bool {
         (count - shards * part).abs() < 5.0 * (shards * part * (1.0 - part)).sqrt()
     }

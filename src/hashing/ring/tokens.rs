@@ -1,4 +1,4 @@
-//! Where the virtual nodes of a server are.
+//! Rules that compute tokens, which are the ring positions of a server's virtual nodes.
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -9,67 +9,71 @@ use super::hash::{Hash, Word, ketama_points};
 use super::memcached;
 use super::servers::{Error, Server};
 
-/// How many virtual nodes there can be in all: a ring of them takes about a gigabyte.
-pub const MOST: usize = 1 << 24;
+/// Maximum total number of virtual nodes. A ring of this size takes about a gigabyte.
+pub const MAX_VNODES: usize = 1 << 24;
 
-/// By which rule virtual nodes get their positions.
+/// The rule that assigns ring positions to virtual nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rule {
-    /// The hash of `name#i`, for i from 0; of `seed:name#i` if there is a seed.
+    /// Token i is the hash of `name#i`, or of `seed:name#i` if the seed is not 0.
     Hashed,
-    /// As far apart as possible: for pictures.
+    /// Evenly spaced tokens, for diagrams.
     Even,
-    /// Given by hand; who joins goes where the gaps are widest.
+    /// Explicit tokens. A server added without tokens gets the midpoints of the widest gaps.
     Given,
-    /// As uhashring 2.5 does by default: MD5 of `name-i`.
+    /// The default of uhashring 2.5: token i is the MD5 of `name-i`.
     Uhashring,
-    /// As uhashring 2.5 does with `hash_fn="ketama"`: four points an MD5, as many as the weight's part of all.
+    /// uhashring 2.5 with `hash_fn="ketama"`: four points per MD5 digest, and digests in proportion to the
+    /// server's share of the total weight.
     UhashringKetama,
-    /// What saved rings of version 0.1 have for ketama: as [`Libmemcached`](Self::Libmemcached), but with whole names.
+    /// The ketama rule of rings saved by version 0.1: like [`Libmemcached`](Self::Libmemcached), but the name
+    /// is hashed unchanged, including a default port.
     #[serde(rename = "Libketama")]
     WholeNames,
-    /// As libmemcached does with `KETAMA_WEIGHTED`: four points an MD5, counted in 32-bit floating point.
+    /// libmemcached with `KETAMA_WEIGHTED`: four points per MD5 digest, with the number of digests computed
+    /// in `f32`.
     Libmemcached,
-    /// As libmemcached does with `KETAMA` alone: one point a hash, whatever the weights.
+    /// libmemcached with plain `KETAMA`: one point per hash, and no weights.
     LibmemcachedUnweighted,
-    /// As RJ's libketama does: whole names, and points counted in 64-bit floating point up to the last step.
+    /// RJ's original libketama: names are hashed unchanged, and the number of digests is computed in `f64`
+    /// and then rounded to `f32`.
     RjKetama,
 }
 
 impl Rule {
-    /// Whether the tokens of a server depend on who else is there.
+    /// Returns `true` if a server's tokens depend on the other servers.
     pub fn is_relative(self) -> bool {
         matches!(self, Self::UhashringKetama | Self::WholeNames | Self::Libmemcached | Self::RjKetama)
     }
 
-    /// Whether, of virtual nodes on one position, that of the server named first has it.
+    /// Returns `true` if the server listed first wins a tie between equal tokens.
     pub fn goes_by_place(self) -> bool {
         matches!(self, Self::Libmemcached | Self::LibmemcachedUnweighted | Self::RjKetama)
     }
 
-    /// Whether a hash equal to a virtual node's belongs to the next one.
+    /// Returns `true` if a key whose hash equals a token belongs to the next virtual node.
     pub fn passes_equals(self) -> bool {
         matches!(self, Self::Uhashring | Self::UhashringKetama)
     }
 }
 
-/// How many virtual nodes a server of that weight has.
+/// Returns the number of virtual nodes for a server with this weight.
 pub fn count(rule: Rule, vnodes: u32, weight: f64) -> Result<usize, Invalid> {
-    let wanted = f64::from(vnodes) * weight;
+    let exact = f64::from(vnodes) * weight;
     if rule == Rule::Uhashring && weight.fract() != 0.0 {
-        return Err(Invalid::new("weights", weight, "whole numbers, as uhashring has them"));
+        return Err(Invalid::new("weights", weight, "whole numbers, as uhashring requires"));
     }
     if rule == Rule::LibmemcachedUnweighted && weight != 1.0 {
-        return Err(Invalid::new("weights", weight, "1: without weighted, all servers have equal parts"));
+        return Err(Invalid::new("weights", weight, "1, unless weighted=True"));
     }
-    if !(0.5..=MOST as f64).contains(&wanted) {
-        let allowed = "vnodes times weight from 0.5 to 2^24 virtual nodes";
+    if !(0.5..=MAX_VNODES as f64).contains(&exact) {
+        let allowed = "weights for which vnodes times weight is from 0.5 to 2^24";
         return Err(Invalid::new("weights", weight, allowed));
     }
-    Ok(libm::round(wanted) as usize)
+    Ok(libm::round(exact) as usize)
 }
 
-/// The tokens of a server by its name, numbers `from..to`.
+/// Returns the tokens with indices `from..to` of the server called `name`.
 pub fn hashed(rule: Rule, hash: Hash, bits: u32, seed: u64, name: &str, from: usize, to: usize) -> Vec<u128> {
     use std::io::Write as _;
     let mut label = match (rule, seed) {
@@ -91,15 +95,15 @@ pub fn hashed(rule: Rule, hash: Hash, bits: u32, seed: u64, name: &str, from: us
     (from..to).map(token).collect()
 }
 
-/// The tokens of all servers where they depend on each other.
+/// Returns the tokens of all servers under a rule for which [`Rule::is_relative`] holds.
 pub fn relative(rule: Rule, vnodes: u32, servers: &[Server]) -> Result<Vec<Vec<u128>>, Invalid> {
-    few(4 * u128::from(vnodes) * servers.len() as u128)?;
+    check_total(4 * u128::from(vnodes) * servers.len() as u128)?;
     let total: f64 = servers.iter().map(|it| it.weight).sum();
     let digests = |weight: f64| {
         let part = weight as f32 / total as f32;
         let digests = match rule {
             Rule::UhashringKetama => f64::from(vnodes) * servers.len() as f64 * weight / total,
-            // The last step is to 32 bits: it makes 40 of what is a little less.
+            // libketama rounds to `f32` last, which turns a value just below 40 into 40.
             Rule::RjKetama => f64::from((f64::from(part) * f64::from(vnodes) * servers.len() as f64) as f32),
             _ => f64::from(part * vnodes as f32 * servers.len() as f32),
         };
@@ -116,11 +120,13 @@ pub fn relative(rule: Rule, vnodes: u32, servers: &[Server]) -> Result<Vec<Vec<u
     Ok(servers.iter().map(points).collect())
 }
 
-/// The tokens of all servers as far apart as a ring of `bits` lets them be. Each round of one virtual node a
-/// server goes through the servers with another stride, so that different servers follow each one.
+/// Returns evenly spaced tokens, `counts[i]` of them for server i.
+///
+/// Tokens are assigned in rounds of one per server. Each round visits the servers with a different stride, so
+/// that a server's virtual nodes have different successors.
 pub fn even(counts: &[usize], bits: u32) -> Result<Vec<Vec<u128>>, Error> {
     let total = counts.iter().sum::<usize>() as u128;
-    room(total, bits)?;
+    check_fit(total, bits)?;
     let mut tokens: Vec<Vec<u128>> = counts.iter().map(|it| Vec::with_capacity(*it)).collect();
     let mut slot = 0;
     for round in 0..counts.iter().copied().max().unwrap_or(0) {
@@ -134,16 +140,17 @@ pub fn even(counts: &[usize], bits: u32) -> Result<Vec<Vec<u128>>, Error> {
     Ok(tokens)
 }
 
-/// Position `slot` of `total` equally far apart: slot * 2^bits / total, rounded down.
+/// Returns evenly spaced position number `slot` out of `total`: `slot * 2^bits / total`, rounded down.
 fn spread(slot: u128, total: u128, bits: u32) -> u128 {
-    // In two steps of 64 bits: totals are far below 2^64, so neither product overflows.
+    // Long division in two 64-bit steps. `total` is far below 2^64, so neither shift overflows.
     let (high, low) = (bits.saturating_sub(64), bits.min(64));
     let whole = (slot << low) / total;
     let rest = (slot << low) % total;
     (whole << high) + (rest << high) / total
 }
 
-/// The number of that round among the strides that visit all of `n`.
+/// Returns the stride for `round`, cycling through the strides that are coprime to `n` and so visit all `n`
+/// servers.
 fn stride(n: usize, round: usize) -> usize {
     let coprime = |it: &usize| {
         let (mut a, mut b) = (n, *it);
@@ -156,33 +163,33 @@ fn stride(n: usize, round: usize) -> usize {
     (1..n.max(2)).filter(coprime).nth(round % units).unwrap_or(1)
 }
 
-/// Whether there is room for so many virtual nodes, no two on one position.
-fn room(total: u128, bits: u32) -> Result<(), Invalid> {
-    few(total)?;
+/// Checks that `total` virtual nodes fit on the ring at distinct positions.
+fn check_fit(total: u128, bits: u32) -> Result<(), Invalid> {
+    check_total(total)?;
     if bits < 64 && total > 1 << bits {
-        return Err(Invalid::new("vnodes", total, "at most 2^bits virtual nodes in all"));
+        return Err(Invalid::new("vnodes", total, "at most 2^bits virtual nodes in total"));
     }
     Ok(())
 }
 
-/// Whether so many virtual nodes are not too many.
-pub fn few(total: u128) -> Result<(), Invalid> {
-    if total > MOST as u128 {
-        return Err(Invalid::new("vnodes", total, "at most 2^24 virtual nodes in all"));
+/// Checks that `total` does not exceed [`MAX_VNODES`].
+pub fn check_total(total: u128) -> Result<(), Invalid> {
+    if total > MAX_VNODES as u128 {
+        return Err(Invalid::new("vnodes", total, "at most 2^24 virtual nodes in total"));
     }
     Ok(())
 }
 
-/// `counts` more tokens each, every one in the middle of the gap that is then the widest.
+/// Returns `counts[i]` new tokens for each new server i. Each token bisects the currently widest gap.
 pub fn in_gaps(taken: &[Vec<u128>], counts: &[usize], bits: u32) -> Result<Vec<Vec<u128>>, Error> {
     let mut all: Vec<u128> = taken.iter().flatten().copied().collect();
-    room((all.len() + counts.iter().sum::<usize>()) as u128, bits)?;
+    check_fit((all.len() + counts.iter().sum::<usize>()) as u128, bits)?;
     all.sort_unstable();
     all.dedup();
     let mask = u128::MAX >> (128 - bits);
     let mut gaps = BinaryHeap::new();
     for (i, start) in all.iter().enumerate() {
-        // Of a gap that goes all the way round, one less than its width fits in the word.
+        // Store the width minus one, because a gap around the whole ring can have width 2^128.
         let width = all[(i + 1) % all.len()].wrapping_sub(*start).wrapping_sub(1) & mask;
         gaps.push((width, Reverse(*start)));
     }
@@ -199,12 +206,18 @@ pub fn in_gaps(taken: &[Vec<u128>], counts: &[usize], bits: u32) -> Result<Vec<V
     Ok(counts.iter().map(|count| (0..*count).map(|_| place()).collect()).collect())
 }
 
+#[doc(hidden)]
+pub use self::MAX_VNODES as MOST;
+
+#[doc(hidden)]
+pub use self::check_total as few;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn even_tokens_are_the_figure_of_the_notes() {
+    fn even_tokens_match_the_lecture_notes() {
         assert_eq!(even(&[1; 4], 9).unwrap(), [[0], [128], [256], [384]]);
         assert_eq!(even(&[1; 2], 128).unwrap(), [[0], [1 << 127]]);
         assert_eq!(even(&[1; 3], 2).unwrap(), [[0], [1], [2]]);
@@ -212,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_follows_himself_round_an_even_ring() {
+    fn adjacent_even_tokens_have_different_servers() {
         for n in 2..40 {
             let mut order: Vec<_> = even(&vec![9; n], 64).unwrap().into_iter().enumerate().collect();
             let mut ring: Vec<_> =

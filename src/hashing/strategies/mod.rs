@@ -1,54 +1,55 @@
-//! Dynamo's three strategies to place partitions, and how even their loads are (SOSP 2007, section 6.2, figure 8).
+//! Dynamo's three partitioning strategies, and their load balancing efficiency (SOSP 2007, section 6.2,
+//! figure 8).
 //!
-//! | strategy | tokens | partitions | a partition's copies are on |
+//! | strategy | tokens | partitions | replicas of a partition |
 //! |---|---|---|---|
-//! | 1 | T random ones a node | between tokens: of all sizes | the first N nodes from its end on |
-//! | 2 | T random ones a node | Q equal ones | the first N nodes from its end on |
-//! | 3 | Q/S a node, by lot | Q equal ones | the first N nodes from its own on |
+//! | 1 | T random tokens per node | the ranges between tokens, of varying size | the first N nodes clockwise from its end |
+//! | 2 | T random tokens per node | Q of equal size | the first N nodes clockwise from its end |
+//! | 3 | Q/S per node, assigned at random | Q of equal size | its owner and the next N - 1 distinct owners |
 //!
-//! The load of a node is the part of the key space of which it has copies: keys are asked for evenly. The
-//! efficiency is the mean load over the highest. Strategy 3 as something that lives, with nodes that join and
-//! leave, is [`EqualPartitions`].
+//! A node's load is the fraction of the key space that it replicates, which assumes uniform access to keys.
+//! Efficiency is the mean load divided by the maximum load. [`EqualPartitions`] implements strategy 3 with
+//! nodes that join and leave.
 mod partitions;
 
 use distlab_sim::{Invalid, Purpose, Rng};
 pub use partitions::{EqualPartitions, Error, Move};
 
-/// One of the strategies, with what it needs.
+/// A partitioning strategy and its parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strategy {
-    /// Random tokens, partitions between them.
+    /// Strategy 1: random tokens, with one partition between each two adjacent tokens.
     RandomTokens {
-        /// T: tokens a node.
+        /// T: the number of tokens per node.
         tokens: u32,
     },
-    /// Random tokens, equal partitions.
+    /// Strategy 2: random tokens and equal-sized partitions.
     FixedPartitions {
-        /// T: tokens a node.
+        /// T: the number of tokens per node.
         tokens: u32,
-        /// Q: partitions in all.
+        /// Q: the total number of partitions.
         partitions: u32,
     },
-    /// As many partitions a node.
+    /// Strategy 3: equal-sized partitions, with Q/S of them per node.
     EqualTokens {
-        /// Q: partitions in all.
+        /// Q: the total number of partitions.
         partitions: u32,
     },
 }
 
-/// Nodes and copies of every key.
+/// The size and replication factor of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// S: how many nodes.
+    /// S: the number of nodes.
     pub nodes: u32,
-    /// N: on how many different nodes each key is.
+    /// N: the number of distinct nodes that store each key.
     pub copies: u32,
 }
 
-const MOST: u64 = 1 << 26;
+const MAX_TOKENS_OR_PARTITIONS: u64 = 1 << 26;
 
 impl Cluster {
-    /// Whether there are enough nodes for the copies.
+    /// Checks that the cluster has 1 to 2^20 nodes, and at least as many nodes as replicas.
     pub fn check(&self) -> Result<(), Invalid> {
         if !(1..=1 << 20).contains(&self.nodes) {
             return Err(Invalid::new("nodes", self.nodes, "from 1 to 2^20"));
@@ -61,7 +62,7 @@ impl Cluster {
 }
 
 impl Strategy {
-    /// The paper's number.
+    /// Returns the strategy's number in the paper.
     pub fn number(self) -> u32 {
         match self {
             Self::RandomTokens { .. } => 1,
@@ -70,7 +71,7 @@ impl Strategy {
         }
     }
 
-    /// Whether the numbers make sense.
+    /// Checks that the strategy's parameters are valid for `cluster`.
     pub fn check(self, cluster: Cluster) -> Result<(), Invalid> {
         cluster.check()?;
         let (tokens, partitions) = match self {
@@ -79,20 +80,23 @@ impl Strategy {
             Self::EqualTokens { partitions } => (None, Some((partitions, cluster.nodes))),
         };
         if let Some(tokens) = tokens
-            && (tokens == 0 || u64::from(tokens) * u64::from(cluster.nodes) > MOST)
+            && (tokens == 0 || u64::from(tokens) * u64::from(cluster.nodes) > MAX_TOKENS_OR_PARTITIONS)
         {
-            return Err(Invalid::new("tokens", tokens, "from 1 on, at most 2^26 in all"));
+            return Err(Invalid::new("tokens", tokens, "at least 1 per node, and at most 2^26 in total"));
         }
         match partitions {
-            Some((partitions, least)) if partitions < least || u64::from(partitions) > MOST => {
-                let allowed = "from 1 (with strategy 3, from the number of nodes) to 2^26";
+            Some((partitions, least))
+                if partitions < least || u64::from(partitions) > MAX_TOKENS_OR_PARTITIONS =>
+            {
+                let allowed = "from 1 to 2^26, and with strategy 3 at least the number of nodes";
                 Err(Invalid::new("partitions", partitions, allowed))
             }
             _ => Ok(()),
         }
     }
 
-    /// The load of every node of that ring: parts of the key space, all copies counted.
+    /// Generates a random ring from `seed` and the sample number `ring`. Returns each node's load: the
+    /// fraction of the key space that it replicates.
     pub fn loads(self, cluster: Cluster, seed: u64, ring: u32) -> Result<Vec<f64>, Invalid> {
         self.check(cluster)?;
         let mut rng = Rng::stream(seed, Purpose::Hashing, 0x0d1a_0000 + self.number(), ring);
@@ -101,10 +105,10 @@ impl Strategy {
                 let ring = random_ring(cluster, tokens, &mut rng);
                 let owners: Vec<u32> = ring.iter().map(|it| it.1).collect();
                 let before = |i: usize| ring[i.checked_sub(1).unwrap_or(ring.len() - 1)].0;
-                // A ring of one token is all its own, though token - token is 0.
+                // A single token owns the whole ring, although the difference of positions is 0.
                 let part =
                     |i: usize| if ring.len() == 1 { 1.0 } else { share(ring[i].0.wrapping_sub(before(i))) };
-                walk(cluster, &owners, (0..owners.len()).map(|i| (i, part(i))))
+                replica_loads(cluster, &owners, (0..owners.len()).map(|i| (i, part(i))))
             }
             Self::FixedPartitions { tokens, partitions } => {
                 let ring = random_ring(cluster, tokens, &mut rng);
@@ -118,23 +122,23 @@ impl Strategy {
                     }
                     (next % ring.len(), 1.0 / f64::from(partitions))
                 };
-                walk(cluster, &owners, (0..partitions).map(first))
+                replica_loads(cluster, &owners, (0..partitions).map(first))
             }
             Self::EqualTokens { partitions } => {
-                let owners = by_lot(cluster.nodes, partitions, &mut rng);
+                let owners = random_owners(cluster.nodes, partitions, &mut rng);
                 let part = 1.0 / f64::from(partitions);
-                walk(cluster, &owners, (0..owners.len()).map(|i| (i, part)))
+                replica_loads(cluster, &owners, (0..owners.len()).map(|i| (i, part)))
             }
         })
     }
 
-    /// Mean load over the highest.
+    /// Returns the mean load divided by the maximum load, for the ring that [`loads`](Self::loads) generates.
     pub fn efficiency(self, cluster: Cluster, seed: u64, ring: u32) -> Result<f64, Invalid> {
         Ok(efficiency(&self.loads(cluster, seed, ring)?))
     }
 }
 
-/// Mean load over the highest.
+/// Returns the mean load divided by the maximum load.
 pub fn efficiency(loads: &[f64]) -> f64 {
     let highest = loads.iter().copied().fold(0.0, f64::max);
     loads.iter().sum::<f64>() / (highest * loads.len() as f64)
@@ -151,10 +155,10 @@ fn random_ring(cluster: Cluster, tokens: u32, rng: &mut Rng) -> Vec<(u64, u32)> 
     ring
 }
 
-/// A node for each partition, all equally often (or once more), in random order (Fisher and Yates).
-pub(super) fn by_lot(nodes: u32, partitions: u32, rng: &mut Rng) -> Vec<u32> {
+/// Returns a random owner for each partition. The nodes' partition counts differ by at most one.
+pub(super) fn random_owners(nodes: u32, partitions: u32, rng: &mut Rng) -> Vec<u32> {
     let mut order: Vec<u32> = (0..nodes).collect();
-    shuffle(&mut order, rng); // Which nodes have one more is drawn too.
+    shuffle(&mut order, rng); // This randomizes which nodes get an extra partition.
     let mut owners: Vec<u32> = (0..partitions).map(|i| order[(i % nodes) as usize]).collect();
     shuffle(&mut owners, rng);
     owners
@@ -166,8 +170,9 @@ pub(super) fn shuffle<T>(items: &mut [T], rng: &mut Rng) {
     }
 }
 
-/// Gives each part to the first different nodes from a place on.
-fn walk(cluster: Cluster, owners: &[u32], parts: impl Iterator<Item = (usize, f64)>) -> Vec<f64> {
+/// Returns the load of each node. Each item of `parts` is a start index into `owners` and a fraction of the
+/// key space, which is added to the first `cluster.copies` distinct nodes from that index.
+fn replica_loads(cluster: Cluster, owners: &[u32], parts: impl Iterator<Item = (usize, f64)>) -> Vec<f64> {
     let mut loads = vec![0.0; cluster.nodes as usize];
     let mut seen = vec![usize::MAX; cluster.nodes as usize];
     for (number, (first, part)) in parts.enumerate() {
@@ -192,7 +197,7 @@ mod tests {
 
     const PAPER: Cluster = Cluster { nodes: 30, copies: 3 };
 
-    /// Mean over rings, and its standard error.
+    /// Returns the mean efficiency over `rings` random rings, and its standard error.
     fn mean(strategy: Strategy, rings: u32) -> (f64, f64) {
         let all: Vec<f64> = (0..rings).map(|ring| strategy.efficiency(PAPER, 7, ring).unwrap()).collect();
         let mean = all.iter().sum::<f64>() / f64::from(rings);
@@ -224,14 +229,15 @@ mod tests {
         let at = |tokens| mean(Strategy::FixedPartitions { tokens, partitions: 1000 }, 60).0;
         let (few, more, many) = (at(2), at(16), at(1024));
         assert!(few < more && many < mean(Strategy::RandomTokens { tokens: 1024 }, 60).0);
-        // Of Q = 1000 equal partitions, each copy of which falls to a node almost by lot, a node has about
-        // 100 +- sqrt(100): the highest of 30 is about two deviations above, and no token helps.
+        // The replicas of Q = 1000 equal partitions land on nearly random nodes, so a node has about 100 +-
+        // sqrt(100) of them. The maximum of 30 nodes is about two standard deviations above the mean, however
+        // many tokens there are.
         assert!((0.76..0.90).contains(&many), "{many}");
     }
 
-    /// The definition, slowly: for every small piece of the key space, who holds it?
+    /// Compares with a brute-force reference that finds the replicas of each small slice of the key space.
     #[test]
-    fn loads_are_those_of_the_definition() {
+    fn loads_match_a_brute_force_reference() {
         let cluster = Cluster { nodes: 5, copies: 3 };
         for seed in 0..20 {
             let mut rng = Rng::stream(seed, Purpose::Hashing, 0x0d1a_0001, 0);
@@ -277,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn senseless_numbers_are_refused() {
+    fn invalid_parameters_are_rejected() {
         let strategy = Strategy::EqualTokens { partitions: 29 };
         assert!(strategy.check(PAPER).unwrap_err().to_string().starts_with("partitions is 29"));
         assert!(Strategy::RandomTokens { tokens: 0 }.check(PAPER).is_err());

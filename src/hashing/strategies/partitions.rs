@@ -1,11 +1,13 @@
-//! Dynamo's third strategy as something that lives: equal partitions, equally many a node, and nodes come and go.
+//! Dynamo's strategy 3 with changing membership: equal-sized partitions that are rebalanced as nodes join and
+//! leave.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Invalid, Purpose, Rng};
 use thiserror::Error;
 
-use super::{Cluster, Strategy, by_lot, shuffle};
+use super::{Cluster, Strategy, random_owners, shuffle};
 
-/// Q equal partitions of which each of S nodes owns Q/S (or one more), whoever joins or leaves.
+/// An assignment of Q equal-sized partitions to S nodes. After any join or leave, each node owns Q/S
+/// partitions, rounded up or down.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Saved")]
 pub struct EqualPartitions {
@@ -15,7 +17,7 @@ pub struct EqualPartitions {
     rng: Rng,
 }
 
-/// What was written down; not yet known to make sense.
+/// The deserialized form of [`EqualPartitions`], before validation.
 #[derive(Deserialize)]
 struct Saved {
     nodes: Vec<String>,
@@ -32,7 +34,7 @@ impl TryFrom<Saved> for EqualPartitions {
         let Saved { nodes, owners, copies, rng } = saved;
         let found = Self { nodes, owners, copies, rng };
         if found.owners.iter().any(|it| *it as usize >= found.nodes.len()) || found.counts().contains(&0) {
-            return Err(Invalid::new("owners", "damaged", "nodes that are there, each at least once").into());
+            return Err(Invalid::new("owners", "damaged", "existing nodes, each at least once").into());
         }
         Ok(found)
     }
@@ -44,67 +46,68 @@ fn check(nodes: &[String], partitions: u32, copies: u32) -> Result<Cluster, Erro
     let mut names: Vec<&String> = nodes.iter().collect();
     names.sort_unstable();
     match names.windows(2).find(|it| it[0] == it[1]) {
-        Some(twice) => Err(Invalid::new("nodes", twice[0], "a name once only").into()),
+        Some(twice) => Err(Invalid::new("nodes", twice[0], "distinct names").into()),
         None => Ok(cluster),
     }
 }
 
-/// What a cluster of partitions refuses.
+/// An error from creating or changing [`EqualPartitions`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Error {
-    /// A parameter outside of what is allowed.
+    /// A parameter is invalid.
     #[error(transparent)]
     Invalid(#[from] Invalid),
-    /// There is no such node.
+    /// No node has the given name.
     #[error("no node {name}")]
     Unknown {
-        /// Who was asked for.
+        /// The name that was not found.
         name: String,
     },
 }
 
-/// A partition that gets another owner.
+/// A change of a partition's owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
-    /// Which.
+    /// Index of the partition.
     pub partition: u32,
-    /// Whose it was.
+    /// Name of the previous owner.
     pub from: String,
-    /// Whose it is.
+    /// Name of the new owner.
     pub to: String,
 }
 
 impl EqualPartitions {
-    /// Partitions by lot; each has copies on as many different nodes.
+    /// Assigns `partitions` partitions to `nodes` at random. Each partition is replicated on `copies`
+    /// distinct nodes.
     pub fn new(nodes: Vec<String>, partitions: u32, copies: u32, seed: u64) -> Result<Self, Error> {
         let count = check(&nodes, partitions, copies)?.nodes;
         let mut rng = Rng::stream(seed, Purpose::Hashing, 0x0d1a_0003, u32::MAX);
-        let owners = by_lot(count, partitions, &mut rng);
+        let owners = random_owners(count, partitions, &mut rng);
         Ok(Self { nodes, owners, copies, rng })
     }
 
-    /// The nodes, by number.
+    /// Returns the node names, in index order.
     pub fn nodes(&self) -> &[String] {
         &self.nodes
     }
 
-    /// Whose each partition is.
+    /// Returns the index of each partition's owner.
     pub fn owners(&self) -> &[u32] {
         &self.owners
     }
 
-    /// On how many nodes each partition is.
+    /// Returns the replication factor.
     pub fn copies(&self) -> u32 {
         self.copies
     }
 
-    /// The partition of a hash of 64 bits.
+    /// Returns the partition that contains a 64-bit hash.
     #[inline]
     pub fn partition_of(&self, hash: u64) -> u32 {
         ((u128::from(hash) * self.owners.len() as u128) >> 64) as u32
     }
 
-    /// Partitions each node owns.
+    /// Returns the number of partitions that each node owns.
     pub fn counts(&self) -> Vec<u32> {
         let mut counts = vec![0; self.nodes.len()];
         for owner in &self.owners {
@@ -113,7 +116,7 @@ impl EqualPartitions {
         counts
     }
 
-    /// The first `n` different owners from a partition on.
+    /// Returns the preference list of `partition`: the first `n` distinct owners, starting with its own.
     pub fn holders(&self, partition: u32, n: u32) -> Vec<u32> {
         let mut found = Vec::with_capacity(n as usize);
         let first = partition as usize % self.owners.len();
@@ -128,33 +131,34 @@ impl EqualPartitions {
         found
     }
 
-    /// The part of the key space of which each node has copies.
+    /// Returns the fraction of the key space that each node replicates.
     pub fn loads(&self) -> Vec<f64> {
         let cluster = Cluster { nodes: self.nodes.len() as u32, copies: self.copies };
         let part = 1.0 / self.owners.len() as f64;
-        super::walk(cluster, &self.owners, (0..self.owners.len()).map(|i| (i, part)))
+        super::replica_loads(cluster, &self.owners, (0..self.owners.len()).map(|i| (i, part)))
     }
 
-    /// A node joins and steals partitions by lot, from those who have most.
+    /// Adds a node, which takes random partitions from the nodes that own the most. Returns the moves.
     pub fn join(&mut self, name: &str) -> Result<Vec<Move>, Error> {
         if self.nodes.iter().any(|it| it == name) {
-            return Err(Invalid::new("node", name, "the name of nobody who is there").into());
+            return Err(Invalid::new("node", name, "a name that is not in use").into());
         }
         if self.nodes.len() == self.owners.len() {
             return Err(Invalid::new("node", name, "at most as many nodes as partitions").into());
         }
         let joiner = self.nodes.len() as u32;
         self.nodes.push(name.to_owned());
-        let wanted = self.owners.len() / self.nodes.len();
+        let share = self.owners.len() / self.nodes.len();
         let mut counts = self.counts();
         let mut order: Vec<u32> = (0..self.owners.len() as u32).collect();
         shuffle(&mut order, &mut self.rng);
-        let mut moves = Vec::with_capacity(wanted);
-        // Who has more than the new share plus one gives first, then whoever has more than the new share.
-        for keep in [wanted as u32 + 1, wanted as u32] {
+        let mut moves = Vec::with_capacity(share);
+        // Take first from nodes with more than the new share plus one, then from nodes with more than the new
+        // share.
+        for keep in [share as u32 + 1, share as u32] {
             for partition in &order {
                 let owner = &mut self.owners[*partition as usize];
-                if moves.len() < wanted && *owner != joiner && counts[*owner as usize] > keep {
+                if moves.len() < share && *owner != joiner && counts[*owner as usize] > keep {
                     counts[*owner as usize] -= 1;
                     let from = self.nodes[*owner as usize].clone();
                     moves.push(Move { partition: *partition, from, to: name.to_owned() });
@@ -165,13 +169,14 @@ impl EqualPartitions {
         Ok(moves)
     }
 
-    /// A node leaves; its partitions go by lot to those who have fewest.
+    /// Removes a node, and gives its partitions at random to the nodes that own the fewest. Returns the
+    /// moves.
     pub fn leave(&mut self, name: &str) -> Result<Vec<Move>, Error> {
         let leaver = self.nodes.iter().position(|it| it == name);
         let leaver = leaver.ok_or_else(|| Error::Unknown { name: name.to_owned() })?;
         if self.nodes.len() as u32 <= self.copies {
             return Err(
-                Invalid::new("node", name, "one without whom there are as many nodes as copies").into()
+                Invalid::new("node", name, "a removal that leaves at least as many nodes as copies").into()
             );
         }
         let mut counts = self.counts();
@@ -185,12 +190,12 @@ impl EqualPartitions {
         }
         let mut order: Vec<u32> = (0..counts.len() as u32).collect();
         shuffle(&mut order, &mut self.rng);
-        let mut heirs = heirs(&counts, &order, orphans.len(), self.owners.len());
-        shuffle(&mut heirs, &mut self.rng);
+        let mut new_owners = new_owners(&counts, &order, orphans.len(), self.owners.len());
+        shuffle(&mut new_owners, &mut self.rng);
         let mut moves = Vec::with_capacity(orphans.len());
-        for (partition, heir) in orphans.into_iter().zip(heirs) {
-            self.owners[partition] = heir;
-            let to = self.nodes[heir as usize].clone();
+        for (partition, new_owner) in orphans.into_iter().zip(new_owners) {
+            self.owners[partition] = new_owner;
+            let to = self.nodes[new_owner as usize].clone();
             moves.push(Move { partition: partition as u32, from: name.to_owned(), to });
         }
         moves.sort_unstable_by_key(|it| it.partition);
@@ -198,9 +203,9 @@ impl EqualPartitions {
     }
 }
 
-/// Who gets how many of the orphans, one entry each, so that all have `total / nodes` or one more; those who come
-/// first in `order` have one more.
-fn heirs(counts: &[u32], order: &[u32], orphans: usize, total: usize) -> Vec<u32> {
+/// Returns one new owner per orphaned partition, so that each node ends up with `total / nodes` partitions or
+/// one more. The extra partitions go to the nodes that come first in `order`.
+fn new_owners(counts: &[u32], order: &[u32], orphans: usize, total: usize) -> Vec<u32> {
     let share = (total / counts.len()) as u32;
     let missing = |node: u32| share.saturating_sub(counts[node as usize]) as usize;
     let up_to_share = order.iter().flat_map(|node| std::iter::repeat_n(*node, missing(*node)));
@@ -217,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn everybody_has_his_share_whoever_comes_and_goes() {
+    fn partitions_stay_balanced_as_nodes_join_and_leave() {
         for seed in 0..30 {
             let mut rng = Rng::stream(seed, Purpose::Hashing, 1, 1);
             let partitions = 20 + rng.below(200) as u32;
@@ -227,9 +232,9 @@ mod tests {
                 let owner = |table: &EqualPartitions, p: usize| table.nodes[table.owners[p] as usize].clone();
                 let nodes = table.nodes.len();
                 let moves = if nodes > 3 && (nodes == 20 || rng.below(2) == 0) {
-                    let who = table.nodes[rng.below(nodes as u64) as usize].clone();
-                    let had = before.counts()[before.nodes.iter().position(|it| *it == who).unwrap()];
-                    let moves = table.leave(&who).unwrap();
+                    let name = table.nodes[rng.below(nodes as u64) as usize].clone();
+                    let had = before.counts()[before.nodes.iter().position(|it| *it == name).unwrap()];
+                    let moves = table.leave(&name).unwrap();
                     assert_eq!(moves.len(), had as usize);
                     moves
                 } else {
@@ -269,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn who_cannot_come_or_go_is_refused_and_nothing_changes() {
+    fn invalid_join_or_leave_changes_nothing() {
         let mut table = EqualPartitions::new(names(3), 4, 3, 1).unwrap();
         assert!(matches!(table.leave("n9"), Err(Error::Unknown { .. })));
         assert!(matches!(table.leave("n1"), Err(Error::Invalid(_))));

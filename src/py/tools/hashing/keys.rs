@@ -1,33 +1,33 @@
-//! Keys as they come from Python: one, a numpy column, or a list.
+//! Conversion of keys from Python: single keys, numpy arrays and lists.
 use distlab_hashing::ring::{Key, Keys};
 use distlab_py_convert::errors::{bad_type, bad_value};
 use numpy::{PyReadonlyArray1, PyUntypedArrayMethods};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyInt, PyList, PyString};
 
-/// How many keys are handled between two looks at Ctrl-C.
+/// Number of keys processed between two checks for Ctrl-C.
 pub const CHUNK: usize = 1 << 13;
 
-/// The most steps, such as hashes, between two checks for Ctrl-C.
+/// Maximum number of steps, such as hash computations, between two checks for Ctrl-C.
 const CHUNK_STEPS: usize = 1 << 23;
 
 const KINDS: &str = "int, str, bytes, bytearray or uuid.UUID";
 const INTEGERS: &str = "an integer from -2^63 to 2^128 - 1";
 
-/// A column of keys, as `distlab.hashing` hands it over: kind, data, width.
+/// A column of keys, which `distlab.hashing` passes as `(kind, data, width)`.
 pub enum Column<'py> {
-    /// Integers; signed ones as the same 64 bits.
+    /// 64-bit integers, and whether they are signed.
     Ints(PyReadonlyArray1<'py, u64>, bool),
-    /// Bytes of one width.
+    /// Fixed-width byte strings, and their width.
     Fixed(PyReadonlyArray1<'py, u8>, usize),
-    /// Code points of one width.
+    /// Fixed-width strings of code points, and their width.
     Wide(PyReadonlyArray1<'py, u32>, usize),
-    /// Objects.
+    /// A list of Python objects.
     List(Bound<'py, PyList>),
 }
 
 impl<'py> Column<'py> {
-    /// Reads what Python prepared.
+    /// Borrows a column from the `(kind, data, width)` form that Python prepares.
     pub fn new(kind: &str, data: &Bound<'py, PyAny>, width: usize) -> PyResult<Self> {
         match kind {
             "uint" => Ok(Self::Ints(data.extract()?, false)),
@@ -38,7 +38,7 @@ impl<'py> Column<'py> {
         }
     }
 
-    /// How many keys.
+    /// Returns the number of keys.
     pub fn len(&self) -> usize {
         match self {
             Self::Ints(it, _) => it.len(),
@@ -48,9 +48,9 @@ impl<'py> Column<'py> {
         }
     }
 
-    /// Calls `with` with all keys at once, without the lock of the interpreter.
+    /// Calls `with` once with all keys, with the GIL released.
     pub fn whole<T: Send>(&self, py: Python<'py>, with: impl FnOnce(&Keys<'_>) -> T + Send) -> PyResult<T> {
-        let mut gathered = Gathered::default();
+        let mut buffer = KeyBuffer::default();
         Ok(match self {
             Self::Ints(it, signed) => {
                 let keys = Keys::Ints { bits: it.as_slice()?, signed: *signed };
@@ -65,21 +65,24 @@ impl<'py> Column<'py> {
                 py.detach(|| with(&keys))
             }
             Self::List(list) => {
-                gathered.read(list, 0, list.len())?;
-                py.detach(|| gathered.with(with))
+                buffer.read(list, 0, list.len())?;
+                py.detach(|| buffer.with(with))
             }
         })
     }
 
-    /// Calls `each` with the keys in chunks, without the lock of the interpreter, and hears Ctrl-C in between:
-    /// `each(keys, from, to, at)` has the keys `from..to` of `keys`, which are `at..` of all.
+    /// Calls `each` for one chunk of keys at a time with the GIL released, and checks for Ctrl-C between
+    /// chunks.
+    ///
+    /// In `each(keys, from, to, at)`, the chunk is `from..to` of `keys`, and `at` is the index of its first
+    /// key in the whole column.
     pub fn chunks<E: Send>(
         &self,
         py: Python<'py>,
         each: impl FnMut(&Keys<'_>, usize, usize, usize) -> Result<(), E> + Send,
-        complain: impl Fn(Python<'py>, E) -> PyErr,
+        to_py_err: impl Fn(Python<'py>, E) -> PyErr,
     ) -> PyResult<()> {
-        self.costly_chunks(py, 1, each, complain)
+        self.costly_chunks(py, 1, each, to_py_err)
     }
 
     /// Like [`Self::chunks`], with smaller chunks if each key takes many `steps`.
@@ -88,10 +91,10 @@ impl<'py> Column<'py> {
         py: Python<'py>,
         steps: usize,
         mut each: impl FnMut(&Keys<'_>, usize, usize, usize) -> Result<(), E> + Send,
-        complain: impl Fn(Python<'py>, E) -> PyErr,
+        to_py_err: impl Fn(Python<'py>, E) -> PyErr,
     ) -> PyResult<()> {
         let (total, chunk) = (self.len(), (CHUNK_STEPS / steps.max(1)).clamp(1, CHUNK));
-        let mut gathered = Gathered::default();
+        let mut buffer = KeyBuffer::default();
         for at in (0..total).step_by(chunk) {
             let to = total.min(at + chunk);
             let done = match self {
@@ -108,25 +111,25 @@ impl<'py> Column<'py> {
                     py.detach(|| each(&keys, at, to, at))
                 }
                 Self::List(list) => {
-                    gathered.read(list, at, to)?;
-                    let gathered = &gathered;
-                    py.detach(|| gathered.with(|keys| each(keys, 0, to - at, at)))
+                    buffer.read(list, at, to)?;
+                    let buffer = &buffer;
+                    py.detach(|| buffer.with(|keys| each(keys, 0, to - at, at)))
                 }
             };
-            done.map_err(|it| complain(py, it))?;
+            done.map_err(|it| to_py_err(py, it))?;
             py.check_signals()?;
         }
         Ok(())
     }
 }
 
-/// Keys of a list, copied out of it.
+/// Keys copied out of a Python list, so that they can be used without the GIL.
 #[derive(Default)]
-struct Gathered {
+struct KeyBuffer {
     data: Vec<u8>,
     ends: Vec<usize>,
-    /// Empty as long as all are text or bytes.
-    other: Vec<(usize, Number)>,
+    /// The integer keys, with their indices. Empty if all keys are text or bytes.
+    integers: Vec<(usize, Number)>,
 }
 
 #[derive(Clone, Copy)]
@@ -135,11 +138,11 @@ enum Number {
     Large(u128),
 }
 
-impl Gathered {
+impl KeyBuffer {
     fn read(&mut self, list: &Bound<'_, PyList>, from: usize, to: usize) -> PyResult<()> {
         self.data.clear();
         self.ends.clear();
-        self.other.clear();
+        self.integers.clear();
         for i in from..to {
             let item = list.get_item(i)?;
             self.push(&item, || format!("keys[{i}]"))?;
@@ -148,11 +151,11 @@ impl Gathered {
     }
 
     #[inline]
-    fn push(&mut self, item: &Bound<'_, PyAny>, place: impl Fn() -> String) -> PyResult<()> {
+    fn push(&mut self, item: &Bound<'_, PyAny>, parameter: impl Fn() -> String) -> PyResult<()> {
         if let Ok(text) = item.cast::<PyString>() {
             match text.to_str() {
                 Ok(it) => self.data.extend_from_slice(it.as_bytes()),
-                // Lone surrogates, which UTF-8 proper does not have.
+                // The string has lone surrogates, which strict UTF-8 cannot encode.
                 Err(_) => {
                     let bytes = item.call_method1("encode", ("utf-8", "surrogatepass"))?;
                     self.data.extend_from_slice(bytes.cast::<PyBytes>()?.as_bytes());
@@ -160,14 +163,14 @@ impl Gathered {
             }
         } else if let Ok(bytes) = item.cast::<PyBytes>() {
             self.data.extend_from_slice(bytes.as_bytes());
-        } else if let Some(number) = number(item, &place)? {
-            self.other.push((self.ends.len(), number));
+        } else if let Some(number) = number(item, &parameter)? {
+            self.integers.push((self.ends.len(), number));
         } else if let Ok(bytes) = item.cast::<PyByteArray>() {
             self.data.extend(bytes.to_vec());
         } else {
             let uuid = item.py().import("uuid")?.getattr("UUID")?;
             if !item.is_instance(&uuid)? {
-                return Err(bad_type(&place(), item, KINDS));
+                return Err(bad_type(&parameter(), item, KINDS));
             }
             self.data.extend_from_slice(item.getattr("bytes")?.cast::<PyBytes>()?.as_bytes());
         }
@@ -176,10 +179,10 @@ impl Gathered {
     }
 
     fn with<T>(&self, each: impl FnOnce(&Keys<'_>) -> T) -> T {
-        if self.other.is_empty() {
+        if self.integers.is_empty() {
             return each(&Keys::Texts { data: &self.data, ends: &self.ends });
         }
-        let mut numbers = self.other.iter().peekable();
+        let mut numbers = self.integers.iter().peekable();
         let mut start = 0;
         let key = |(i, end): (usize, &usize)| {
             let bytes = &self.data[start..*end];
@@ -195,30 +198,30 @@ impl Gathered {
     }
 }
 
-fn number(item: &Bound<'_, PyAny>, place: impl Fn() -> String) -> PyResult<Option<Number>> {
+fn number(item: &Bound<'_, PyAny>, parameter: impl Fn() -> String) -> PyResult<Option<Number>> {
     if item.is_instance_of::<PyBool>() {
-        return Err(bad_type(&place(), item, KINDS));
+        return Err(bad_type(&parameter(), item, KINDS));
     }
     let index = match item.cast::<PyInt>() {
         Ok(it) => it.clone(),
-        // A numpy integer, say.
+        // For example, a numpy integer.
         Err(_) => match item.call_method0("__index__").map(Bound::cast_into::<PyInt>) {
             Ok(Ok(it)) => it,
             _ => return Ok(None),
         },
     };
-    // Most keys are not negative, and what does not fit costs an exception.
+    // Try `u64` first: most keys are non-negative, and each failed extraction costs a Python exception.
     if let Ok(bits) = index.extract::<u64>() {
         return Ok(Some(Number::Small { bits, negative: false }));
     }
     if let Ok(it) = index.extract::<i64>() {
         return Ok(Some(Number::Small { bits: it as u64, negative: true }));
     }
-    let large = index.extract::<u128>().map_err(|_| bad_value(&place(), item, INTEGERS))?;
+    let large = index.extract::<u128>().map_err(|_| bad_value(&parameter(), item, INTEGERS))?;
     Ok(Some(Number::Large(large)))
 }
 
-/// Calls `with` with one key.
+/// Converts one Python key and calls `with` with it.
 pub fn with_key<T>(key: &Bound<'_, PyAny>, with: impl FnOnce(Key<'_>) -> T) -> PyResult<T> {
     if let Ok(text) = key.cast::<PyString>()
         && let Ok(text) = text.to_str()
@@ -228,10 +231,10 @@ pub fn with_key<T>(key: &Bound<'_, PyAny>, with: impl FnOnce(Key<'_>) -> T) -> P
     if let Ok(bytes) = key.cast::<PyBytes>() {
         return Ok(with(Key::Bytes(bytes.as_bytes())));
     }
-    let mut gathered = Gathered::default();
-    gathered.push(key, || "key".to_owned())?;
-    Ok(gathered.with(|keys| match keys {
+    let mut buffer = KeyBuffer::default();
+    buffer.push(key, || "key".to_owned())?;
+    Ok(buffer.with(|keys| match keys {
         Keys::Mixed(keys) => with(keys[0]),
-        _ => with(Key::Bytes(&gathered.data)),
+        _ => with(Key::Bytes(&buffer.data)),
     }))
 }

@@ -1,4 +1,4 @@
-//! Placements of keys and Merkle trees as Python sees them.
+//! Python bindings for key placement and Merkle trees.
 mod keys;
 mod merkle;
 mod ring;
@@ -9,13 +9,13 @@ use distlab_py_convert::saved;
 use pyo3::prelude::*;
 use serde::de::DeserializeOwned;
 
-/// What was pickled. Programs know damage here as a [`SerializationError`].
-fn opened<T: DeserializeOwned>(kind: &str, bytes: &[u8]) -> PyResult<T> {
+/// Deserializes a pickled value. Corrupt data raises [`SerializationError`].
+fn deserialize<T: DeserializeOwned>(kind: &str, bytes: &[u8]) -> PyResult<T> {
     saved::load(kind, bytes)
         .map_err(|it| SerializationError::new_err((kind.to_owned(), None::<()>, "", it.to_string())))
 }
 
-/// Adds what is here to the native module.
+/// Registers the classes and functions of all submodules.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     merkle::register(m)?;
     strategies::register(m)?;

@@ -1,4 +1,4 @@
-//! Dynamo's strategies of placement.
+//! Python bindings for Dynamo's partitioning strategies.
 use distlab_hashing::ring::keys::{BLOCK, Hashing};
 use distlab_hashing::ring::{Hash, Keys};
 use distlab_hashing::strategies::{Cluster, EqualPartitions, Error, Move, Strategy};
@@ -11,19 +11,19 @@ use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use super::keys::{Column, with_key};
-use crate::hashing::opened;
+use crate::hashing::deserialize;
 
-fn complain(py: Python<'_>, error: Error, known: Vec<String>) -> PyErr {
+fn to_py_err(py: Python<'_>, error: Error, known: Vec<String>) -> PyErr {
     match error {
         Error::Invalid(it) => from_invalid(py, &it),
         Error::Unknown { name } => class::UnknownNode::new_err((name, known)),
     }
 }
 
-/// The loads of all nodes (columns) on so many rings (rows).
+/// Returns the loads on `rings` random rings, with one row per ring and one column per node.
 #[pyfunction]
 #[pyo3(signature = (strategy, nodes, copies, tokens, partitions, rings, seed))]
-#[expect(clippy::too_many_arguments, reason = "all come from Python")]
+#[expect(clippy::too_many_arguments, reason = "mirrors the Python signature")]
 fn dynamo_loads<'py>(
     py: Python<'py>,
     strategy: u32,
@@ -43,7 +43,7 @@ fn dynamo_loads<'py>(
     let cluster = Cluster { nodes, copies };
     strategy.check(cluster).map_err(|it| from_invalid(py, &it))?;
     if u64::from(rings) * u64::from(nodes) > 1 << 28 {
-        return Err(from_invalid(py, &Invalid::new("rings", rings, "at most 2^28 loads in all")));
+        return Err(from_invalid(py, &Invalid::new("rings", rings, "at most 2^28 for rings times nodes")));
     }
     let mut all = Vec::with_capacity(rings as usize * nodes as usize);
     for ring in 0..rings {
@@ -54,14 +54,14 @@ fn dynamo_loads<'py>(
     PyArray1::from_vec(py, all).reshape([rings as usize, nodes as usize])
 }
 
-/// Equal partitions, equally many a node.
+/// Equal-sized partitions, evenly assigned to nodes (Dynamo's strategy 3).
 #[pyclass(frozen, module = "distlab._core")]
 pub struct Partitions {
     table: Mutex<EqualPartitions>,
     hash: Hash,
 }
 
-/// Moves as partitions, from whom, to whom.
+/// Partition moves as three columns: partition, previous owner and new owner.
 type Moves = (Vec<u32>, Vec<String>, Vec<String>);
 
 fn moves(all: Vec<Move>) -> Moves {
@@ -75,12 +75,12 @@ fn moves(all: Vec<Move>) -> Moves {
 }
 
 impl Partitions {
-    /// Something about the partition of each key.
-    fn many<'py, T: Send>(
+    /// Returns `map(table, partition)` for the partition of each key.
+    fn map_partitions<'py, T: Send>(
         &self,
         py: Python<'py>,
         (kind, data, width): (&str, &Bound<'py, PyAny>, usize),
-        about: impl Fn(&EqualPartitions, u32) -> T + Sync,
+        map: impl Fn(&EqualPartitions, u32) -> T + Sync,
     ) -> PyResult<Vec<T>> {
         let table = self.table.lock().clone();
         let hashing = Hashing::of(self.hash);
@@ -91,7 +91,7 @@ impl Partitions {
             for at in (from..to).step_by(BLOCK) {
                 let hashes = &mut hashes[..BLOCK.min(to - at)];
                 hashing.block(keys, at, hashes)?;
-                found.extend(hashes.iter().map(|it| about(&table, table.partition_of(*it))));
+                found.extend(hashes.iter().map(|it| map(&table, table.partition_of(*it))));
             }
             Ok(())
         };
@@ -102,7 +102,7 @@ impl Partitions {
 
 #[pymethods]
 impl Partitions {
-    /// By lot.
+    /// Assigns the partitions to the nodes at random.
     #[new]
     fn new(
         py: Python<'_>,
@@ -114,73 +114,73 @@ impl Partitions {
     ) -> PyResult<Self> {
         let hash: Hash = hash.parse().map_err(|it: Invalid| from_invalid(py, &it))?;
         let table = EqualPartitions::new(nodes, partitions, copies, seed);
-        Ok(Self { table: Mutex::new(table.map_err(|it| complain(py, it, vec![]))?), hash })
+        Ok(Self { table: Mutex::new(table.map_err(|it| to_py_err(py, it, vec![]))?), hash })
     }
 
-    /// A table of its own that is equal.
+    /// Returns an independent copy.
     fn copy(&self) -> Self {
         Self { table: Mutex::new(self.table.lock().clone()), hash: self.hash }
     }
 
-    /// Whether the other one is equal.
+    /// Compares the hash function and the partition table.
     fn __eq__(&self, other: &Self) -> bool {
-        let theirs = other.table.lock().clone();
-        self.hash == other.hash && *self.table.lock() == theirs
+        let other_table = other.table.lock().clone();
+        self.hash == other.hash && *self.table.lock() == other_table
     }
 
-    /// The names of the nodes, by number.
+    /// Returns the node names, in index order.
     fn nodes(&self) -> Vec<String> {
         self.table.lock().nodes().to_vec()
     }
 
-    /// The name of the hash, and on how many nodes each partition is.
+    /// Returns the name of the hash function and the replication factor.
     fn settings(&self) -> (&'static str, u32) {
         (self.hash.name(), self.table.lock().copies())
     }
 
-    /// Whose each partition is.
+    /// Returns the index of each partition's owner.
     fn owners<'py>(&self, py: Python<'py>) -> Bound<'py, PyArray1<u32>> {
         let owners = self.table.lock().owners().to_vec();
         PyArray1::from_vec(py, owners)
     }
 
-    /// The part of the key space of which each node has copies.
+    /// Returns the fraction of the key space that each node replicates.
     fn loads<'py>(&self, py: Python<'py>) -> Bound<'py, PyArray1<f64>> {
         let loads = self.table.lock().loads();
         PyArray1::from_vec(py, loads)
     }
 
-    /// The first different owners from a partition on.
+    /// Returns the first `n` distinct owners, starting with that of `partition`.
     fn holders(&self, partition: u32, n: u32) -> Vec<u32> {
         self.table.lock().holders(partition, n)
     }
 
-    /// All nodes weigh the same.
+    /// Returns the weight of each node, which is always 1.
     fn weights(&self) -> Vec<f64> {
         vec![1.0; self.table.lock().nodes().len()]
     }
 
-    /// What it takes in memory.
+    /// Returns the memory use in bytes.
     fn size_bytes(&self) -> usize {
         let table = self.table.lock();
         let names: usize = table.nodes().iter().map(|it| size_of::<String>() + it.len()).sum();
         size_of::<EqualPartitions>() + names + 4 * table.owners().len()
     }
 
-    /// The partition of one key.
+    /// Returns the partition of `key`.
     fn partition(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<u32> {
         let hash: Result<u64, Invalid> = with_key(key, |key| Hashing::of(self.hash).one(key))?;
         Ok(self.table.lock().partition_of(hash.map_err(|it| from_invalid(py, &it))?))
     }
 
-    /// The node of one key.
+    /// Returns the name of the node that owns `key`.
     fn lookup(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<String> {
         let partition = self.partition(py, key)?;
         let table = self.table.lock();
         Ok(table.nodes()[table.owners()[partition as usize] as usize].clone())
     }
 
-    /// The partitions of many keys.
+    /// Returns the partition of each key in a column.
     fn partitions<'py>(
         &self,
         py: Python<'py>,
@@ -188,11 +188,11 @@ impl Partitions {
         data: &Bound<'py, PyAny>,
         width: usize,
     ) -> PyResult<Bound<'py, PyArray1<i32>>> {
-        let found = self.many(py, (kind, data, width), |_, partition| partition as i32)?;
+        let found = self.map_partitions(py, (kind, data, width), |_, partition| partition as i32)?;
         Ok(PyArray1::from_vec(py, found))
     }
 
-    /// The numbers of the nodes of many keys.
+    /// Returns the index of the owner of each key in a column.
     fn lookup_many<'py>(
         &self,
         py: Python<'py>,
@@ -200,12 +200,13 @@ impl Partitions {
         data: &Bound<'py, PyAny>,
         width: usize,
     ) -> PyResult<Bound<'py, PyArray1<i32>>> {
-        let found =
-            self.many(py, (kind, data, width), |table, partition| table.owners()[partition as usize] as i32)?;
+        let found = self.map_partitions(py, (kind, data, width), |table, partition| {
+            table.owners()[partition as usize] as i32
+        })?;
         Ok(PyArray1::from_vec(py, found))
     }
 
-    /// How many of these keys each node has.
+    /// Returns the number of these keys that each node owns.
     fn count<'py>(
         &self,
         py: Python<'py>,
@@ -213,8 +214,8 @@ impl Partitions {
         data: &Bound<'py, PyAny>,
         width: usize,
     ) -> PyResult<Bound<'py, PyArray1<i64>>> {
-        let owners =
-            self.many(py, (kind, data, width), |table, partition| table.owners()[partition as usize])?;
+        let owners = self
+            .map_partitions(py, (kind, data, width), |table, partition| table.owners()[partition as usize])?;
         let mut counts = vec![0; self.table.lock().nodes().len()];
         for owner in owners {
             counts[owner as usize] += 1;
@@ -222,32 +223,32 @@ impl Partitions {
         Ok(PyArray1::from_vec(py, counts))
     }
 
-    /// A node joins; which partitions move.
+    /// Adds a node and returns the partition moves.
     fn join(&self, py: Python<'_>, name: &str) -> PyResult<Moves> {
         let joined = self.table.lock().join(name);
-        Ok(moves(joined.map_err(|it| complain(py, it, self.nodes()))?))
+        Ok(moves(joined.map_err(|it| to_py_err(py, it, self.nodes()))?))
     }
 
-    /// A node leaves; which partitions move.
+    /// Removes a node and returns the partition moves.
     fn leave(&self, py: Python<'_>, name: &str) -> PyResult<Moves> {
         let left = self.table.lock().leave(name);
-        Ok(moves(left.map_err(|it| complain(py, it, self.nodes()))?))
+        Ok(moves(left.map_err(|it| to_py_err(py, it, self.nodes()))?))
     }
 
-    /// As bytes.
+    /// Serializes the table, for pickling.
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
         saved::bytes(py, "partitions", &(self.table.lock().clone(), self.hash))
     }
 
-    /// From bytes.
+    /// Deserializes the result of `save`.
     #[staticmethod]
     fn load(bytes: &[u8]) -> PyResult<Self> {
-        let (table, hash) = opened::<(EqualPartitions, Hash)>("partitions", bytes)?;
+        let (table, hash) = deserialize::<(EqualPartitions, Hash)>("partitions", bytes)?;
         Ok(Self { table: Mutex::new(table), hash })
     }
 }
 
-/// Adds what is here to the native module.
+/// Registers this module's class and function.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<Partitions>()?;
     m.add_function(wrap_pyfunction!(dynamo_loads, m)?)

@@ -1,4 +1,4 @@
-//! Merkle trees, and how replicas compare them.
+//! Python bindings for Merkle trees, their comparison and their inclusion proofs.
 mod read;
 
 use std::sync::Arc;
@@ -13,31 +13,34 @@ use numpy::PyArray1;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
-use read::{Chunk, Columns, Given, Values, key, read_keys, show, show_all};
+use read::{Chunk, Columns, RawColumn, Values, key, key_to_py, keys_to_py, read_keys};
 
 use super::keys::{CHUNK, Column};
-use crate::hashing::opened;
+use crate::hashing::deserialize;
 
-/// A Merkle tree. Readers share it; who changes it while somebody reads has a copy of his own.
+/// A Merkle tree with copy-on-write sharing: readers take a snapshot, and a writer clones the tree if a
+/// snapshot is in use.
 ///
-/// The lock is never held while waiting for the interpreter, so whoever holds the interpreter may wait for it.
+/// No thread waits for the GIL while it holds the mutex, so locking the mutex with the GIL held cannot
+/// deadlock.
 #[pyclass(frozen, module = "distlab._core")]
 pub struct MerkleTree {
     tree: Mutex<Arc<Tree>>,
 }
 
-/// Where a leaf begins and before which key it ends.
+/// The inclusive lower and exclusive upper key bound of a leaf. `None` means unbounded.
 type Bounds<'py> = (Option<Bound<'py, PyAny>>, Option<Bound<'py, PyAny>>);
 
-/// Leaf, hashes before and after in it, siblings from it up.
-type Path<'py> = (u32, Bound<'py, PyList>, Bound<'py, PyList>, Bound<'py, PyList>);
+/// An inclusion proof: the leaf, the pair hashes before and after the key in that leaf, and the sibling
+/// hashes from the bottom up.
+type ProofParts<'py> = (u32, Bound<'py, PyList>, Bound<'py, PyList>, Bound<'py, PyList>);
 
-fn complain(py: Python<'_>, error: Error) -> PyErr {
+fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
     match error {
         Error::Invalid(it) => from_invalid(py, &it),
         Error::Missing => class::MissingKey::new_err(py.None()),
         Error::Mismatch { what, ours, theirs } => class::TreeMismatch::new_err((what, ours, theirs)),
-        Error::Outside { key, position, first, last } => match show(py, &key) {
+        Error::Outside { key, position, first, last } => match key_to_py(py, &key) {
             Ok(key) => {
                 let allowed =
                     format!("a key from position {first} to {last} of the ring; it is at {position}");
@@ -48,15 +51,15 @@ fn complain(py: Python<'_>, error: Error) -> PyErr {
     }
 }
 
-/// The same; who knows the key names it.
-fn complain_about(error: Error, key: &Bound<'_, PyAny>) -> PyErr {
+/// Like [`to_py_err`], but includes `key` in a `MissingKey` exception.
+fn to_py_err_with_key(error: Error, key: &Bound<'_, PyAny>) -> PyErr {
     match error {
         Error::Missing => class::MissingKey::new_err(key.clone().unbind()),
-        other => complain(key.py(), other),
+        other => to_py_err(key.py(), other),
     }
 }
 
-fn one(item: &Bound<'_, PyAny>) -> PyResult<Key> {
+fn single_key(item: &Bound<'_, PyAny>) -> PyResult<Key> {
     key(item, &|| "key".to_owned())
 }
 
@@ -66,7 +69,7 @@ impl MerkleTree {
         Ok(Self { tree: Mutex::new(Arc::new(tree.map_err(|it| from_invalid(py, &it))?)) })
     }
 
-    fn now(&self) -> Arc<Tree> {
+    fn snapshot(&self) -> Arc<Tree> {
         Arc::clone(&self.tree.lock())
     }
 
@@ -77,32 +80,32 @@ impl MerkleTree {
 
 #[pymethods]
 impl MerkleTree {
-    /// A tree of the same kind without pairs.
+    /// Returns an empty tree with the same scheme and shape.
     fn like(&self, py: Python<'_>) -> PyResult<Self> {
-        let tree = self.now();
+        let tree = self.snapshot();
         Self::of(py, Ok(*tree.scheme()), Ok(tree.shape().clone()))
     }
 
-    /// A tree of its own that is equal.
+    /// Returns an independent copy.
     fn copy(&self) -> Self {
-        Self { tree: Mutex::new(self.now()) }
+        Self { tree: Mutex::new(self.snapshot()) }
     }
 
-    /// Whether the other one is of the same kind and has the same root.
+    /// Returns whether both trees have the same scheme, shape and root hash.
     fn __eq__(&self, other: &Self) -> bool {
-        let (ours, theirs) = (self.now(), other.now());
+        let (ours, theirs) = (self.snapshot(), other.snapshot());
         ours.comparable(&theirs).is_ok() && ours.root() == theirs.root()
     }
 
-    /// Adds many pairs or replaces them: all or, if one is refused, none.
-    fn update<'py>(&self, py: Python<'py>, keys: Given<'py>, values: Given<'py>) -> PyResult<()> {
+    /// Inserts or replaces many pairs. If any pair is invalid, the tree is unchanged.
+    fn update<'py>(&self, py: Python<'py>, keys: RawColumn<'py>, values: RawColumn<'py>) -> PyResult<()> {
         let columns = Columns::new(&keys, &values)?;
         let (count, others) = columns.lengths();
         if count != others {
             let wrong = Invalid::new("values", format!("{others} values"), "one for every key");
             return Err(from_invalid(py, &wrong));
         }
-        let base = self.now();
+        let base = self.snapshot();
         let mut builder = Builder::new(*base.scheme(), base.shape()).map_err(|it| from_invalid(py, &it))?;
         builder.reserve(count);
         let mut chunk = Chunk::default();
@@ -110,24 +113,25 @@ impl MerkleTree {
             columns.read(from, count.min(from + CHUNK), &mut chunk)?;
             let (keys, values) = (&mut chunk.keys, &chunk.values);
             let push = || keys.drain(..).zip(values.iter()).try_for_each(|(key, it)| builder.push(key, it));
-            py.detach(push).map_err(|it| complain(py, it))?;
+            py.detach(push).map_err(|it| to_py_err(py, it))?;
             py.check_signals()?;
         }
         let pairs = builder.finish();
         if !base.is_empty() {
-            drop(base); // So that the tree need not be copied.
+            drop(base); // Release the snapshot, so that `make_mut` does not clone the tree.
             py.detach(|| Arc::make_mut(&mut self.tree.lock()).extend(pairs));
             return Ok(());
         }
-        // Built aside: whoever holds the lock must not ask the interpreter about Ctrl-C.
+        // Build a separate tree: checking for Ctrl-C takes the GIL, which must not happen while the mutex is
+        // held.
         let mut interrupted = Ok(());
         let built = py.detach(|| {
             let mut fresh = (*base).clone();
-            let mut go_on = || {
+            let mut keep_going = || {
                 interrupted = Python::attach(|py| py.check_signals());
                 interrupted.is_ok()
             };
-            fresh.extend_while(pairs, &mut go_on).then_some(fresh)
+            fresh.extend_while(pairs, &mut keep_going).then_some(fresh)
         });
         interrupted?;
         if let Some(fresh) = built {
@@ -137,7 +141,7 @@ impl MerkleTree {
                 if tree.is_empty() {
                     *tree = Arc::new(fresh);
                 } else {
-                    // Another thread has put something meanwhile.
+                    // Another thread inserted pairs in the meantime.
                     Arc::make_mut(&mut tree).extend(fresh.into_pairs());
                 }
             });
@@ -145,122 +149,125 @@ impl MerkleTree {
         Ok(())
     }
 
-    /// Adds a pair or replaces it; whether the key is new.
+    /// Inserts or replaces a pair. Returns whether the key is new.
     fn put(&self, key: &Bound<'_, PyAny>, value: &Bound<'_, PyAny>) -> PyResult<bool> {
-        let found = one(key)?;
+        let found = single_key(key)?;
         let mut values = Values::default();
         values.read(value, &|| "value".to_owned())?;
         let value = values.iter().next().unwrap_or_else(|| b"".as_slice().into());
-        self.change(|tree| tree.put(found, value)).map_err(|it| complain(key.py(), it))
+        self.change(|tree| tree.put(found, value)).map_err(|it| to_py_err(key.py(), it))
     }
 
-    /// The same, by the hash of the pair.
+    /// Like `put`, but takes the hash of the pair instead of its value.
     fn put_hash(&self, key: &Bound<'_, PyAny>, hash: &[u8]) -> PyResult<bool> {
-        let found = one(key)?;
-        self.change(|tree| tree.put_hash(found, hash)).map_err(|it| complain(key.py(), it))
+        let found = single_key(key)?;
+        self.change(|tree| tree.put_hash(found, hash)).map_err(|it| to_py_err(key.py(), it))
     }
 
-    /// Takes a pair out.
+    /// Removes the pair stored under `key`.
     fn delete(&self, key: &Bound<'_, PyAny>) -> PyResult<()> {
-        let found = one(key)?;
-        self.change(|tree| tree.delete(found)).map_err(|it| complain_about(it, key))
+        let found = single_key(key)?;
+        self.change(|tree| tree.delete(found)).map_err(|it| to_py_err_with_key(it, key))
     }
 
-    /// The hash of the pair of a key; None if there is none.
+    /// Returns the hash of the pair stored under `key`, or `None` if the key is absent.
     fn pair_hash<'py>(&self, key: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py, PyBytes>>> {
-        let tree = self.now();
-        match tree.pair(&one(key)?) {
+        let tree = self.snapshot();
+        match tree.pair(&single_key(key)?) {
             Ok(found) => Ok(found.map(|it| PyBytes::new(key.py(), it))),
             Err(Error::Outside { .. }) => Ok(None),
-            Err(it) => Err(complain(key.py(), it)),
+            Err(it) => Err(to_py_err(key.py(), it)),
         }
     }
 
-    /// The leaf of a key.
+    /// Returns the index of the leaf that `key` maps to.
     fn leaf_of(&self, key: &Bound<'_, PyAny>) -> PyResult<u32> {
-        let tree = self.now();
-        tree.shape().leaf_of(&one(key)?).map_err(|it| complain(key.py(), it))
+        let tree = self.snapshot();
+        tree.shape().leaf_of(&single_key(key)?).map_err(|it| to_py_err(key.py(), it))
     }
 
-    /// How many pairs.
+    /// Returns the number of pairs.
     fn __len__(&self) -> usize {
-        self.now().len()
+        self.snapshot().len()
     }
 
-    /// The hash of a node; None if there is none.
+    /// Returns the hash of a node, or `None` if there is no such node.
     fn node<'py>(&self, py: Python<'py>, level: usize, index: usize) -> Option<Bound<'py, PyBytes>> {
-        self.now().node(level, index).map(|it| PyBytes::new(py, it))
+        self.snapshot().node(level, index).map(|it| PyBytes::new(py, it))
     }
 
-    /// What it is made of: hash, encoding, bytes of a pair's hash, order, depth, memory in bytes.
+    /// Returns `(hash function, encoding, bytes per pair hash, order, depth, memory use in bytes)`.
     fn settings(&self) -> (&'static str, &'static str, usize, &'static str, u32, u64) {
-        let tree = self.now();
+        let tree = self.snapshot();
         let (scheme, shape) = (tree.scheme(), tree.shape());
         let kind = (scheme.hash.name(), scheme.encoding.name(), scheme.width);
         (kind.0, kind.1, kind.2, shape.order().name(), shape.depth(), tree.size_bytes())
     }
 
-    /// The ring whose positions the tree covers: hash, bits, first and last position. None if ordered by key.
+    /// Returns the ring range that the tree covers as `(hash function, bits, first, last)`, or `None` if the
+    /// leaves are ordered by key.
     fn ring(&self) -> Option<(&'static str, u32, u128, u128)> {
-        match *self.now().shape().order() {
+        match *self.snapshot().shape().order() {
             Order::Hashed { hash, bits, first, last } => Some((hash.name(), bits, first, last)),
             Order::Sorted { .. } => None,
         }
     }
 
-    /// The first and the last position of a leaf; None if it has none, or if ordered by key.
+    /// Returns the first and last ring position of a leaf. Returns `None` if it covers no positions or the
+    /// leaves are ordered by key.
     fn positions(&self, leaf: u32) -> Option<(u128, u128)> {
-        self.now().shape().positions(leaf)
+        self.snapshot().shape().positions(leaf)
     }
 
-    /// The keys at which a leaf begins and before which it ends; None if it has no keys, or if ordered by hash.
+    /// Returns the key bounds of a leaf. Returns `None` for a padding leaf, or if the leaves are ordered by
+    /// hash.
     fn bounds<'py>(&self, py: Python<'py>, leaf: u32) -> PyResult<Option<Bounds<'py>>> {
-        let tree = self.now();
+        let tree = self.snapshot();
         let Some((from, to)) = tree.shape().bounds(leaf) else { return Ok(None) };
-        let shown = |it: Option<&Key>| it.map(|it| show(py, it)).transpose();
+        let shown = |it: Option<&Key>| it.map(|it| key_to_py(py, it)).transpose();
         Ok(Some((shown(from)?, shown(to)?)))
     }
 
-    /// The keys of the leaves from one on to before another.
+    /// Returns the keys in the leaves `first..end`.
     fn keys<'py>(&self, py: Python<'py>, first: u32, end: u32) -> PyResult<Bound<'py, PyList>> {
-        let tree = self.now();
-        let keys: Vec<_> = tree.keys(first, end).map(|(it, _)| show(py, it)).collect::<PyResult<_>>()?;
+        let tree = self.snapshot();
+        let keys: Vec<_> = tree.keys(first, end).map(|(it, _)| key_to_py(py, it)).collect::<PyResult<_>>()?;
         PyList::new(py, keys)
     }
 
-    /// In what another tree differs, and what it took to find out.
+    /// Compares this tree with `other`, and returns the differences and the message costs as a dict.
     fn diff<'py>(&self, py: Python<'py>, other: &Self) -> PyResult<Bound<'py, PyDict>> {
-        let (ours, theirs) = (self.now(), other.now());
-        let diff = py.detach(|| ours.diff(&theirs)).map_err(|it| complain(py, it))?;
+        let (ours, theirs) = (self.snapshot(), other.snapshot());
+        let diff = py.detach(|| ours.diff(&theirs)).map_err(|it| to_py_err(py, it))?;
         describe(py, &diff)
     }
 
-    /// A proof that a key is there: leaf, hashes before and after in the leaf, siblings from the leaf up.
-    fn proof<'py>(&self, key: &Bound<'py, PyAny>) -> PyResult<Path<'py>> {
-        let proof = self.now().proof(&one(key)?).map_err(|it| complain_about(it, key))?;
+    /// Returns an inclusion proof for `key`.
+    fn proof<'py>(&self, key: &Bound<'py, PyAny>) -> PyResult<ProofParts<'py>> {
+        let proof = self.snapshot().proof(&single_key(key)?).map_err(|it| to_py_err_with_key(it, key))?;
         let all =
             |hashes: &[Vec<u8>]| PyList::new(key.py(), hashes.iter().map(|it| PyBytes::new(key.py(), it)));
         Ok((proof.leaf, all(&proof.before)?, all(&proof.after)?, all(&proof.siblings)?))
     }
 
-    /// As bytes.
+    /// Serializes the tree, for pickling.
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
-        saved::bytes(py, "tree", &*self.now())
+        saved::bytes(py, "tree", &*self.snapshot())
     }
 
-    /// From bytes.
+    /// Deserializes the result of `save`.
     #[staticmethod]
     fn load(py: Python<'_>, bytes: &[u8]) -> PyResult<Self> {
-        let tree: Tree = py.detach(|| opened("tree", bytes))?;
+        let tree: Tree = py.detach(|| deserialize("tree", bytes))?;
         Ok(Self { tree: Mutex::new(Arc::new(tree)) })
     }
 }
 
 fn describe<'py>(py: Python<'py>, diff: &Diff) -> PyResult<Bound<'py, PyDict>> {
     let found = PyDict::new(py);
-    found.set_item("missing_here", show_all(py, &diff.missing_here)?)?;
-    found.set_item("missing_there", show_all(py, &diff.missing_there)?)?;
-    found.set_item("different", show_all(py, &diff.different)?)?;
+    found.set_item("missing_here", keys_to_py(py, &diff.missing_here)?)?;
+    found.set_item("missing_there", keys_to_py(py, &diff.missing_there)?)?;
+    found.set_item("different", keys_to_py(py, &diff.different)?)?;
     found.set_item("leaves", PyArray1::from_slice(py, &diff.leaves))?;
     let levels = PyArray1::from_iter(py, diff.compared.iter().map(|it| it.level));
     let indices = PyArray1::from_iter(py, diff.compared.iter().map(|it| it.index));
@@ -287,10 +294,10 @@ fn scheme(py: Python<'_>, hash: &str, encoding: &str) -> PyResult<Result<Scheme,
     Ok(Scheme::new(parsed(py, hash)?, parsed(py, encoding)?))
 }
 
-/// A tree over positions of a ring, from one round to another.
+/// Creates an empty tree over the ring positions from `first` clockwise to `last`.
 #[pyfunction]
 #[pyo3(signature = (hash, encoding, leaves, ring_hash, bits, first, last))]
-#[expect(clippy::too_many_arguments, reason = "all come from Python's constructor")]
+#[expect(clippy::too_many_arguments, reason = "mirrors the Python constructor")]
 fn merkle_hashed(
     py: Python<'_>,
     hash: &str,
@@ -309,7 +316,8 @@ fn all_keys(list: &Bound<'_, PyList>, parameter: &str) -> PyResult<Vec<Key>> {
     list.iter().enumerate().map(|(i, it)| key(&it, &|| format!("{parameter}[{i}]"))).collect()
 }
 
-/// A tree over keys in their order, cut at these; `width` bytes of given hashes make it one of concatenations.
+/// Creates an empty tree whose leaves are key ranges divided at `splits`. If `width` is given, the tree
+/// concatenates precomputed hashes of that many bytes.
 #[pyfunction]
 #[pyo3(signature = (hash, encoding, splits, width = None))]
 fn merkle_sorted(
@@ -327,12 +335,13 @@ fn merkle_sorted(
     MerkleTree::of(py, scheme, shape)
 }
 
-/// Where to cut so that as many leaves have equally many of these keys each; one leaf a key by default.
+/// Returns the split keys that divide `keys` evenly among `leaves` leaves. By default, each key gets its own
+/// leaf.
 #[pyfunction]
 #[pyo3(signature = (keys, leaves = None))]
 fn merkle_splits<'py>(
     py: Python<'py>,
-    keys: Given<'py>,
+    keys: RawColumn<'py>,
     leaves: Option<u64>,
 ) -> PyResult<Bound<'py, PyList>> {
     let column = Column::new(&keys.0, &keys.1, keys.2)?;
@@ -341,18 +350,18 @@ fn merkle_splits<'py>(
     let leaves = leaves.unwrap_or((all.len() as u64).max(1));
     let shape = py.detach(|| Shape::quantiles(all, leaves)).map_err(|it| from_invalid(py, &it))?;
     match shape.order() {
-        Order::Sorted { splits } => show_all(py, splits),
+        Order::Sorted { splits } => keys_to_py(py, splits),
         Order::Hashed { .. } => Ok(PyList::empty(py)),
     }
 }
 
-/// Where keys are on a ring, of at most 64 bits as an array.
+/// Returns the ring positions of `keys`: an array for rings of up to 64 bits, and a list for wider ones.
 #[pyfunction]
 fn merkle_positions<'py>(
     py: Python<'py>,
     hash: &str,
     bits: u32,
-    keys: Given<'py>,
+    keys: RawColumn<'py>,
 ) -> PyResult<Bound<'py, PyAny>> {
     use distlab_hashing::merkle::shape::position;
     let hash = parsed(py, hash)?;
@@ -371,10 +380,10 @@ fn merkle_positions<'py>(
     Ok(PyArray1::from_iter(py, all.into_iter().map(|it| it as u64)).into_any())
 }
 
-/// Whether a proof leads from a pair, or from its hash, to a root.
+/// Verifies an inclusion proof against `root`, given either the key and value or the hash of the pair.
 #[pyfunction]
 #[pyo3(signature = (kind, leaf, before, after, siblings, root, key, value = None, hash = None))]
-#[expect(clippy::too_many_arguments, reason = "the parts of a proof as Python keeps them")]
+#[expect(clippy::too_many_arguments, reason = "Python passes the proof field by field")]
 fn merkle_verify(
     py: Python<'_>,
     kind: (String, String, usize),
@@ -399,15 +408,15 @@ fn merkle_verify(
         return Ok(proof.verify_hash(root, hash));
     }
     let Some(value) = value else { return Ok(false) };
-    let key = one(key)?;
+    let key = single_key(key)?;
     let mut values = Values::default();
     values.read(value, &|| "value".to_owned())?;
-    // Hashes of concatenations are given, not made.
-    let is_made = function != Hash::Concatenation;
-    Ok(is_made && values.iter().next().is_some_and(|it| proof.verify(root, &key, it)))
+    // A concatenation tree has no hash function, so it cannot verify a value.
+    let can_hash = function != Hash::Concatenation;
+    Ok(can_hash && values.iter().next().is_some_and(|it| proof.verify(root, &key, it)))
 }
 
-/// Adds what is here to the native module.
+/// Registers this module's class and functions.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<MerkleTree>()?;
     m.add_function(wrap_pyfunction!(merkle_hashed, m)?)?;

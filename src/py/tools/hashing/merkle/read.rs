@@ -1,4 +1,4 @@
-//! Keys and values of a tree on their way in and out.
+//! Conversion of a Merkle tree's keys and values between Python and Rust.
 use distlab_hashing::merkle::{Form, Key, Value};
 use distlab_hashing::ring::{Key as RingKey, Keys};
 use distlab_py_convert::errors::{bad_type, bad_value};
@@ -11,21 +11,21 @@ const KEYS: &str = "int, str, bytes, bytearray or uuid.UUID";
 const VALUES: &str = "int, float, str, bytes, bytearray or uuid.UUID";
 const INTEGERS: &str = "an integer from -2^63 to 2^128 - 1";
 
-/// Sorts of values.
+/// Type tags of values; see [`Value::sort`].
 const BYTES: u8 = 0;
 const NATURAL: u8 = 1;
 const NEGATIVE: u8 = 2;
 const LARGE: u8 = 3;
 const FLOAT: u8 = 4;
 
-/// An integer, if it is one.
-fn integer(item: &Bound<'_, PyAny>, place: &dyn Fn() -> String, kinds: &str) -> PyResult<Option<Key>> {
+/// Converts `item` to an integer key, or returns `None` if it is not an integer.
+fn integer(item: &Bound<'_, PyAny>, parameter: &dyn Fn() -> String, kinds: &str) -> PyResult<Option<Key>> {
     if item.is_instance_of::<PyBool>() {
-        return Err(bad_type(&place(), item, kinds));
+        return Err(bad_type(&parameter(), item, kinds));
     }
     let index = match item.cast::<PyInt>() {
         Ok(it) => it.clone(),
-        // A numpy integer, say.
+        // For example, a numpy integer.
         Err(_) => match item.call_method0("__index__").map(Bound::cast_into::<PyInt>) {
             Ok(Ok(it)) => it,
             _ => return Ok(None),
@@ -37,16 +37,17 @@ fn integer(item: &Bound<'_, PyAny>, place: &dyn Fn() -> String, kinds: &str) -> 
     if let Ok(it) = index.extract::<i64>() {
         return Ok(Some(it.into()));
     }
-    let large = index.extract::<u128>().map_err(|_| bad_value(&place(), item, INTEGERS))?;
+    let large = index.extract::<u128>().map_err(|_| bad_value(&parameter(), item, INTEGERS))?;
     Ok(Some(Key::large(large)))
 }
 
-/// Bytes and what they were, if it is bytes, text or a UUID.
+/// Calls `with` with the bytes and the original type of a string, bytes, bytearray or UUID. Returns `None`
+/// for other types.
 fn bytes<T>(item: &Bound<'_, PyAny>, with: impl FnOnce(&[u8], Form) -> T) -> PyResult<Option<T>> {
     if let Ok(text) = item.cast::<PyString>() {
         return Ok(Some(match text.to_str() {
             Ok(it) => with(it.as_bytes(), Form::Text),
-            // Lone surrogates, which UTF-8 proper does not have.
+            // The string has lone surrogates, which strict UTF-8 cannot encode.
             Err(_) => {
                 let bytes = item.call_method1("encode", ("utf-8", "surrogatepass"))?;
                 with(bytes.cast::<PyBytes>()?.as_bytes(), Form::Text)
@@ -65,20 +66,20 @@ fn bytes<T>(item: &Bound<'_, PyAny>, with: impl FnOnce(&[u8], Form) -> T) -> PyR
     Ok(None)
 }
 
-/// One key.
-pub fn key(item: &Bound<'_, PyAny>, place: &dyn Fn() -> String) -> PyResult<Key> {
-    // Text and bytes are told by their type at once; a UUID, which takes an import, comes last.
+/// Converts a Python object to a key. `parameter` gives its name for error messages.
+pub fn key(item: &Bound<'_, PyAny>, parameter: &dyn Fn() -> String) -> PyResult<Key> {
+    // Check the cheap types first. The check for a UUID needs an import, so it comes last.
     if !(item.is_instance_of::<PyString>() || item.is_instance_of::<PyBytes>())
-        && let Some(key) = integer(item, place, KEYS)?
+        && let Some(key) = integer(item, parameter, KEYS)?
     {
         return Ok(key);
     }
     let key = bytes(item, |bytes, form| Key::Bytes(bytes.into(), form))?;
-    key.ok_or_else(|| bad_type(&place(), item, KEYS))
+    key.ok_or_else(|| bad_type(&parameter(), item, KEYS))
 }
 
-/// The same key in Python.
-pub fn show<'py>(py: Python<'py>, key: &Key) -> PyResult<Bound<'py, PyAny>> {
+/// Converts a key to a Python object of its original type.
+pub fn key_to_py<'py>(py: Python<'py>, key: &Key) -> PyResult<Bound<'py, PyAny>> {
     Ok(match key {
         Key::Negative(it) => it.into_pyobject(py)?.into_any(),
         Key::Natural(it) => it.into_pyobject(py)?.into_any(),
@@ -95,13 +96,13 @@ pub fn show<'py>(py: Python<'py>, key: &Key) -> PyResult<Bound<'py, PyAny>> {
     })
 }
 
-/// The same keys in Python.
-pub fn show_all<'py>(py: Python<'py>, keys: &[Key]) -> PyResult<Bound<'py, PyList>> {
-    let keys: Vec<_> = keys.iter().map(|it| show(py, it)).collect::<PyResult<_>>()?;
+/// Converts keys to a Python list.
+pub fn keys_to_py<'py>(py: Python<'py>, keys: &[Key]) -> PyResult<Bound<'py, PyList>> {
+    let keys: Vec<_> = keys.iter().map(|it| key_to_py(py, it)).collect::<PyResult<_>>()?;
     PyList::new(py, keys)
 }
 
-/// Values, copied one after the other.
+/// Encoded values in one buffer, each with its end offset and type tag.
 #[derive(Default)]
 pub struct Values {
     data: Vec<u8>,
@@ -124,20 +125,20 @@ impl Values {
         key.with_bytes(|_, bytes| self.push(sort, bytes));
     }
 
-    /// One more.
-    pub fn read(&mut self, item: &Bound<'_, PyAny>, place: &dyn Fn() -> String) -> PyResult<()> {
+    /// Encodes and appends one Python value. `parameter` gives its name for error messages.
+    pub fn read(&mut self, item: &Bound<'_, PyAny>, parameter: &dyn Fn() -> String) -> PyResult<()> {
         if let Ok(float) = item.cast::<PyFloat>() {
             self.push(FLOAT, &float.value().to_le_bytes());
             return Ok(());
         }
         if !(item.is_instance_of::<PyString>() || item.is_instance_of::<PyBytes>())
-            && let Some(number) = integer(item, place, VALUES)?
+            && let Some(number) = integer(item, parameter, VALUES)?
         {
             self.push_key(&number);
             return Ok(());
         }
         let done = bytes(item, |bytes, _| self.push(BYTES, bytes))?;
-        done.ok_or_else(|| bad_type(&place(), item, VALUES))
+        done.ok_or_else(|| bad_type(&parameter(), item, VALUES))
     }
 
     fn clear(&mut self) {
@@ -145,7 +146,7 @@ impl Values {
         self.ends.clear();
     }
 
-    /// All, in order.
+    /// Iterates over the values in insertion order.
     pub fn iter(&self) -> impl Iterator<Item = Value<'_>> {
         let mut start = 0;
         self.ends.iter().map(move |(end, sort)| {
@@ -160,42 +161,42 @@ impl Values {
 pub struct Columns<'py> {
     keys: Column<'py>,
     values: Column<'py>,
-    /// Whether the integers of `values` are the bits of floating-point numbers.
+    /// `true` if the integers in `values` are the bit patterns of `f64` numbers.
     floats: bool,
 }
 
-/// Some of the pairs.
+/// A chunk of key-value pairs.
 #[derive(Default)]
 pub struct Chunk {
-    /// Keys.
+    /// The keys.
     pub keys: Vec<Key>,
-    /// Their values.
+    /// The value of each key.
     pub values: Values,
 }
 
-/// A column as Python hands it over: kind, data, width.
-pub type Given<'py> = (String, Bound<'py, PyAny>, usize);
+/// A column as Python passes it: `(kind, data, width)`.
+pub type RawColumn<'py> = (String, Bound<'py, PyAny>, usize);
 
 impl<'py> Columns<'py> {
-    /// Reads what Python prepared.
-    pub fn new(keys: &Given<'py>, values: &Given<'py>) -> PyResult<Self> {
+    /// Borrows the two columns that Python prepared.
+    pub fn new(keys: &RawColumn<'py>, values: &RawColumn<'py>) -> PyResult<Self> {
         let floats = values.0 == "float";
         let kind = if floats { "uint" } else { &values.0 };
         let keys = Column::new(&keys.0, &keys.1, keys.2)?;
         Ok(Self { keys, values: Column::new(kind, &values.1, values.2)?, floats })
     }
 
-    /// How many keys, and how many values.
+    /// Returns the number of keys and the number of values.
     pub fn lengths(&self) -> (usize, usize) {
         (self.keys.len(), self.values.len())
     }
 
-    /// Reads some of the pairs.
+    /// Replaces the contents of `chunk` with the pairs `from..to`.
     pub fn read(&self, from: usize, to: usize, chunk: &mut Chunk) -> PyResult<()> {
         read_keys(&self.keys, from, to, &mut chunk.keys)?;
         let values = &mut chunk.values;
         values.clear();
-        match plain(&self.values)? {
+        match as_keys(&self.values)? {
             None => {
                 let Column::List(list) = &self.values else { return Ok(()) };
                 for i in from..to {
@@ -215,8 +216,8 @@ impl<'py> Columns<'py> {
     }
 }
 
-/// A column that is no list of objects.
-fn plain<'a>(column: &'a Column<'_>) -> PyResult<Option<Keys<'a>>> {
+/// Borrows a numpy column as [`Keys`]. Returns `None` for a list of objects.
+fn as_keys<'a>(column: &'a Column<'_>) -> PyResult<Option<Keys<'a>>> {
     Ok(match column {
         Column::Ints(it, signed) => Some(Keys::Ints { bits: it.as_slice()?, signed: *signed }),
         Column::Fixed(it, width) => Some(Keys::Fixed { data: it.as_slice()?, width: *width }),
@@ -225,11 +226,11 @@ fn plain<'a>(column: &'a Column<'_>) -> PyResult<Option<Keys<'a>>> {
     })
 }
 
-/// Reads some of the keys.
+/// Replaces the contents of `keys` with the keys `from..to` of `column`.
 pub fn read_keys(column: &Column<'_>, from: usize, to: usize, keys: &mut Vec<Key>) -> PyResult<()> {
     keys.clear();
     let form = if matches!(column, Column::Wide(..)) { Form::Text } else { Form::Raw };
-    match plain(column)? {
+    match as_keys(column)? {
         None => {
             let Column::List(list) = column else { return Ok(()) };
             for i in from..to {

@@ -1,4 +1,4 @@
-//! How placements are made.
+//! Constructors of placements.
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
@@ -12,15 +12,15 @@ use distlab_sim::Invalid;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use super::{Column, Placement, complain};
+use super::{Column, Placement, to_py_err};
 
-/// Servers of these names; Python has brought the lists to one length.
+/// Zips the three lists into servers. Python has already checked that their lengths are equal.
 pub fn servers(names: Vec<String>, weights: Vec<f64>, racks: Vec<Option<String>>) -> Vec<Server> {
     let all = names.into_iter().zip(weights).zip(racks);
     all.map(|((name, weight), rack)| Server { name, weight, rack }).collect()
 }
 
-/// The first of a name is the one that rings are made by.
+/// The token rules by name. If a name occurs twice, new rings use its first entry.
 const RULES: [(&str, Rule); 9] = [
     ("hashed", Rule::Hashed),
     ("even", Rule::Even),
@@ -38,7 +38,7 @@ fn rule(placement: &str) -> Result<Rule, Invalid> {
     found.map(|(_, it)| *it).ok_or_else(|| Invalid::new("placement", placement, "'hashed' or 'even'"))
 }
 
-/// What a rule is called.
+/// Returns the name of a token rule.
 pub fn name(rule: Rule) -> &'static str {
     RULES.iter().find(|(_, it)| *it == rule).map_or("", |(name, _)| name)
 }
@@ -49,41 +49,47 @@ fn settings(bits: u32, hash: &str, vnodes: u32, placement: &str, seed: u64) -> R
     Ok(Settings { bits, hash: hash.parse()?, vnodes, rule, seed, decimal })
 }
 
-/// How often to listen for Ctrl-C.
-const PATIENCE: Duration = Duration::from_millis(20);
+/// Interval between checks for Ctrl-C.
+const SIGNAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Up to so many virtual nodes or entries of a table, a placement is made before anybody could press a key.
-const SMALL: u64 = 1 << 18;
+/// Placements with at most this many virtual nodes or table entries are built too quickly to need a check for
+/// Ctrl-C.
+const MAX_INLINE_SIZE: u64 = 1 << 18;
 
-/// Makes a placement of that size while this thread listens for Ctrl-C. When it comes, what is being made is left
-/// alone: it shares nothing with anybody, is done within seconds, for sizes have bounds, and is dropped then.
-fn made(
+/// Runs `build`. If `size` is large, it runs on a worker thread while this thread checks for Ctrl-C.
+///
+/// After Ctrl-C the worker is abandoned. That is safe: it shares no state, and because sizes are bounded it
+/// finishes within seconds and drops its result.
+fn build_interruptibly(
     py: Python<'_>,
     size: u64,
     build: impl FnOnce() -> Result<Scheme, Error> + Send + 'static,
 ) -> PyResult<Placement> {
-    if size <= SMALL {
-        return py.detach(build).map(Placement::of).map_err(|it| complain(py, it));
+    if size <= MAX_INLINE_SIZE {
+        return py.detach(build).map(Placement::of).map_err(|it| to_py_err(py, it));
     }
     let (sender, receiver) = channel();
     let receiver = Mutex::new(receiver);
     let worker = std::thread::spawn(move || {
-        // Nobody listens any more after Ctrl-C.
+        // After Ctrl-C the receiver is gone, and the result is dropped.
         let _ = sender.send(build());
     });
     loop {
-        match py.detach(|| receiver.lock().recv_timeout(PATIENCE)) {
-            Ok(found) => return found.map(Placement::of).map_err(|it| complain(py, it)),
+        match py.detach(|| receiver.lock().recv_timeout(SIGNAL_CHECK_INTERVAL)) {
+            Ok(found) => return found.map(Placement::of).map_err(|it| to_py_err(py, it)),
             Err(RecvTimeoutError::Timeout) => py.check_signals()?,
             Err(RecvTimeoutError::Disconnected) => {
-                let panic = py.detach(|| worker.join()).expect_err("it went away without an answer");
+                let panic = py
+                    .detach(|| worker.join())
+                    .expect_err("the worker exits without a result only if it panics");
                 std::panic::resume_unwind(panic);
             }
         }
     }
 }
 
-/// A ring.
+/// Creates a hash ring: with bounded loads if `epsilon` is given, or else with explicit `tokens` if those are
+/// given.
 #[pyfunction]
 #[pyo3(signature = (names, weights, racks, *, bits, hash, vnodes, placement, seed, tokens = None, epsilon = None))]
 #[allow(clippy::too_many_arguments)]
@@ -111,10 +117,11 @@ fn hash_ring(
             (None, None) => HashRing::new(settings, servers).map(Scheme::Ring),
         }
     };
-    made(py, size, build)
+    build_interruptibly(py, size, build)
 }
 
-/// A placement without a ring: `size` is what the kind needs of one.
+/// Creates a placement that is not a hash ring. `size` is the number of table entries, probes or shards,
+/// depending on `kind`.
 #[pyfunction]
 #[pyo3(signature = (kind, names, weights, *, hash, seed = 0, size = 0))]
 fn other_placement(
@@ -141,10 +148,11 @@ fn other_placement(
             _ => Err(Invalid::new("kind", kind, "a kind of placement").into()),
         }
     };
-    made(py, u64::from(size), build)
+    build_interruptibly(py, u64::from(size), build)
 }
 
-/// Ranges of keys in their order, by boundaries or by a sample.
+/// Creates a range partitioning. The column holds the boundaries if `by` is `"boundaries"`, and a sample of
+/// keys otherwise.
 #[pyfunction]
 fn alphabet<'py>(
     py: Python<'py>,
@@ -162,10 +170,10 @@ fn alphabet<'py>(
         "boundaries" => Alphabet::by_boundaries(servers, keys),
         _ => Alphabet::by_sample(servers, keys),
     })?;
-    built.map(|it| Placement::of(Scheme::Alphabet(it))).map_err(|it| complain(py, it))
+    built.map(|it| Placement::of(Scheme::Alphabet(it))).map_err(|it| to_py_err(py, it))
 }
 
-/// Adds what is here to the native module.
+/// Registers this module's functions.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(hash_ring, m)?)?;
     m.add_function(wrap_pyfunction!(other_placement, m)?)?;

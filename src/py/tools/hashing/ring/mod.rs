@@ -1,4 +1,4 @@
-//! Placements of keys on servers.
+//! Python bindings for the algorithms that assign keys to servers.
 mod build;
 mod plan;
 
@@ -14,61 +14,63 @@ use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use super::keys::{Column, with_key};
-use crate::hashing::opened;
+use crate::hashing::deserialize;
 
-/// A numpy column of one type or another.
+/// A one-dimensional numpy array.
 type Numbers<'py, T> = Bound<'py, PyArray1<T>>;
 
-/// Where keys are, by one scheme or another. Readers share it; who changes it has a copy of his own.
+/// A placement of any kind, with copy-on-write sharing: readers take a snapshot, and a writer works on a
+/// clone.
 #[pyclass(frozen, module = "distlab._core")]
 pub struct Placement {
     scheme: Mutex<Arc<Scheme>>,
-    changing: Mutex<()>,
+    write_lock: Mutex<()>,
 }
 
 impl Placement {
     fn of(scheme: Scheme) -> Self {
-        Self { scheme: Mutex::new(Arc::new(scheme)), changing: Mutex::new(()) }
+        Self { scheme: Mutex::new(Arc::new(scheme)), write_lock: Mutex::new(()) }
     }
 
-    fn now(&self) -> Arc<Scheme> {
+    fn snapshot(&self) -> Arc<Scheme> {
         Arc::clone(&self.scheme.lock())
     }
 
-    /// Changes it, all or nothing. Who changes it waits for the others without the lock of the interpreter, which
-    /// they may need.
+    /// Applies `change` to a clone, and installs the clone if it succeeds.
+    ///
+    /// The GIL is released before waiting for other writers, because they may need it.
     fn change<T: Send>(
         &self,
         py: Python<'_>,
         change: impl FnOnce(&mut Scheme) -> Result<T, Error> + Send,
     ) -> PyResult<T> {
         let change = || {
-            let _alone = self.changing.lock();
-            let mut scheme = self.now();
+            let _guard = self.write_lock.lock();
+            let mut scheme = self.snapshot();
             let done = change(Arc::make_mut(&mut scheme))?;
             *self.scheme.lock() = scheme;
             Ok(done)
         };
-        py.detach(change).map_err(|it| complain(py, it))
+        py.detach(change).map_err(|it| to_py_err(py, it))
     }
 
-    /// Changes it in place, in little time: `change` either fails first or not at all.
-    fn touch<T: Send>(
+    /// Applies a short `change` in place. If `change` fails, it must do so before it modifies anything.
+    fn change_in_place<T: Send>(
         &self,
         py: Python<'_>,
         change: impl FnOnce(&mut Scheme) -> Result<T, Error> + Send,
     ) -> PyResult<T> {
         let change = || {
-            let _alone = self.changing.lock();
+            let _guard = self.write_lock.lock();
             change(Arc::make_mut(&mut self.scheme.lock()))
         };
-        py.detach(change).map_err(|it| complain(py, it))
+        py.detach(change).map_err(|it| to_py_err(py, it))
     }
 
-    /// Puts a changed one in the place of the one that it was made of, unless somebody else was faster.
-    fn swap(&self, py: Python<'_>, old: &Arc<Scheme>, new: Scheme) -> bool {
+    /// Compare-and-swap: installs `new` and returns `true` if the current scheme is still `old`.
+    fn compare_and_swap(&self, py: Python<'_>, old: &Arc<Scheme>, new: Scheme) -> bool {
         py.detach(|| {
-            let _alone = self.changing.lock();
+            let _guard = self.write_lock.lock();
             let mut scheme = self.scheme.lock();
             let same = Arc::ptr_eq(old, &scheme);
             if same {
@@ -79,8 +81,8 @@ impl Placement {
     }
 }
 
-/// The exception for what a placement refuses.
-pub fn complain(py: Python<'_>, error: Error) -> PyErr {
+/// Converts a placement error to a Python exception.
+pub fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
     match error {
         Error::Invalid(it) => from_invalid(py, &it),
         Error::Unknown { name, known } => class::UnknownNode::new_err((name, known)),
@@ -92,10 +94,10 @@ fn invalid(py: Python<'_>, error: Invalid) -> PyErr {
 }
 
 fn ring(scheme: &Scheme) -> Result<&HashRing, Error> {
-    scheme.ring().ok_or_else(|| no(scheme, "a ring"))
+    scheme.ring().ok_or_else(|| unsupported(scheme, "a ring"))
 }
 
-/// Returns the hashes that one lookup takes, where that grows with the number of servers.
+/// Returns the number of hashes per lookup, which grows with the number of servers for rendezvous hashing.
 fn steps_per_key(scheme: &Scheme) -> usize {
     if matches!(scheme, Scheme::Rendezvous(_)) { scheme.placement().servers().len() } else { 1 }
 }
@@ -103,40 +105,40 @@ fn steps_per_key(scheme: &Scheme) -> usize {
 fn bounded(scheme: &mut Scheme) -> Result<&mut BoundedRing, Error> {
     match scheme {
         Scheme::Bounded(it) => Ok(it),
-        _ => Err(no(scheme, "a ring with bounded loads")),
+        _ => Err(unsupported(scheme, "a ring with bounded loads")),
     }
 }
 
-/// What Python's classes never ask for.
-fn no(_: &Scheme, allowed: &'static str) -> Error {
+/// Returns the error for an operation that the scheme does not support. The Python classes never trigger it.
+fn unsupported(_: &Scheme, allowed: &'static str) -> Error {
     Invalid::new("placement", "of another kind", allowed).into()
 }
 
 #[pymethods]
 impl Placement {
-    /// The names of the servers, by number.
+    /// Returns the server names, in index order.
     fn nodes(&self) -> Vec<String> {
-        self.now().placement().servers().all().iter().map(|it| it.name.clone()).collect()
+        self.snapshot().placement().servers().all().iter().map(|it| it.name.clone()).collect()
     }
 
-    /// Their weights.
+    /// Returns the weight of each server.
     fn weights(&self) -> Vec<f64> {
-        self.now().placement().servers().all().iter().map(|it| it.weight).collect()
+        self.snapshot().placement().servers().all().iter().map(|it| it.weight).collect()
     }
 
-    /// Their racks.
+    /// Returns the rack of each server.
     fn racks(&self) -> Vec<Option<String>> {
-        self.now().placement().servers().all().iter().map(|it| it.rack.clone()).collect()
+        self.snapshot().placement().servers().all().iter().map(|it| it.rack.clone()).collect()
     }
 
-    /// What it takes in memory.
+    /// Returns the memory use in bytes.
     fn size_bytes(&self) -> usize {
-        self.now().placement().size_bytes()
+        self.snapshot().placement().size_bytes()
     }
 
-    /// The server of one key.
+    /// Returns the name of the server that owns `key`.
     fn lookup(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<String> {
-        let scheme = self.now();
+        let scheme = self.snapshot();
         let placement = scheme.placement();
         let mut out = [0];
         with_key(key, |key| placement.assign(&Keys::Mixed(&[key]), 0, &mut Tally::default(), &mut out))?
@@ -144,7 +146,7 @@ impl Placement {
         Ok(placement.servers().all()[out[0] as usize].name.clone())
     }
 
-    /// The numbers of the servers of many keys.
+    /// Returns the server index of each key in a column.
     fn lookup_many<'py>(
         &self,
         py: Python<'py>,
@@ -152,7 +154,7 @@ impl Placement {
         data: &Bound<'py, PyAny>,
         width: usize,
     ) -> PyResult<Bound<'py, PyArray1<i32>>> {
-        let scheme = self.now();
+        let scheme = self.snapshot();
         let keys = Column::new(kind, data, width)?;
         let found = PyArray1::<i32>::zeros(py, keys.len(), false);
         let mut write = found.try_readwrite()?;
@@ -166,7 +168,7 @@ impl Placement {
         Ok(found)
     }
 
-    /// How many of these keys each server holds.
+    /// Returns the number of these keys that each server owns.
     fn count<'py>(
         &self,
         py: Python<'py>,
@@ -174,7 +176,7 @@ impl Placement {
         data: &Bound<'py, PyAny>,
         width: usize,
     ) -> PyResult<Bound<'py, PyArray1<i64>>> {
-        let scheme = self.now();
+        let scheme = self.snapshot();
         let keys = Column::new(kind, data, width)?;
         let mut counts = vec![0i64; scheme.placement().servers().len()];
         let mut found = Vec::new();
@@ -189,7 +191,7 @@ impl Placement {
         Ok(PyArray1::from_vec(py, counts))
     }
 
-    /// The first `n` different servers from the key on.
+    /// Returns the names of the first `n` distinct servers clockwise from `key`.
     fn preference_list(
         &self,
         py: Python<'_>,
@@ -197,14 +199,14 @@ impl Placement {
         n: usize,
         racks_apart: bool,
     ) -> PyResult<Vec<String>> {
-        let scheme = self.now();
-        let ring = ring(&scheme).map_err(|it| complain(py, it))?;
+        let scheme = self.snapshot();
+        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
         let list =
-            with_key(key, |key| ring.preference(key, n, racks_apart))?.map_err(|it| complain(py, it))?;
+            with_key(key, |key| ring.preference(key, n, racks_apart))?.map_err(|it| to_py_err(py, it))?;
         Ok(list.iter().map(|it| ring.servers().all()[*it as usize].name.clone()).collect())
     }
 
-    /// The same for many keys, as numbers, a row each.
+    /// Returns the preference lists of a column of keys, with one row of server indices per key.
     #[pyo3(signature = (kind, data, width, n, racks_apart))]
     fn preference_lists<'py>(
         &self,
@@ -215,9 +217,9 @@ impl Placement {
         n: usize,
         racks_apart: bool,
     ) -> PyResult<Bound<'py, PyArray2<i32>>> {
-        let scheme = self.now();
-        let ring = ring(&scheme).map_err(|it| complain(py, it))?;
-        let walk = ring.walk(n, racks_apart).map_err(|it| complain(py, it))?;
+        let scheme = self.snapshot();
+        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
+        let walk = ring.walk(n, racks_apart).map_err(|it| to_py_err(py, it))?;
         let keys = Column::new(kind, data, width)?;
         let found = PyArray2::<i32>::zeros(py, [keys.len(), n], false);
         let mut write = found.try_readwrite()?;
@@ -230,7 +232,7 @@ impl Placement {
         Ok(found)
     }
 
-    /// Servers join.
+    /// Adds servers.
     fn add(
         &self,
         py: Python<'_>,
@@ -242,7 +244,7 @@ impl Placement {
         self.change(py, |scheme| scheme.placement_mut().add(more))
     }
 
-    /// Servers join a ring, at positions of their own.
+    /// Adds servers with explicit tokens to a ring.
     fn add_given(
         &self,
         py: Python<'_>,
@@ -254,96 +256,98 @@ impl Placement {
         let more = build::servers(names, weights, racks);
         self.change(py, |scheme| match scheme {
             Scheme::Ring(it) => it.add_given(more, tokens),
-            _ => Err(no(scheme, "a ring")),
+            _ => Err(unsupported(scheme, "a ring")),
         })
     }
 
-    /// Servers leave.
+    /// Removes the named servers.
     fn remove(&self, py: Python<'_>, names: Vec<String>) -> PyResult<()> {
         self.change(py, |scheme| scheme.placement_mut().remove(&names))
     }
 
-    /// A server gets another weight.
+    /// Changes the weight of a server.
     fn reweight(&self, py: Python<'_>, name: &str, weight: f64) -> PyResult<()> {
         self.change(py, |scheme| scheme.placement_mut().reweight(name, weight))
     }
 
-    /// All virtual nodes of a ring, in order: positions and numbers of servers.
+    /// Returns the positions and server indices of all virtual nodes, in clockwise order.
     fn points(&self, py: Python<'_>) -> PyResult<(Vec<u128>, Vec<u32>)> {
-        let scheme = self.now();
-        Ok(ring(&scheme).map_err(|it| complain(py, it))?.points().into_iter().unzip())
+        let scheme = self.snapshot();
+        Ok(ring(&scheme).map_err(|it| to_py_err(py, it))?.points().into_iter().unzip())
     }
 
-    /// The ranges of a ring: first and last positions, and numbers of servers.
+    /// Returns the ring's ranges as three columns: first position, last position and server index.
     fn ranges(&self, py: Python<'_>) -> PyResult<(Vec<u128>, Vec<u128>, Vec<u32>)> {
-        let scheme = self.now();
-        let ranges = ring(&scheme).map_err(|it| complain(py, it))?.ranges();
+        let scheme = self.snapshot();
+        let ranges = ring(&scheme).map_err(|it| to_py_err(py, it))?.ranges();
         let bounds: (Vec<_>, Vec<_>) = ranges.iter().map(|it| (it.first, it.last)).unzip();
         Ok((bounds.0, bounds.1, ranges.iter().map(|it| it.owner).collect()))
     }
 
-    /// Which part of a ring is whose.
+    /// Returns the fraction of the ring that each server owns.
     fn shares<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyArray1<f64>>> {
-        let scheme = self.now();
-        Ok(PyArray1::from_vec(py, ring(&scheme).map_err(|it| complain(py, it))?.shares()))
+        let scheme = self.snapshot();
+        Ok(PyArray1::from_vec(py, ring(&scheme).map_err(|it| to_py_err(py, it))?.shares()))
     }
 
-    /// Bits, hash, virtual nodes and placement of a ring.
+    /// Returns the ring's `(bits, hash function, vnodes, token rule)`.
     fn ring_settings(&self, py: Python<'_>) -> PyResult<(u32, &'static str, u32, &'static str)> {
-        let scheme = self.now();
-        let settings = ring(&scheme).map_err(|it| complain(py, it))?.settings();
+        let scheme = self.snapshot();
+        let settings = ring(&scheme).map_err(|it| to_py_err(py, it))?.settings();
         Ok((settings.bits, settings.hash.name(), settings.vnodes, build::name(settings.rule)))
     }
 
-    /// Where a key is on a ring.
+    /// Returns the ring position of `key`.
     fn position(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<u128> {
-        let scheme = self.now();
-        let ring = ring(&scheme).map_err(|it| complain(py, it))?;
+        let scheme = self.snapshot();
+        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
         with_key(key, |key| ring.position(key))?.map_err(|it| invalid(py, it))
     }
 
-    /// The positions of one server's virtual nodes, in the order in which it got them.
+    /// Returns the tokens of one server, in the order in which they were assigned.
     fn tokens(&self, py: Python<'_>, name: &str) -> PyResult<Vec<u128>> {
-        let scheme = self.now();
-        let ring = ring(&scheme).map_err(|it| complain(py, it))?;
-        let number = ring.servers().number(name).map_err(|it| complain(py, it))?;
+        let scheme = self.snapshot();
+        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
+        let number = ring.servers().number(name).map_err(|it| to_py_err(py, it))?;
         Ok(ring.tokens()[number].clone())
     }
 
-    /// The server of each entry of a table.
+    /// Returns the server index of each entry of a Maglev table or random table.
     fn table<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyArray1<i32>>> {
-        let scheme = self.now();
+        let scheme = self.snapshot();
         let table = match &*scheme {
             Scheme::Maglev(it) => it.table(),
             Scheme::RandomTable(it) => it.table(),
-            it => return Err(complain(py, no(it, "a table"))),
+            it => return Err(to_py_err(py, unsupported(it, "a table"))),
         };
         Ok(PyArray1::from_iter(py, table.iter().map(|it| *it as i32)))
     }
 
-    /// Boundaries and owners of ranges of text, and of integers.
+    /// Returns the boundaries and owners of the text ranges, followed by those of the integer ranges.
     #[allow(clippy::type_complexity)]
     fn boundaries<'py>(
         &self,
         py: Python<'py>,
     ) -> PyResult<(Vec<Bound<'py, PyBytes>>, Vec<u32>, Vec<i128>, Vec<u32>)> {
-        let scheme = self.now();
-        let Scheme::Alphabet(it) = &*scheme else { return Err(complain(py, no(&scheme, "ranges"))) };
+        let scheme = self.snapshot();
+        let Scheme::Alphabet(it) = &*scheme else {
+            return Err(to_py_err(py, unsupported(&scheme, "ranges")));
+        };
         let ((texts, text_owners), (integers, owners)) = (it.texts(), it.integers());
         let texts = texts.iter().map(|it| PyBytes::new(py, it)).collect();
         Ok((texts, text_owners.to_vec(), integers.to_vec(), owners.to_vec()))
     }
 
-    /// Gives a key to a server of a ring with bounded loads.
+    /// Stores a key on a ring with bounded loads, and returns the name of its server.
     fn place(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<String> {
         let place = |key: Key<'_>, scheme: &mut Scheme| {
             let ring = bounded(scheme)?;
             ring.place(key).map(|it| ring.servers().all()[it as usize].name.clone())
         };
-        with_key(key, |key| self.touch(py, |scheme| place(key, scheme)))?
+        with_key(key, |key| self.change_in_place(py, |scheme| place(key, scheme)))?
     }
 
-    /// Gives many keys to servers, all or none; says to whom.
+    /// Stores a column of keys atomically, and returns their server indices.
     fn place_many<'py>(
         &self,
         py: Python<'py>,
@@ -353,7 +357,7 @@ impl Placement {
     ) -> PyResult<Bound<'py, PyArray1<i32>>> {
         let keys = Column::new(kind, data, width)?;
         loop {
-            let old = self.now();
+            let old = self.snapshot();
             let mut scheme = (*old).clone();
             let mut found = Vec::with_capacity(keys.len());
             let place = |keys: &Keys<'_>, from: usize, to: usize, _: usize| {
@@ -365,53 +369,58 @@ impl Placement {
                 });
                 done
             };
-            keys.chunks(py, place, complain)?;
-            if self.swap(py, &old, scheme) {
+            keys.chunks(py, place, to_py_err)?;
+            if self.compare_and_swap(py, &old, scheme) {
                 return Ok(PyArray1::from_vec(py, found));
             }
         }
     }
 
-    /// Takes a key away; says how many others moved.
+    /// Removes a stored key, and returns the number of other keys that moved.
     fn release(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<usize> {
-        with_key(key, |key| self.touch(py, |scheme| bounded(scheme)?.release(key).map_err(Error::from)))?
+        with_key(key, |key| {
+            self.change_in_place(py, |scheme| bounded(scheme)?.release(key).map_err(Error::from))
+        })?
     }
 
-    /// Loads, room for the keys that are held, and epsilon.
+    /// Returns each server's load, each server's capacity for `keys` keys (by default, the stored number),
+    /// and epsilon.
     fn bounds<'py>(
         &self,
         py: Python<'py>,
         keys: Option<u64>,
     ) -> PyResult<(Numbers<'py, i64>, Numbers<'py, i64>, f64)> {
-        let scheme = self.now();
-        let Scheme::Bounded(it) = &*scheme else { return Err(complain(py, no(&scheme, "bounded loads"))) };
+        let scheme = self.snapshot();
+        let Scheme::Bounded(it) = &*scheme else {
+            return Err(to_py_err(py, unsupported(&scheme, "bounded loads")));
+        };
         let column = |of: Vec<u64>| PyArray1::from_iter(py, of.into_iter().map(|it| it as i64));
         Ok((column(it.loads()), column(it.room(keys.unwrap_or(it.len() as u64))), it.epsilon()))
     }
 
-    /// One more of it, that changes on its own.
+    /// Returns an independent copy.
     fn copy(&self) -> Self {
-        Self { scheme: Mutex::new(self.now()), changing: Mutex::new(()) }
+        Self { scheme: Mutex::new(self.snapshot()), write_lock: Mutex::new(()) }
     }
 
     fn __eq__(&self, other: &Self) -> bool {
-        let (a, b) = (self.now(), other.now());
+        let (a, b) = (self.snapshot(), other.snapshot());
         Arc::ptr_eq(&a, &b) || a == b
     }
 
-    /// As bytes.
+    /// Serializes the placement, for pickling.
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
-        saved::bytes(py, "placement", &*self.now())
+        saved::bytes(py, "placement", &*self.snapshot())
     }
 
-    /// From bytes.
+    /// Deserializes the result of `save`.
     #[staticmethod]
     fn load(bytes: &[u8]) -> PyResult<Self> {
-        opened("placement", bytes).map(Self::of)
+        deserialize("placement", bytes).map(Self::of)
     }
 }
 
-/// Adds what is here to the native module.
+/// Registers the class and functions of this module and its submodules.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<Placement>()?;
     build::register(m)?;

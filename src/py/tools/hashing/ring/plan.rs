@@ -1,15 +1,16 @@
-//! What has to be copied when a ring changes.
+//! Python bindings for rebalancing plans.
 use std::sync::atomic::Ordering;
 
-use distlab_hashing::ring::plan::{Content, Moves, Order, Transfer, Wanted, moves, schedule_while};
+use distlab_hashing::ring::plan::{Content, Moves, Options, Order, Transfer, moves, schedule_while};
 use distlab_py_convert::patience::listening;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use super::{Column, Numbers, Placement, complain, ring};
+use super::{Column, Numbers, Placement, ring, to_py_err};
 
-/// Transfers from one ring to another, as columns; `bytes` on the ring evenly, or keys with their sizes.
+/// Returns the transfers from ring `before` to ring `after`, as a dict of columns. The data is either `keys`
+/// with their `sizes`, or `bytes` spread evenly over the ring.
 #[pyfunction]
 #[pyo3(signature = (before, after, *, copies, racks_apart, lost, bytes = 0, keys = None, sizes = None))]
 #[allow(clippy::too_many_arguments)]
@@ -24,37 +25,38 @@ fn transfers<'py>(
     keys: Option<(String, Bound<'py, PyAny>, usize)>,
     sizes: Option<PyReadonlyArray1<'py, u64>>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let (before, after) = (before.now(), after.now());
-    let old = ring(&before).map_err(|it| complain(py, it))?;
-    let new = ring(&after).map_err(|it| complain(py, it))?;
-    let wanted = Wanted { copies, racks_apart, lost: &lost };
+    let (before, after) = (before.snapshot(), after.snapshot());
+    let old = ring(&before).map_err(|it| to_py_err(py, it))?;
+    let new = ring(&after).map_err(|it| to_py_err(py, it))?;
+    let options = Options { copies, racks_apart, lost: &lost };
     let found = match (keys, &sizes) {
         (Some((kind, data, width)), Some(sizes)) => {
             let sizes = sizes.as_slice()?;
             let keys = Column::new(&kind, &data, width)?;
-            keys.whole(py, |keys| moves(old, new, Content::Keys(keys, sizes), &wanted))?
+            keys.whole(py, |keys| moves(old, new, Content::Keys(keys, sizes), &options))?
         }
-        _ => py.detach(|| moves(old, new, Content::Even(bytes), &wanted)),
+        _ => py.detach(|| moves(old, new, Content::Even(bytes), &options)),
     };
-    columns(py, &found.map_err(|it| complain(py, it))?)
+    columns(py, &found.map_err(|it| to_py_err(py, it))?)
 }
 
 fn columns<'py>(py: Python<'py>, found: &Moves) -> PyResult<Bound<'py, PyDict>> {
     let all = &found.transfers;
-    let shown = PyDict::new(py);
-    shown.set_item("nodes", &found.nodes)?;
-    shown.set_item("lost_bytes", found.lost_bytes)?;
-    shown.set_item("first", all.iter().map(|it| it.first).collect::<Vec<_>>())?;
-    shown.set_item("last", all.iter().map(|it| it.last).collect::<Vec<_>>())?;
+    let dict = PyDict::new(py);
+    dict.set_item("nodes", &found.nodes)?;
+    dict.set_item("lost_bytes", found.lost_bytes)?;
+    dict.set_item("first", all.iter().map(|it| it.first).collect::<Vec<_>>())?;
+    dict.set_item("last", all.iter().map(|it| it.last).collect::<Vec<_>>())?;
     let numbers = |of: fn(&Transfer) -> u32| PyArray1::from_iter(py, all.iter().map(|it| of(it) as i32));
-    shown.set_item("source", numbers(|it| it.source))?;
-    shown.set_item("target", numbers(|it| it.target))?;
-    shown.set_item("survivors", numbers(|it| it.survivors))?;
-    shown.set_item("bytes", PyArray1::from_iter(py, all.iter().map(|it| it.bytes)))?;
-    Ok(shown)
+    dict.set_item("source", numbers(|it| it.source))?;
+    dict.set_item("target", numbers(|it| it.target))?;
+    dict.set_item("survivors", numbers(|it| it.survivors))?;
+    dict.set_item("bytes", PyArray1::from_iter(py, all.iter().map(|it| it.bytes)))?;
+    Ok(dict)
 }
 
-/// When each transfer starts and stops, in seconds; rates by server, in bytes a second.
+/// Returns the start and end time of each transfer in seconds. `send` and `receive` hold each server's
+/// bandwidth in bytes per second.
 #[pyfunction]
 #[allow(clippy::too_many_arguments)]
 fn transfer_times<'py>(
@@ -94,7 +96,7 @@ fn transfer_times<'py>(
     ))
 }
 
-/// Adds what is here to the native module.
+/// Registers this module's functions.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(transfers, m)?)?;
     m.add_function(wrap_pyfunction!(transfer_times, m)?)
