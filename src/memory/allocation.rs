@@ -1,30 +1,32 @@
-//! Memory handed out in pieces: contiguous, where holes between the pieces may be too small for anybody
-//! (external fragmentation), or in pages, where every hole fits and only the last page of a piece is wasted
-//! (internal fragmentation). Notes, Definitions 7.2, 7.6 and 7.9.
+//! Contiguous and paged memory allocation (notes, definitions 7.2, 7.6 and 7.9).
+//!
+//! With contiguous allocation, the holes between blocks can be too small to use (external fragmentation).
+//! With paging, any free frame can be used, and only the rest of each block's last page is wasted (internal
+//! fragmentation).
 use std::collections::BTreeMap;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
-/// Which hole a contiguous piece is cut from; of equal ones the lowest.
+/// The strategy for choosing the hole that a block is allocated from. Ties go to the lowest address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fit {
-    /// The lowest that is large enough.
+    /// First fit: the lowest hole that is large enough.
     First,
-    /// The smallest that is large enough.
+    /// Best fit: the smallest hole that is large enough.
     Best,
-    /// The largest.
+    /// Worst fit: the largest hole.
     Worst,
-    /// The first that is large enough above the last piece that was placed, and from below again.
+    /// Next fit: the first large enough hole after the most recently allocated block, wrapping around.
     Next,
 }
 
 impl Fit {
-    /// All of them.
+    /// All strategies.
     pub const ALL: [Self; 4] = [Self::First, Self::Best, Self::Worst, Self::Next];
 
-    /// What it is called.
+    /// Returns the name of the strategy.
     pub const fn name(self) -> &'static str {
         match self {
             Self::First => "first",
@@ -35,60 +37,60 @@ impl Fit {
     }
 }
 
-/// Units in a row: where they begin and how many.
+/// A contiguous range of memory units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Extent {
-    /// The first unit.
+    /// Address of the first unit.
     pub start: u64,
-    /// How many.
+    /// Number of units.
     pub size: u64,
 }
 
 impl Extent {
-    /// The unit behind the last.
+    /// Returns the address just past the last unit.
     pub const fn end(self) -> u64 {
         self.start + self.size
     }
 }
 
-/// Why memory was not handed out or taken back.
+/// An error from allocating or freeing memory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// A parameter makes no sense.
+    /// A parameter is invalid.
     #[error(transparent)]
     Parameter(#[from] Invalid),
-    /// No place for it.
+    /// There is not enough usable free memory for the request.
     #[error(
         "no place for {owner:?} of {size}: {free} free in all, {largest} in one piece, in {holes} hole{}",
         if *holes == 1 { "" } else { "s" }
     )]
     NoPlace {
-        /// Who asked.
+        /// The owner that requested the memory.
         owner: String,
-        /// For how much.
+        /// The requested size, in units.
         size: u64,
-        /// What is free in all.
+        /// The total number of free units.
         free: u64,
-        /// What is free in one piece.
+        /// The size of the largest request that could succeed.
         largest: u64,
-        /// In how many pieces it is free.
+        /// The number of holes, or of free frames in a paged memory.
         holes: usize,
     },
-    /// It has a piece already.
+    /// The owner already has a block.
     #[error("{owner:?} holds memory already: free it first")]
     Holds {
-        /// Who.
+        /// The owner that requested a second block.
         owner: String,
     },
-    /// It has none.
+    /// The owner has no block to free.
     #[error("{owner:?} holds no memory")]
     HoldsNothing {
-        /// Who.
+        /// The owner that was passed to `free`.
         owner: String,
     },
 }
 
-/// A memory whose pieces are contiguous.
+/// A memory that gives each owner one contiguous block.
 ///
 /// ```
 /// use distlab_memory::allocation::{Contiguous, Fit};
@@ -105,14 +107,14 @@ pub struct Contiguous {
     size: u64,
     fit: Fit,
     pieces: BTreeMap<String, Extent>,
-    /// Size by start; no two touch.
+    /// The size of each hole, keyed by its start. Adjacent holes are always merged.
     holes: BTreeMap<u64, u64>,
-    /// Behind the last piece that was placed.
+    /// The end of the most recently allocated block, where next fit resumes its search.
     rover: u64,
 }
 
 impl Contiguous {
-    /// An empty memory of `size` units.
+    /// Creates an empty memory of `size` units.
     pub fn new(size: u64, fit: Fit) -> Result<Self, Invalid> {
         if size == 0 {
             return Err(Invalid::new("size", size, "at least 1 unit"));
@@ -120,9 +122,9 @@ impl Contiguous {
         Ok(Self { size, fit, pieces: BTreeMap::new(), holes: BTreeMap::from([(0, size)]), rover: 0 })
     }
 
-    /// Gives `owner` a piece. O(holes).
+    /// Allocates a block of `size` units for `owner`. Takes O(holes) time.
     pub fn allocate(&mut self, owner: &str, size: u64) -> Result<Extent, Error> {
-        refuse(size, self.pieces.contains_key(owner), owner)?;
+        check_request(size, self.pieces.contains_key(owner), owner)?;
         let Some(hole) = self.choose(size) else {
             let (free, largest, holes) = (self.free_units(), self.largest_hole(), self.holes.len());
             return Err(Error::NoPlace { owner: owner.to_owned(), size, free, largest, holes });
@@ -147,7 +149,7 @@ impl Contiguous {
         }
     }
 
-    /// Takes the piece of `owner` back, and joins it with the holes beside it. O(log holes).
+    /// Frees the block of `owner` and merges it with adjacent holes. Takes O(log holes) time.
     pub fn free(&mut self, owner: &str) -> Result<Extent, Error> {
         let piece =
             self.pieces.remove(owner).ok_or_else(|| Error::HoldsNothing { owner: owner.to_owned() })?;
@@ -164,7 +166,8 @@ impl Contiguous {
         Ok(piece)
     }
 
-    /// Moves all pieces down, in their order, so that one hole is left; how many units moved.
+    /// Moves all blocks to the lowest addresses, keeping their order, so that at most one hole remains.
+    /// Returns the number of units moved.
     pub fn compact(&mut self) -> u64 {
         let mut order: Vec<&mut Extent> = self.pieces.values_mut().collect();
         order.sort_by_key(|piece| piece.start);
@@ -181,53 +184,53 @@ impl Contiguous {
         moved
     }
 
-    /// How many units there are.
+    /// Returns the size of the memory in units.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Which hole is chosen.
+    /// Returns the strategy for choosing holes.
     pub fn fit(&self) -> Fit {
         self.fit
     }
 
-    /// Who holds what, by owner.
+    /// Iterates over the owners and their blocks, sorted by owner.
     pub fn pieces(&self) -> impl Iterator<Item = (&str, Extent)> {
         self.pieces.iter().map(|(owner, piece)| (owner.as_str(), *piece))
     }
 
-    /// What nobody holds, from below.
+    /// Iterates over the holes in address order.
     pub fn holes(&self) -> impl Iterator<Item = Extent> {
         self.holes.iter().map(|(&start, &size)| Extent { start, size })
     }
 
-    /// How many units nobody holds.
+    /// Returns the total number of free units.
     pub fn free_units(&self) -> u64 {
         self.holes.values().sum()
     }
 
-    /// The size of the largest hole.
+    /// Returns the size of the largest hole, or 0 if the memory is full.
     pub fn largest_hole(&self) -> u64 {
         self.holes.values().max().copied().unwrap_or(0)
     }
 }
 
-/// A memory whose pieces are pages, wherever they are free.
+/// A paged memory, which gives each owner a set of frames that need not be adjacent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Paged {
     size: u64,
     page_size: u64,
-    /// The frames of each owner, in the order of its pages, and the units it asked for.
+    /// For each owner, its frames in page order and the number of units that it requested.
     pieces: BTreeMap<String, (Vec<u64>, u64)>,
-    /// Free frames, the next one last.
+    /// The free frames in descending order, so that the lowest is at the end.
     free: Vec<u64>,
 }
 
 impl Paged {
-    /// The most frames of a memory: each is kept track of.
+    /// Maximum number of frames. It is limited because each frame is tracked individually.
     pub const MAX_FRAMES: u64 = 1 << 26;
 
-    /// An empty memory of `size` units in pages of `page_size`.
+    /// Creates an empty memory of `size` units, divided into frames of `page_size` units.
     pub fn new(size: u64, page_size: u64) -> Result<Self, Invalid> {
         if page_size == 0 {
             return Err(Invalid::new("page_size", page_size, "at least 1 unit"));
@@ -242,9 +245,9 @@ impl Paged {
         Ok(Self { size, page_size, pieces: BTreeMap::new(), free: (0..frames).rev().collect() })
     }
 
-    /// Gives `owner` the lowest free frames, side by side or not.
+    /// Allocates enough of the lowest free frames to hold `size` units, and returns them.
     pub fn allocate(&mut self, owner: &str, size: u64) -> Result<&[u64], Error> {
-        refuse(size, self.pieces.contains_key(owner), owner)?;
+        check_request(size, self.pieces.contains_key(owner), owner)?;
         let pages = size.div_ceil(self.page_size);
         if pages > self.free.len() as u64 {
             let free = self.free_units();
@@ -256,7 +259,7 @@ impl Paged {
         Ok(&self.pieces.entry(owner.to_owned()).or_insert((frames, size)).0)
     }
 
-    /// Takes the frames of `owner` back.
+    /// Frees the frames of `owner` and returns them.
     pub fn free(&mut self, owner: &str) -> Result<Vec<u64>, Error> {
         let held = self.pieces.remove(owner);
         let (frames, _) = held.ok_or_else(|| Error::HoldsNothing { owner: owner.to_owned() })?;
@@ -265,35 +268,35 @@ impl Paged {
         Ok(frames)
     }
 
-    /// How many units there are.
+    /// Returns the size of the memory in units.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// How many units a page has.
+    /// Returns the size of a page in units.
     pub fn page_size(&self) -> u64 {
         self.page_size
     }
 
-    /// Who holds which frames, and how many units were asked for, by owner.
+    /// Iterates over `(owner, frames, requested units)`, sorted by owner.
     pub fn pieces(&self) -> impl Iterator<Item = (&str, &[u64], u64)> {
         self.pieces.iter().map(|(owner, (frames, size))| (owner.as_str(), frames.as_slice(), *size))
     }
 
-    /// How many units nobody holds; all of them can be given to one.
+    /// Returns the number of free units. A single allocation can use all of them.
     pub fn free_units(&self) -> u64 {
         self.free.len() as u64 * self.page_size
     }
 
-    /// How many units are held by owners that did not ask for them: the rests of last pages.
+    /// Returns the internal fragmentation: the number of allocated units that were not requested.
     pub fn wasted_units(&self) -> u64 {
         let wasted = |(frames, size): &(Vec<u64>, u64)| frames.len() as u64 * self.page_size - size;
         self.pieces.values().map(wasted).sum()
     }
 }
 
-/// What neither memory hands out.
-fn refuse(size: u64, holds: bool, owner: &str) -> Result<(), Error> {
+/// Rejects a request for zero units, or from an owner that already has a block.
+fn check_request(size: u64, holds: bool, owner: &str) -> Result<(), Error> {
     if size == 0 {
         return Err(Invalid::new("size", size, "at least 1 unit").into());
     }
@@ -311,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn the_notes_memory_of_four_has_no_place_for_two_although_two_are_free() {
+    fn fragmentation_fails_a_request_that_paging_satisfies() {
         let mut memory = Contiguous::new(4, Fit::First).unwrap();
         memory.allocate("A", 1).unwrap();
         memory.allocate("B", 2).unwrap();
@@ -353,7 +356,7 @@ mod tests {
         assert_eq!(memory.holes().collect::<Vec<_>>(), [Extent { start: 4, size: 6 }]);
     }
 
-    /// Every unit by hand: what the tree of holes must agree with.
+    /// A reference allocator that tracks each unit individually.
     #[derive(Clone)]
     struct Units {
         cells: Vec<Option<usize>>,
@@ -389,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn holes_agree_with_units_counted_by_hand() {
+    fn holes_match_a_reference_allocator() {
         for seed in 0..400 {
             let mut rng = Rng::stream(seed, Purpose::Memory, 0, 0);
             let fit = Fit::ALL[rng.below(4) as usize];
@@ -403,9 +406,9 @@ mod tests {
                     memory.free(&name).unwrap();
                     units.cells.iter_mut().filter(|it| **it == Some(owner)).for_each(|it| *it = None);
                 } else {
-                    let wanted = 1 + rng.below(6);
-                    let found = memory.allocate(&name, wanted).ok().map(|it| it.start as usize);
-                    assert_eq!(found, units.place(owner, wanted as usize, fit), "seed {seed}");
+                    let requested = 1 + rng.below(6);
+                    let found = memory.allocate(&name, requested).ok().map(|it| it.start as usize);
+                    assert_eq!(found, units.place(owner, requested as usize, fit), "seed {seed}");
                 }
                 let holes: Vec<_> = memory.holes().map(|it| (it.start as usize, it.size as usize)).collect();
                 assert_eq!(holes, units.holes(), "seed {seed}");

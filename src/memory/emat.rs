@@ -1,28 +1,30 @@
-//! Effective memory access time: what an access costs on average, in closed form.
+//! Effective memory access time (EMAT): the mean cost of a memory access, in closed form.
 //!
-//! Notes, Definition 7.17 and Example 7.2. The definition forgets the access itself behind the walk, and its own
-//! example does not; [`Form::Example`] is what the example does and what a machine does, [`Form::Definition`] is
-//! what is printed.
+//! Source: notes, definition 7.17 and example 7.2. The definition omits the data access that follows a page
+//! walk, but the example includes it. [`Form::Example`] follows the example and real hardware;
+//! [`Form::Definition`] follows the printed formula.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
-/// What a miss of the TLB is charged.
+/// The variant of the formula, which determines the cost of a TLB miss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Form {
-    /// The walk and the access; a fault adds its service to both, for the instruction starts again.
+    /// A miss costs the page walk and the data access. A page fault adds its service time, because the
+    /// instruction is restarted.
     Example,
-    /// As the notes print it: the walk alone where the page is present, the service alone where it is not.
+    /// As printed in the notes: a miss costs only the walk if the page is present, and only the fault service
+    /// time if it is not.
     Definition,
-    /// As many textbooks have it: a fault costs its service and the access, its walk is not charged.
+    /// As in many textbooks: a page fault costs its service time and the data access, but not the walk.
     NoWalkOnFault,
 }
 
 impl Form {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 3] = [Self::Example, Self::Definition, Self::NoWalkOnFault];
 
-    /// What it is called.
+    /// Returns the name of the variant.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Example => "example",
@@ -32,38 +34,38 @@ impl Form {
     }
 }
 
-/// One of the numbers that an access time depends on.
+/// A parameter of the EMAT formula.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(usize)]
 pub enum Term {
-    /// `h`: the share of accesses that the first TLB answers.
+    /// `h`: the hit rate of the first-level TLB.
     HitRate,
-    /// `t`: looking into the first TLB.
+    /// `t`: the lookup time of the first-level TLB.
     TlbTime,
-    /// `m`: an access to memory.
+    /// `m`: the time of one memory access.
     MemoryTime,
-    /// `n`: how many accesses to memory a walk takes; an average may be a fraction.
+    /// `n`: the number of memory accesses per page walk. As a mean, it can be fractional.
     Levels,
-    /// `p`: the share of walks that find their page present.
+    /// `p`: the fraction of page walks that find the page present.
     PageHitRate,
-    /// `S`: serving a page fault.
+    /// `S`: the service time of a page fault.
     FaultTime,
-    /// The share of faults whose victim must be written back first.
+    /// The fraction of page faults whose victim is dirty and must be written back first.
     DirtyFraction,
-    /// What writing back costs, in units of `S`.
+    /// The time of a write-back, as a multiple of `S`.
     WriteBack,
-    /// `h2`: the share of misses of the first TLB that the second one answers.
+    /// `h2`: the fraction of first-level TLB misses that hit the second-level TLB.
     SecondHitRate,
-    /// `t2`: looking into the second TLB.
+    /// `t2`: the lookup time of the second-level TLB.
     SecondTlbTime,
-    /// The share of accesses to data that the cache in front of memory answers.
+    /// The hit rate of the data cache in front of memory.
     CacheHitRate,
-    /// Looking into that cache.
+    /// The lookup time of the data cache.
     CacheTime,
 }
 
 impl Term {
-    /// All of them, in the order of their places in [`Emat`].
+    /// All terms, in the order in which [`Emat`] stores them.
     pub const ALL: [Self; TERMS] = [
         Self::HitRate,
         Self::TlbTime,
@@ -79,7 +81,7 @@ impl Term {
         Self::CacheTime,
     ];
 
-    /// What it is called.
+    /// Returns the name of the term, as used in error messages.
     pub const fn name(self) -> &'static str {
         match self {
             Self::HitRate => "h",
@@ -108,41 +110,41 @@ impl Term {
         )
     }
 
-    /// What it may be, in words.
+    /// Returns a description of the term's valid range, for error messages.
     pub const fn allowed(self) -> &'static str {
-        if self.is_rate() { "a rate from 0 to 1" } else { "a finite number from 0 up" }
+        if self.is_rate() { "a rate from 0 to 1" } else { "a finite number of at least 0" }
     }
 
-    /// Whether it may be `value`.
+    /// Returns `true` if `value` is in the term's valid range.
     pub fn allows(self, value: f64) -> bool {
         if self.is_rate() { (0.0..=1.0).contains(&value) } else { value >= 0.0 && value.is_finite() }
     }
 }
 
-/// How many terms there are.
+/// The number of variants of [`Term`].
 pub const TERMS: usize = 12;
 
-/// Where the time of an average access goes; the parts add up to it.
+/// The components of the mean access time.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Parts {
-    /// Looking into the TLBs.
+    /// Time spent in TLB lookups.
     pub tlb: f64,
-    /// Walking page tables.
+    /// Time spent in page walks.
     pub walk: f64,
-    /// The access to the data itself.
+    /// Time spent accessing the data.
     pub data: f64,
-    /// Serving page faults.
+    /// Time spent servicing page faults.
     pub fault: f64,
 }
 
 impl Parts {
-    /// All of it.
+    /// Returns the sum of the components, which is the mean access time.
     pub fn sum(self) -> f64 {
         self.tlb + self.walk + self.data + self.fault
     }
 }
 
-/// The numbers an access time depends on, in the order of [`Term::ALL`].
+/// The parameters of the EMAT formula, in the order of [`Term::ALL`].
 ///
 /// ```
 /// use distlab_memory::emat::{Emat, Form};
@@ -154,7 +156,7 @@ impl Parts {
 pub struct Emat(pub [f64; TERMS]);
 
 impl Emat {
-    /// One TLB, no faults, no cache.
+    /// Creates the parameters for a machine with one TLB, no page faults and no data cache.
     pub fn new(h: f64, t: f64, m: f64, n: f64) -> Self {
         let mut plain = Self([0.0; TERMS]);
         let given = [(Term::HitRate, h), (Term::TlbTime, t), (Term::MemoryTime, m), (Term::Levels, n)];
@@ -164,19 +166,19 @@ impl Emat {
         plain
     }
 
-    /// One of them.
+    /// Returns the value of `term`.
     #[inline]
     pub fn get(&self, term: Term) -> f64 {
         self.0[term as usize]
     }
 
-    /// Makes one of them `value`.
+    /// Sets the value of `term`.
     #[inline]
     pub fn set(&mut self, term: Term, value: f64) {
         self.0[term as usize] = value;
     }
 
-    /// The first that is not what it may be.
+    /// Checks all terms, and returns an error for the first that is out of range.
     pub fn check(&self) -> Result<(), Invalid> {
         match Term::ALL.into_iter().find(|term| !term.allows(self.get(*term))) {
             Some(term) => Err(Invalid::new(term.name(), self.get(term), term.allowed())),
@@ -184,30 +186,30 @@ impl Emat {
         }
     }
 
-    /// The average time of an access, in the unit of the times.
+    /// Returns the mean access time, in the same unit as the time parameters.
     pub fn time(&self, form: Form) -> f64 {
         let Self([h, t, m, n, p, _, _, _, h2, t2, ..]) = *self;
         let (data, walk, fault) = (self.data(), n * m, self.fault());
-        let (hit, looked) = (t + data, t + t2);
-        let walked = looked + self.walked(form, p, walk, data, fault);
-        h * hit + (1.0 - h) * (h2 * (looked + data) + (1.0 - h2) * walked)
+        let (hit, lookups) = (t + data, t + t2);
+        let walked = lookups + self.miss_time(form, p, walk, data, fault);
+        h * hit + (1.0 - h) * (h2 * (lookups + data) + (1.0 - h2) * walked)
     }
 
-    /// The same, refused where it is too large for a number: by the name of the term that is the largest.
+    /// Like [`time`](Self::time), but fails if the result overflows. The error names the largest term.
     pub fn finite_time(&self, form: Form) -> Result<f64, Invalid> {
         match self.time(form) {
             time if time.is_finite() => Ok(time),
             _ => {
                 let largest = |a: Term, b: Term| if self.get(b) > self.get(a) { b } else { a };
                 let term = Term::ALL.into_iter().filter(|it| !it.is_rate()).fold(Term::TlbTime, largest);
-                let allowed = "so small that the access time is a finite number";
+                let allowed = "a value small enough that the access time is finite";
                 Err(Invalid::new(term.name(), self.get(term), allowed))
             }
         }
     }
 
-    /// What comes behind two TLBs that did not know the page.
-    fn walked(&self, form: Form, p: f64, walk: f64, data: f64, fault: f64) -> f64 {
+    /// Returns the mean cost of an access that missed both TLBs, excluding the TLB lookups.
+    fn miss_time(&self, form: Form, p: f64, walk: f64, data: f64, fault: f64) -> f64 {
         match form {
             Form::Example => p * (walk + data) + (1.0 - p) * (walk + fault + data),
             Form::Definition => p * walk + (1.0 - p) * fault,
@@ -215,7 +217,7 @@ impl Emat {
         }
     }
 
-    /// Where the time goes.
+    /// Breaks the mean access time down into its components.
     pub fn parts(&self, form: Form) -> Parts {
         let Self([h, t, m, n, p, _, _, _, h2, t2, ..]) = *self;
         let second = 1.0 - h;
@@ -233,43 +235,44 @@ impl Emat {
         }
     }
 
-    /// An access to data: the cache first, then memory.
+    /// Returns the mean time of a data access: a cache lookup, plus a memory access on a miss.
     fn data(&self) -> f64 {
         let missed = 1.0 - self.get(Term::CacheHitRate);
         self.get(Term::CacheTime) + missed * self.get(Term::MemoryTime)
     }
 
-    /// Serving a fault: a dirty victim is written back before its frame is filled.
+    /// Returns the mean service time of a page fault, including the write-back of a dirty victim.
     fn fault(&self) -> f64 {
         self.get(Term::FaultTime) * (1.0 + self.get(Term::DirtyFraction) * self.get(Term::WriteBack))
     }
 
-    /// The value of `term` that makes the average time `target`, all else being as it is.
+    /// Returns the value of `term` for which the mean access time equals `target`, with all other terms
+    /// fixed.
     ///
-    /// The time is a straight line in each term alone, so two points tell it.
+    /// The time is linear in each single term, so two evaluations determine the solution.
     pub fn solve(&self, term: Term, target: f64, form: Form) -> Result<f64, Unsolvable> {
         let at = |value: f64| {
             let mut moved = *self;
             moved.set(term, value);
             moved.time(form)
         };
-        let (none, one) = (at(0.0), at(1.0));
-        let slope = one - none;
-        let value = (target - none) / slope;
-        if !none.is_finite() || !one.is_finite() {
+        let (at_zero, at_one) = (at(0.0), at(1.0));
+        let slope = at_one - at_zero;
+        let value = (target - at_zero) / slope;
+        if !at_zero.is_finite() || !at_one.is_finite() {
             return Err(Unsolvable::Overflow { term: term.name() });
         }
         if slope == 0.0 || !value.is_finite() {
-            return Err(Unsolvable::Indifferent { term: term.name(), time: none });
+            return Err(Unsolvable::Indifferent { term: term.name(), time: at_zero });
         }
         let nearest = if term.is_rate() { value.clamp(0.0, 1.0) } else { value.max(0.0) };
-        // What is off by no more than rounding is the end that was meant.
-        if (value - nearest).abs() > 1e-9 * (1.0 + none.abs() / slope.abs()) {
-            let (least, most) = if slope > 0.0 { (none, one) } else { (one, none) };
+        // A solution that is out of range only by rounding error is clamped to the range.
+        if (value - nearest).abs() > 1e-9 * (1.0 + at_zero.abs() / slope.abs()) {
+            let (least, most) = if slope > 0.0 { (at_zero, at_one) } else { (at_one, at_zero) };
             let bounds = match (term.is_rate(), slope > 0.0) {
                 (true, _) => (least, most),
-                (false, true) => (none, f64::INFINITY),
-                (false, false) => (f64::NEG_INFINITY, none),
+                (false, true) => (at_zero, f64::INFINITY),
+                (false, false) => (f64::NEG_INFINITY, at_zero),
             };
             return Err(Unsolvable::Unreachable { term: term.name(), target, bounds });
         }
@@ -277,31 +280,31 @@ impl Emat {
     }
 }
 
-/// Why no value of a term gives the wanted time.
+/// The reason why no value of a term gives the target access time.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Unsolvable {
-    /// The time does not depend on it.
+    /// The access time does not depend on the term.
     #[error("the access time is {time} whatever {term} is")]
     Indifferent {
-        /// Which term.
+        /// The name of the term.
         term: &'static str,
-        /// The time.
+        /// The access time for any value of the term.
         time: f64,
     },
-    /// The time is too large for a number already where the term is 0 or 1.
-    #[error("the access time is no finite number where {term} is 0 or 1")]
+    /// The access time already overflows when the term is 0 or 1.
+    #[error("the access time is not finite when {term} is 0 or 1")]
     Overflow {
-        /// Which term.
+        /// The name of the term.
         term: &'static str,
     },
-    /// The time cannot be that.
+    /// The target is outside the range of times that the term can produce.
     #[error("no {term} makes the access time {target}: it can be from {} to {}", bounds.0, bounds.1)]
     Unreachable {
-        /// Which term.
+        /// The name of the term.
         term: &'static str,
-        /// The wanted time.
+        /// The target access time.
         target: f64,
-        /// The shortest and the longest time that the term can make.
+        /// The minimum and maximum access time over the term's valid range.
         bounds: (f64, f64),
     },
 }
@@ -317,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn the_notes_example_comes_out_exactly() {
+    fn matches_the_example_of_the_lecture_notes() {
         assert_eq!(example().time(Form::Example), 165.0);
         assert_eq!(Emat::new(0.98, 5.0, 100.0, 3.0).time(Form::Example), 111.0);
         assert_eq!(example().time(Form::Definition), 145.0);
@@ -333,13 +336,13 @@ mod tests {
         assert!((it.time(Form::Example) - expected).abs() < 1e-6);
         it.set(Term::DirtyFraction, 0.5);
         assert!((it.time(Form::Example) - (165.0 + 0.2 * 0.1 * 12e6)).abs() < 1e-6);
-        // The textbook variant saves the walk of those that fault.
+        // The textbook variant does not charge the walk to accesses that fault.
         it.set(Term::DirtyFraction, 0.0);
         assert!((it.time(Form::NoWalkOnFault) - (expected - 0.2 * 0.1 * 300.0)).abs() < 1e-6);
     }
 
     #[test]
-    fn second_tlb_and_cache_stand_in_front_of_walk_and_memory() {
+    fn second_tlb_avoids_walks_and_cache_avoids_memory_accesses() {
         let mut it = example();
         it.set(Term::SecondHitRate, 1.0);
         it.set(Term::SecondTlbTime, 7.0);
@@ -347,12 +350,12 @@ mod tests {
         let mut it = example();
         it.set(Term::CacheHitRate, 0.9);
         it.set(Term::CacheTime, 4.0);
-        // 5 + (4 + 0.1 * 100) always, and 300 for a fifth.
+        // Every access costs 5 + (4 + 0.1 * 100), and a fifth of them add a walk of 300.
         assert!((it.time(Form::Example) - (19.0 + 60.0)).abs() < 1e-9);
     }
 
     #[test]
-    fn what_cannot_be_solved_is_explained() {
+    fn solve_explains_why_there_is_no_solution() {
         let it = example();
         assert_eq!(it.solve(Term::HitRate, 111.0, Form::Example).map(|h| (h * 1e9).round() / 1e9), Ok(0.98));
         let error = it.solve(Term::HitRate, 500.0, Form::Example).unwrap_err();
@@ -374,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn times_that_no_number_holds_are_refused_by_the_largest_term() {
+    fn overflow_error_names_the_largest_term() {
         let mut it = example();
         it.set(Term::PageHitRate, 0.5);
         it.set(Term::FaultTime, 1e308);
@@ -383,9 +386,9 @@ mod tests {
         let error = it.finite_time(Form::Example).unwrap_err();
         assert_eq!(
             (&*error.parameter, error.allowed),
-            ("S", "so small that the access time is a finite number")
+            ("S", "a value small enough that the access time is finite")
         );
-        // Nothing of it is counted, and 0 times infinity is nothing that is.
+        // No access faults, but the fault time is infinite, and 0 times infinity is NaN.
         it.set(Term::PageHitRate, 1.0);
         assert!(it.time(Form::Example).is_nan() && it.finite_time(Form::Example).is_err());
         let found = it.solve(Term::HitRate, 200.0, Form::Example);
@@ -393,7 +396,7 @@ mod tests {
         assert_eq!(example().finite_time(Form::Example), Ok(165.0));
     }
 
-    /// The same average from the accesses themselves: each kind of access with its chance and its cost.
+    /// Reference implementation: sums probability times cost over each kind of access.
     fn by_cases(it: &Emat, form: Form) -> f64 {
         let g = |term| it.get(term);
         let data = g(Term::CacheTime) + (1.0 - g(Term::CacheHitRate)) * g(Term::MemoryTime);
@@ -414,7 +417,7 @@ mod tests {
             (faults * d, t + t2 + absent + s + s * g(Term::WriteBack)),
         ]
         .iter()
-        .map(|(chance, cost)| chance * cost)
+        .map(|(probability, cost)| probability * cost)
         .sum()
     }
 

@@ -1,4 +1,5 @@
-//! Memory without a network: addresses and the pages behind them, who holds the frames, what an access costs.
+//! Virtual memory on one machine: allocation, address translation, page replacement, memory traces and access
+//! times.
 pub mod allocation;
 pub mod emat;
 pub mod mmu;

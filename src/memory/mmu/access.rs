@@ -1,115 +1,117 @@
-//! One access: TLBs, the walk, the fault, and the memory itself.
+//! Execution of one memory access: TLB lookups, the page walk and page fault handling.
 //!
 //! ```text
-//! [access] -> look into the TLBs -- hit, allowed ----------------------------> memory
-//!                 | miss, or a first write to what is copied on write            ^
-//!                 v                                                              |
-//!             [walk] from the root, or from where the walk cache leads           |
-//!                 |-- nothing there --> [settle] a region, or demand ------------|
-//!                 |-- not present ----> [load] a frame, perhaps by [evict]ing ---|
-//!                 |-- first write ----> [copy]                                   |
-//!                 '-- present, allowed ------------------------------------------'
+//! [access] -> TLB lookup -- hit, permitted -------------------------------------> memory
+//!                 | miss, or first write to a copy-on-write page                    ^
+//!                 v                                                                 |
+//!             [walk] from the root, or from a walk cache hit                        |
+//!                 |-- empty entry --> [populate] from a region or on demand --------|
+//!                 |-- not present --> [load] into a frame, which may [evict] a page |
+//!                 |-- first write --> [copy] ---------------------------------------|
+//!                 '-- present, permitted -------------------------------------------'
 //! ```
-//! A walk that a fault interrupts goes on where it stopped: each level is read once.
+//!
+//! A walk that is interrupted by a fault resumes where it stopped, so each level is read once.
 use distlab_data::Serialize;
 
-use super::entry::{Entry, NONE, Shown, flag};
+use super::entry::{Entry, EntryView, NONE, flag};
 use super::error::{Denial, Error};
-use super::frames::Room;
+use super::frames::Allocation;
 use super::machine::Machine;
 use super::nested::Nested;
 use super::pages::{Backing, PageId};
 use super::space::SpaceId;
-use super::table::{Leaf, Place, TableId};
+use super::table::{EntryId, Leaf, TableId};
 
-/// What an access is for.
+/// The kind of a memory access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// Data is read.
+    /// A data read.
     Read,
-    /// Data is written.
+    /// A data write.
     Write,
-    /// An instruction is fetched.
+    /// An instruction fetch.
     Fetch,
 }
 
 impl Kind {
-    /// By number: 0, 1, 2.
+    /// Converts a trace code to a kind: 0 is a read, 1 a write and 2 a fetch.
     pub fn of(code: u8) -> Option<Self> {
         [Self::Read, Self::Write, Self::Fetch].get(usize::from(code)).copied()
     }
 }
 
-/// How an access went.
+/// The outcome of a memory access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[repr(u8)]
 pub enum Outcome {
-    /// The first TLB knew the page.
+    /// A hit in the first-level TLB.
     TlbHit = 0,
-    /// The second TLB knew it.
+    /// A hit in the second-level TLB.
     SecondTlbHit = 1,
-    /// The tables knew it.
+    /// A TLB miss whose page walk found the page present.
     Walk = 2,
-    /// A page fault that needed no device.
+    /// A page fault that did not read the page from a device.
     MinorFault = 3,
-    /// A page fault that waited for a device.
+    /// A page fault that read the page from a device.
     MajorFault = 4,
-    /// Refused by the rights of the page.
+    /// The page's permissions do not allow the access, or the address is not canonical.
     ProtectionFault = 5,
-    /// Refused because nothing is there.
+    /// The address is not mapped.
     UnmappedFault = 6,
 }
 
-/// An access.
+/// A request to access a page.
 #[derive(Clone, Copy, Debug)]
 pub struct Request {
-    /// Whose.
+    /// The address space that makes the access.
     pub space: SpaceId,
-    /// To which page.
+    /// The virtual page number.
     pub page: u64,
-    /// What for.
+    /// Read, write or instruction fetch.
     pub kind: Kind,
-    /// Whether by the system itself.
+    /// `true` if the access is made in supervisor (kernel) mode.
     pub supervisor: bool,
 }
 
-/// What came of an access. It is filled in where it lies: copies of its small parts would wait for each other.
+/// The result of an access. It is filled in through a `&mut`, because copying its small fields right after
+/// writing them stalls the CPU.
 #[derive(Debug)]
-pub struct Done {
-    /// How it went.
+pub struct AccessResult {
+    /// The outcome of the access.
     pub outcome: Outcome,
-    /// Why it was refused, if it was.
+    /// The reason why the access was denied, if it was.
     pub denial: Option<Denial>,
     /// The first frame of the page.
     pub frame: u32,
-    /// The page; [`NONE`] if the access was refused.
+    /// The accessed page, or [`NONE`] if the access was denied.
     pub page: PageId,
-    /// Its entry.
+    /// The leaf entry that maps the page.
     pub leaf: Leaf,
-    /// Whether the policy has seen the page hit.
-    pub settled: bool,
-    /// Whether the second TLB was looked into.
+    /// `true` if the access found the page present, so that it is a hit for the replacement policy.
+    pub was_present: bool,
+    /// `true` if the second-level TLB was looked up.
     pub second: bool,
-    /// Whether there was a walk.
+    /// `true` if the access needed a page walk.
     pub walked: bool,
-    /// How many entries it read.
+    /// Number of page table entries that the walk read.
     pub references: u32,
-    /// What devices took, in nanoseconds.
+    /// Time spent waiting for devices, in nanoseconds.
     pub device_ns: f64,
 }
 
-impl Done {
-    /// Nothing has come of it yet.
+impl AccessResult {
+    /// Returns the initial value, to be filled in by an access.
     pub(super) fn new() -> Self {
         Self {
             outcome: Outcome::TlbHit,
             denial: None,
             frame: NONE,
             page: NONE,
-            leaf: Leaf { place: NONE, level: 0 },
-            settled: false,
+            leaf: Leaf { entry_id: NONE, level: 0 },
+            was_present: false,
             second: false,
             walked: false,
             references: 0,
@@ -118,84 +120,85 @@ impl Done {
     }
 }
 
-/// A page that made room.
+/// A page that was evicted to free its frame.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Victim {
-    /// Who had it mapped, and where: process and address.
+    /// The mappings of the page, as `(process, virtual address)`.
     pub owners: Vec<(SpaceId, u64)>,
-    /// The frame it was in.
+    /// The frame that held the page.
     pub frame: u32,
-    /// Whether it had to be written back.
+    /// `true` if the page had to be written back.
     pub dirty: bool,
-    /// Where on the swap device it is now.
+    /// The page's slot on the swap device, if it has one.
     pub swap_slot: Option<u32>,
 }
 
-/// What a walk read on one level.
+/// One step of a page walk: the entry that was read at one level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Step {
-    /// Which level, the root's is 0.
+    /// The level of the table. The root is level 0.
     pub level: u8,
-    /// Which table.
+    /// The table that was read.
     pub table: TableId,
-    /// The index into it.
+    /// The index of the entry in the table.
     pub index: u32,
-    /// The entry as it was read.
-    pub entry: Shown,
-    /// How many entries of the host's tables were read to find it.
+    /// The entry at the time it was read.
+    pub entry: EntryView,
+    /// With nested paging, the number of host page table entries read to locate the entry.
     pub host_references: u32,
 }
 
-/// Who looks on at an access; for a replay nobody does.
-pub trait Watch {
-    /// Whether anybody does.
+/// Receives the events of an access. A replay uses [`NoObserver`], which compiles to nothing.
+pub trait Observer {
+    /// `false` if the observer ignores all events, so that the caller can skip building them.
     const ON: bool;
-    /// A TLB was looked into.
+    /// Called after each TLB lookup.
     fn tlb(&mut self, _name: &'static str, _hit: bool) {}
-    /// The walk cache led to that table of that level.
+    /// Called on a walk cache hit, with the table at which the walk starts and its level.
     fn cached(&mut self, _level: usize, _table: TableId) {}
-    /// An entry was read.
+    /// Called for each entry that the walk reads.
     fn step(&mut self, _step: Step) {}
-    /// A page made room.
+    /// Called when a page is evicted.
     fn victim(&mut self, _victim: Victim) {}
-    /// A page was copied (or, if false, needed no copy any more).
+    /// Called on a copy-on-write fault. The argument is `false` if the page was no longer shared and needed
+    /// no copy.
     fn copied(&mut self, _copied: bool) {}
 }
 
-/// Nobody.
-pub struct Nobody;
+/// An observer that ignores all events.
+pub struct NoObserver;
 
-impl Watch for Nobody {
+impl Observer for NoObserver {
     const ON: bool = false;
 }
 
-/// Where a walk is.
+/// The current table and level of a page walk.
 #[derive(Clone, Copy)]
-struct At {
+struct Cursor {
     level: usize,
     table: TableId,
 }
 
 impl Machine {
-    /// Carries out an access. The machine is as it should be also after an error.
+    /// Executes an access. The machine stays consistent even if this returns an error.
     #[inline]
-    pub(super) fn access<W: Watch>(
+    pub(super) fn access<W: Observer>(
         &mut self,
         request: Request,
-        done: &mut Done,
-        watch: &mut W,
+        done: &mut AccessResult,
+        observer: &mut W,
     ) -> Result<(), Error> {
-        debug_assert_eq!(request.space, self.current, "only the current process has accesses");
+        debug_assert_eq!(request.space, self.current, "only the current process can access memory");
         let root = self.spaces[request.space as usize].root;
         let own = self.tables.leaf(request.space, root, request.page);
-        let room = |host: &Nested| host.has_room_for(self.tables.most() + self.last);
+        let room = |host: &Nested| host.has_room_for(self.tables.allocated() + self.last);
         if own.is_none() && !self.nested.as_ref().is_none_or(room) {
-            return Err(Error::OutOfMemory { what: "addresses of the host for page tables" });
+            return Err(Error::OutOfMemory { what: "host addresses for page tables" });
         }
         self.count(request.kind);
-        match self.look_into_first(own, request, watch) {
-            Some(leaf) => self.found(leaf, own, request, Outcome::TlbHit, done, watch),
-            None => self.missed(own, request, done, watch),
+        match self.lookup_first_level(own, request, observer) {
+            Some(leaf) => self.tlb_hit(leaf, own, request, Outcome::TlbHit, done, observer),
+            None => self.first_level_miss(own, request, done, observer),
         }
     }
 
@@ -206,13 +209,14 @@ impl Machine {
         self.counters.fetches += u64::from(kind == Kind::Fetch);
     }
 
-    /// What the first TLB knows; `own` is the entry of the address space itself.
+    /// Looks up the page in the first-level TLB. `own` is the page's leaf entry in the requesting address
+    /// space, if it has one.
     #[inline]
-    fn look_into_first<W: Watch>(
+    fn lookup_first_level<W: Observer>(
         &mut self,
         own: Option<Leaf>,
         request: Request,
-        watch: &mut W,
+        observer: &mut W,
     ) -> Option<Leaf> {
         let fetch = request.kind == Kind::Fetch && self.itlb.is_some();
         let (first, name) = if fetch { (&mut self.itlb, "itlb") } else { (&mut self.dtlb, "dtlb") };
@@ -225,62 +229,63 @@ impl Machine {
         };
         *(if found.is_some() { hits } else { misses }) += 1;
         if W::ON {
-            watch.tlb(if self.itlb.is_none() { "tlb" } else { name }, found.is_some());
+            observer.tlb(if self.itlb.is_none() { "tlb" } else { name }, found.is_some());
         }
         found
     }
 
-    /// The first TLB does not know the page: what the second one knows goes into the first.
+    /// Handles a first-level TLB miss. A second-level hit is copied into the first level; otherwise the
+    /// tables are walked.
     #[inline]
-    fn missed<W: Watch>(
+    fn first_level_miss<W: Observer>(
         &mut self,
         own: Option<Leaf>,
         request: Request,
-        done: &mut Done,
-        watch: &mut W,
+        done: &mut AccessResult,
+        observer: &mut W,
     ) -> Result<(), Error> {
-        let Some(tlb) = &mut self.second else { return self.walk(own, request, done, watch) };
+        let Some(tlb) = &mut self.second else { return self.walk(own, request, done, observer) };
         done.second = true;
         let found = tlb.get(&self.tables, own, request.page);
         if W::ON {
-            watch.tlb("second", found.is_some());
+            observer.tlb("second", found.is_some());
         }
         let Some(leaf) = found else {
             self.counters.second_tlb_misses += 1;
-            return self.walk(own, request, done, watch);
+            return self.walk(own, request, done, observer);
         };
         self.counters.second_tlb_hits += 1;
         let fetch = request.kind == Kind::Fetch && self.itlb.is_some();
         if let Some(first) = if fetch { &mut self.itlb } else { &mut self.dtlb } {
-            let global = self.tables.get(leaf.place).has(flag::GLOBAL);
+            let global = self.tables.get(leaf.entry_id).has(flag::GLOBAL);
             first.fill(&mut self.tables, leaf, request.page, global);
         }
-        self.found(leaf, own, request, Outcome::SecondTlbHit, done, watch)
+        self.tlb_hit(leaf, own, request, Outcome::SecondTlbHit, done, observer)
     }
 
-    /// A TLB knows the page.
+    /// Handles a TLB hit: checks the permissions and records the use of the page.
     #[inline]
-    fn found<W: Watch>(
+    fn tlb_hit<W: Observer>(
         &mut self,
         leaf: Leaf,
         own: Option<Leaf>,
         request: Request,
         outcome: Outcome,
-        done: &mut Done,
-        watch: &mut W,
+        done: &mut AccessResult,
+        observer: &mut W,
     ) -> Result<(), Error> {
-        let entry = self.tables.get(leaf.place);
+        let entry = self.tables.get(leaf.entry_id);
         match denied(entry.flags, request) {
             None => {
                 self.use_page(request, leaf, entry);
                 (done.outcome, done.leaf) = (outcome, leaf);
-                (done.frame, done.page, done.settled) = (entry.target, entry.page, true);
+                (done.frame, done.page, done.was_present) = (entry.target, entry.page, true);
                 Ok(())
             }
-            // What was only lent is forgotten, and walked for again.
+            // A write to a copy-on-write page: drop the TLB entry, and let the walk make the copy.
             Some(Denial::ReadOnly) if entry.flags & flag::COPY_ON_WRITE != 0 => {
-                self.forget(leaf, request.page);
-                self.walk(own, request, done, watch)
+                self.invalidate(leaf, request.page);
+                self.walk(own, request, done, observer)
             }
             Some(denial) => {
                 self.deny(denial, done);
@@ -289,20 +294,20 @@ impl Machine {
         }
     }
 
-    /// A page that a TLB knew is used.
+    /// Updates the replacement policy and the dirty bit after a TLB hit.
     #[inline]
     fn use_page(&mut self, request: Request, leaf: Leaf, entry: Entry) {
         if leaf.level as usize == self.last {
             self.frames.touch(entry.page, entry.target);
         }
         if request.kind == Kind::Write {
-            self.mark_dirty(leaf.place, entry.page);
+            self.mark_dirty(leaf.entry_id, entry.page);
         }
     }
 
     #[inline]
-    fn mark_dirty(&mut self, place: Place, page: PageId) {
-        let entry = self.tables.at(place);
+    fn mark_dirty(&mut self, entry_id: EntryId, page: PageId) {
+        let entry = self.tables.at(entry_id);
         if entry.flags & flag::DIRTY == 0 {
             entry.flags |= flag::DIRTY;
             self.pages.at(page).dirty = true;
@@ -311,7 +316,7 @@ impl Machine {
     }
 
     #[cold]
-    fn deny(&mut self, denial: Denial, done: &mut Done) {
+    fn deny(&mut self, denial: Denial, done: &mut AccessResult) {
         let unmapped = denial == Denial::Unmapped;
         self.counters.unmapped_faults += u64::from(unmapped);
         self.counters.protection_faults += u64::from(!unmapped);
@@ -319,64 +324,66 @@ impl Machine {
         done.denial = Some(denial);
     }
 
-    /// An access that is refused before anything is looked up: the address is not canonical.
-    pub(super) fn deny_address(&mut self, kind: Kind, done: &mut Done) {
+    /// Counts and denies an access to a non-canonical address, without any lookup.
+    pub(super) fn deny_address(&mut self, kind: Kind, done: &mut AccessResult) {
         self.count(kind);
         self.deny(Denial::NonCanonical, done);
     }
 
-    /// Finds the entry in the tables, and makes it good if it is not.
+    /// Walks the page tables to the leaf entry, and handles a page fault or a copy-on-write fault if
+    /// necessary.
     #[inline(never)]
-    fn walk<W: Watch>(
+    fn walk<W: Observer>(
         &mut self,
         own: Option<Leaf>,
         request: Request,
-        done: &mut Done,
-        watch: &mut W,
+        done: &mut AccessResult,
+        observer: &mut W,
     ) -> Result<(), Error> {
         self.counters.walks += 1;
         done.walked = true;
-        let descended = self.descend(own, request, &mut done.references, watch);
+        let descended = self.descend(own, request, &mut done.references, observer);
         self.counters.walk_references += u64::from(done.references);
-        let (place, level) = match descended {
+        let (entry_id, level) = match descended {
             Ok(it) => it,
             Err(denial) => {
                 self.deny(denial, done);
                 return Ok(());
             }
         };
-        let entry = self.tables.get(place);
-        let lent = entry.has(flag::COPY_ON_WRITE) && request.kind == Kind::Write;
-        let allowed = if lent { entry.flags | flag::WRITABLE } else { entry.flags };
+        let entry = self.tables.get(entry_id);
+        let copy_on_write = entry.has(flag::COPY_ON_WRITE) && request.kind == Kind::Write;
+        let allowed = if copy_on_write { entry.flags | flag::WRITABLE } else { entry.flags };
         if let Some(denial) = denied(allowed, request) {
             self.deny(denial, done);
             return Ok(());
         }
         done.outcome = Outcome::Walk;
-        done.leaf = Leaf { place, level: level as u32 };
-        done.settled = entry.has(flag::PRESENT);
+        done.leaf = Leaf { entry_id, level: level as u32 };
+        done.was_present = entry.has(flag::PRESENT);
         if !entry.has(flag::PRESENT) {
-            self.load(place, level, done, watch)?;
-        } else if level == self.last && !lent {
+            self.load(entry_id, level, done, observer)?;
+        } else if level == self.last && !copy_on_write {
             self.frames.touch(entry.page, entry.target);
         }
-        if lent {
-            // The TLB for instructions may know the page that is left behind.
-            self.forget(Leaf { place, level: level as u32 }, request.page);
-            self.copy(place, level, done, watch)?;
+        if copy_on_write {
+            // The instruction TLB may still hold the entry of the shared page.
+            self.invalidate(Leaf { entry_id, level: level as u32 }, request.page);
+            self.copy(entry_id, level, done, observer)?;
         }
-        self.finish(request, place, done);
+        self.finish(request, entry_id, done);
         Ok(())
     }
 
-    /// Notes the use in the entry, and the entry in the TLBs.
+    /// Completes a walk: sets the accessed and dirty bits, translates through the host if nested, and fills
+    /// the TLBs.
     #[inline]
-    fn finish(&mut self, request: Request, place: Place, done: &mut Done) {
-        let entry = self.tables.at(place);
+    fn finish(&mut self, request: Request, entry_id: EntryId, done: &mut AccessResult) {
+        let entry = self.tables.at(entry_id);
         entry.flags |= flag::ACCESSED;
         let entry = *entry;
         if request.kind == Kind::Write {
-            self.mark_dirty(place, entry.page);
+            self.mark_dirty(entry_id, entry.page);
         }
         (done.page, done.frame) = (entry.page, entry.target);
         if let Some(nested) = &mut self.nested {
@@ -398,78 +405,79 @@ impl Machine {
         }
     }
 
-    /// From the root, or from where the walk cache leads, to the entry of the page.
-    fn descend<W: Watch>(
+    /// Descends from the root, or from a walk cache hit, and returns the page's leaf entry and its level.
+    fn descend<W: Observer>(
         &mut self,
         own: Option<Leaf>,
         request: Request,
         references: &mut u32,
-        watch: &mut W,
-    ) -> Result<(Place, usize), Denial> {
+        observer: &mut W,
+    ) -> Result<(EntryId, usize), Denial> {
         let Request { space, page, .. } = request;
-        let mut at = At { level: 0, table: self.spaces[space as usize].root };
+        let mut at = Cursor { level: 0, table: self.spaces[space as usize].root };
         if let Some(cache) = &mut self.walk_cache {
             let deepest = match own {
-                Some(leaf) => self.tables.table_of(leaf.place),
+                Some(leaf) => self.tables.table_of(leaf.entry_id),
                 None => self.tables.deepest(at.table, page),
             };
             let found = cache.get(&self.tables, deepest, page);
             self.counters.walk_cache_hits += u64::from(found.is_some());
             self.counters.walk_cache_misses += u64::from(found.is_none());
             if let Some((level, table)) = found {
-                at = At { level, table };
+                at = Cursor { level, table };
                 if W::ON {
-                    watch.cached(level, table);
+                    observer.cached(level, table);
                 }
             }
         }
         loop {
             let index = self.tables.index(at.level, page);
-            *references += 1 + self.host_reads(at, index, watch);
-            let place = self.tables.place(at.table, index);
-            let entry = place.map_or(Entry::EMPTY, |it| self.tables.get(it));
+            *references += 1 + self.host_reads(at, index, observer);
+            let entry_id = self.tables.find_entry_id(at.table, index);
+            let entry = entry_id.map_or(Entry::EMPTY, |it| self.tables.get(it));
             let leaf = at.level == self.last || entry.has(flag::HUGE);
-            if let (true, Some(place)) = (leaf && !entry.is_empty(), place) {
-                return Ok((place, at.level));
+            if let (true, Some(entry_id)) = (leaf && !entry.is_empty(), entry_id) {
+                return Ok((entry_id, at.level));
             }
-            let place = match place {
-                Some(place) if !entry.is_empty() => place,
+            let entry_id = match entry_id {
+                Some(entry_id) if !entry.is_empty() => entry_id,
                 _ => {
-                    let (place, leaf) = self.settle(request, at)?;
+                    let (entry_id, leaf) = self.populate(request, at)?;
                     if leaf {
-                        return Ok((place, at.level));
+                        return Ok((entry_id, at.level));
                     }
-                    place
+                    entry_id
                 }
             };
             if let Some(cache) = &mut self.walk_cache {
-                cache.fill(&mut self.tables, at.level, page, place);
+                cache.fill(&mut self.tables, at.level, page, entry_id);
             }
-            at = At { level: at.level + 1, table: self.tables.get(place).target };
+            at = Cursor { level: at.level + 1, table: self.tables.get(entry_id).target };
         }
     }
 
-    /// What the host reads to find an entry; shows the entry to who looks on.
+    /// Returns the number of host entries read to locate a guest entry, and reports the step to the observer.
     #[inline]
-    fn host_reads<W: Watch>(&mut self, at: At, index: u32, watch: &mut W) -> u32 {
-        let At { level, table } = at;
+    fn host_reads<W: Observer>(&mut self, at: Cursor, index: u32, observer: &mut W) -> u32 {
+        let Cursor { level, table } = at;
         let mut references = 0;
         if let Some(nested) = &mut self.nested {
             references = nested.find_entry(table, index);
             self.counters.host_references += u64::from(references);
         }
         if W::ON {
-            let entry = self.tables.place(table, index).map_or(Entry::EMPTY, |it| self.tables.get(it));
+            let entry =
+                self.tables.find_entry_id(table, index).map_or(Entry::EMPTY, |it| self.tables.get(it));
             let leaf = level == self.last || entry.has(flag::HUGE);
-            let entry = Shown::of(entry, leaf);
-            watch.step(Step { level: level as u8, table, index, entry, host_references: references });
+            let entry = EntryView::of(entry, leaf);
+            observer.step(Step { level: level as u8, table, index, entry, host_references: references });
         }
         references
     }
 
-    /// There is nothing in a table yet: puts there what the region of the page, or demand, says. The entry is a
-    /// leaf (true), or leads to a new table (false).
-    fn settle(&mut self, request: Request, at: At) -> Result<(Place, bool), Denial> {
+    /// Fills an empty entry according to the page's region, or to the machine's demand paging setting.
+    /// Returns the entry, and `true` if it is a leaf or `false` if it points to a new table.
+    fn populate(&mut self, request: Request, at: Cursor) -> Result<(EntryId, bool), Denial> {
         let Request { space, page, .. } = request;
         let region = self.spaces[space as usize].region(page).copied();
         let (flags, backing, level) = match (region, self.demand) {
@@ -480,38 +488,44 @@ impl Machine {
         if let Some(denial) = denied(flags, request) {
             return Err(denial);
         }
-        let place = self.tables.make(at.table, self.tables.index(at.level, page));
+        let entry_id = self.tables.make(at.table, self.tables.index(at.level, page));
         if level > at.level {
-            self.lead_down(space, page, at.level, place);
-            return Ok((place, false));
+            self.add_child_table(space, page, at.level, entry_id);
+            return Ok((entry_id, false));
         }
         let huge = if level < self.last { flag::HUGE } else { 0 };
         let id = self.pages.add(backing);
-        self.tables.set(place, Entry { page: id, flags: flags | huge, ..Entry::EMPTY });
-        self.pages.attach(id, place);
-        Ok((place, true))
+        self.tables.set(entry_id, Entry { page: id, flags: flags | huge, ..Entry::EMPTY });
+        self.pages.attach(id, entry_id);
+        Ok((entry_id, true))
     }
 
-    /// Makes the table that an empty entry of `level` is to lead to.
-    pub(super) fn lead_down(&mut self, space: SpaceId, page: u64, level: usize, place: Place) -> TableId {
+    /// Creates the child table of an empty entry at `level`, and points the entry to it.
+    pub(super) fn add_child_table(
+        &mut self,
+        space: SpaceId,
+        page: u64,
+        level: usize,
+        entry_id: EntryId,
+    ) -> TableId {
         let first = page >> self.tables.shift(level) << self.tables.shift(level);
-        let target = self.tables.add(space, level + 1, first, place);
+        let target = self.tables.add(space, level + 1, first, entry_id);
         let flags = flag::PRESENT | flag::WRITABLE | flag::USER | flag::EXECUTABLE;
-        self.tables.set(place, Entry { target, flags, ..Entry::EMPTY });
+        self.tables.set(entry_id, Entry { target, flags, ..Entry::EMPTY });
         target
     }
 
-    /// A page fault: the page comes into a frame, or is already in one that others use.
+    /// Handles a page fault: loads the page into a frame, unless it is shared and already resident.
     #[inline]
-    fn load<W: Watch>(
+    fn load<W: Observer>(
         &mut self,
-        place: Place,
+        entry_id: EntryId,
         level: usize,
-        done: &mut Done,
-        watch: &mut W,
+        done: &mut AccessResult,
+        observer: &mut W,
     ) -> Result<(), Error> {
         self.check_size(0)?;
-        let id = self.tables.get(place).page;
+        let id = self.tables.get(entry_id).page;
         let page = *self.pages.get(id);
         let mut frame = page.frame;
         let mut major = false;
@@ -520,11 +534,11 @@ impl Machine {
                 self.frames.touch(id, frame);
             }
         } else {
-            frame = self.frame_for(id, level, &mut done.device_ns, watch)?;
+            frame = self.frame_for(id, level, &mut done.device_ns, observer)?;
             self.pages.at(id).frame = frame;
             major = page.slot != NONE || page.backing != Backing::Zero;
         }
-        let entry = self.tables.at(place);
+        let entry = self.tables.at(entry_id);
         entry.target = frame;
         entry.flags |= flag::PRESENT;
         if major {
@@ -538,43 +552,43 @@ impl Machine {
         Ok(())
     }
 
-    /// A frame for a page that has none.
-    fn frame_for<W: Watch>(
+    /// Allocates a frame for a non-resident page, evicting another page if necessary.
+    fn frame_for<W: Observer>(
         &mut self,
         id: PageId,
         level: usize,
         device_ns: &mut f64,
-        watch: &mut W,
+        observer: &mut W,
     ) -> Result<u32, Error> {
         if level < self.last {
             let count = 1 << self.tables.shift(level);
             return self.frames.take_huge(None, count).ok_or(Error::OutOfMemory { what: "frames" });
         }
-        match self.frames.room(id) {
-            Room::Free(frame) => Ok(frame),
-            Room::Of(victim) => self.evict(id, victim, device_ns, watch),
-            Room::None => Err(Error::OutOfMemory { what: "frames" }),
+        match self.frames.allocate(id) {
+            Allocation::Free(frame) => Ok(frame),
+            Allocation::Evict(victim) => self.evict(id, victim, device_ns, observer),
+            Allocation::None => Err(Error::OutOfMemory { what: "frames" }),
         }
     }
 
-    /// As [`frame_for`](Self::frame_for), outside of any access.
-    pub(super) fn frame_by_hand<W: Watch>(
+    /// Like [`frame_for`](Self::frame_for), for a page that is mapped explicitly and not by an access.
+    pub(super) fn frame_for_mapping<W: Observer>(
         &mut self,
         id: PageId,
         level: usize,
-        watch: &mut W,
+        observer: &mut W,
     ) -> Result<u32, Error> {
-        self.frame_for(id, level, &mut 0.0, watch)
+        self.frame_for(id, level, &mut 0.0, observer)
     }
 
-    /// `victim` leaves its frame to `id`.
+    /// Evicts `victim` so that page `id` can use its frame, and returns that frame.
     #[inline]
-    pub(super) fn evict<W: Watch>(
+    pub(super) fn evict<W: Observer>(
         &mut self,
         id: PageId,
         victim: PageId,
         device_ns: &mut f64,
-        watch: &mut W,
+        observer: &mut W,
     ) -> Result<u32, Error> {
         let page = *self.pages.get(victim);
         let dirty = page.dirty;
@@ -595,87 +609,88 @@ impl Machine {
             self.counters.clean_drops += 1;
         }
         let mut owners = Vec::new();
-        let (mut place, mut next) = self.pages.first_place(victim);
-        while place != NONE {
-            self.lose(place, slot);
+        let (mut entry_id, mut next) = self.pages.first_mapping(victim);
+        while entry_id != NONE {
+            self.mark_evicted(entry_id, slot);
             if W::ON {
-                let (space, first) = self.tables.owner(place);
+                let (space, first) = self.tables.owner(entry_id);
                 owners.push((space, self.geometry.address(first)));
             }
             if next == NONE {
                 break;
             }
-            (place, next) = self.pages.next_place(next);
+            (entry_id, next) = self.pages.next_mapping(next);
         }
         let page = self.pages.at(victim);
         let frame = std::mem::replace(&mut page.frame, NONE);
         (page.slot, page.dirty) = (slot, false);
         if W::ON {
             let swap_slot = (slot != NONE).then_some(slot);
-            watch.victim(Victim { owners, frame, dirty, swap_slot });
+            observer.victim(Victim { owners, frame, dirty, swap_slot });
         }
         Ok(frame)
     }
 
-    /// An entry stands for a page that is in no frame any more.
+    /// Marks the entry of an evicted page as not present, and invalidates it in the TLBs.
     #[inline]
-    fn lose(&mut self, place: Place, slot: u32) {
-        let entry = self.tables.at(place);
+    fn mark_evicted(&mut self, entry_id: EntryId, slot: u32) {
+        let entry = self.tables.at(entry_id);
         entry.target = slot;
         entry.flags &= !(flag::PRESENT | flag::ACCESSED | flag::DIRTY);
         if entry.ways != [0; 3] {
-            let (_, first) = self.tables.owner(place);
-            self.forget(Leaf { place, level: self.last as u32 }, first);
+            let (_, first) = self.tables.owner(entry_id);
+            self.invalidate(Leaf { entry_id, level: self.last as u32 }, first);
         }
     }
 
-    /// The first write to a page that was lent: whoever writes gets a page of his own.
-    fn copy<W: Watch>(
+    /// Handles the first write to a copy-on-write page. The writer gets a private copy, or keeps the page if
+    /// it is no longer shared.
+    fn copy<W: Observer>(
         &mut self,
-        place: Place,
+        entry_id: EntryId,
         level: usize,
-        done: &mut Done,
-        watch: &mut W,
+        done: &mut AccessResult,
+        observer: &mut W,
     ) -> Result<(), Error> {
-        let entry = self.tables.get(place);
+        let entry = self.tables.get(entry_id);
         if done.outcome == Outcome::Walk {
             done.outcome = Outcome::MinorFault;
             self.counters.minor_faults += 1;
         }
         let shared = self.pages.shared(entry.page);
         if W::ON {
-            watch.copied(shared);
+            observer.copied(shared);
         }
         let flags = entry.flags & !flag::COPY_ON_WRITE | flag::WRITABLE;
         if !shared {
             self.counters.reuses += 1;
-            if done.settled && level == self.last {
+            if done.was_present && level == self.last {
                 self.frames.touch(entry.page, entry.target);
             }
-            self.tables.at(place).flags = flags;
+            self.tables.at(entry_id).flags = flags;
             return Ok(());
         }
         let id = self.pages.add(Backing::Zero);
-        let frame = self.frame_for(id, level, &mut done.device_ns, watch)?;
+        let frame = self.frame_for(id, level, &mut done.device_ns, observer)?;
         self.counters.copies += 1;
-        self.pages.detach(entry.page, place);
-        self.pages.attach(id, place);
+        self.pages.detach(entry.page, entry_id);
+        self.pages.attach(id, entry_id);
         self.pages.at(id).frame = frame;
         let flags = flags & !flag::DIRTY | flag::PRESENT;
-        *self.tables.at(place) = Entry { target: frame, page: id, flags, ..Entry::EMPTY };
-        done.settled = false;
+        *self.tables.at(entry_id) = Entry { target: frame, page: id, flags, ..Entry::EMPTY };
+        done.was_present = false;
         Ok(())
     }
 
-    /// All TLBs forget an entry.
-    pub(super) fn forget(&mut self, leaf: Leaf, page: u64) {
+    /// Invalidates a leaf entry in all TLBs, and counts the shootdowns.
+    pub(super) fn invalidate(&mut self, leaf: Leaf, page: u64) {
         for tlb in [&mut self.itlb, &mut self.dtlb, &mut self.second].into_iter().flatten() {
-            self.counters.shootdowns += u64::from(tlb.forget(&mut self.tables, leaf, page));
+            self.counters.shootdowns += u64::from(tlb.invalidate(&mut self.tables, leaf, page));
         }
     }
 }
 
-/// Why an entry with these flags does not allow an access, if it does not.
+/// Returns the reason why an entry with these flags denies the request, or `None` if it permits it.
 #[inline]
 pub(super) fn denied(flags: u16, request: Request) -> Option<Denial> {
     if !request.supervisor && flags & flag::USER == 0 {

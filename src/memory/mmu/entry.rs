@@ -1,10 +1,10 @@
-//! One entry of a page table.
+//! Page table entries and their flags.
 use distlab_data::Serialize;
 
-/// No frame, no slot, no page.
+/// The marker for a missing frame, swap slot, page or entry.
 pub const NONE: u32 = u32::MAX;
 
-/// The bits of an entry.
+/// The flag bits of a page table entry.
 pub mod flag {
     #![allow(missing_docs)]
     pub const PRESENT: u16 = 1;
@@ -14,49 +14,51 @@ pub mod flag {
     pub const GLOBAL: u16 = 1 << 4;
     pub const ACCESSED: u16 = 1 << 5;
     pub const DIRTY: u16 = 1 << 6;
-    /// A leaf at an upper level.
+    /// The entry is a leaf above the last level, and maps a huge page.
     pub const HUGE: u16 = 1 << 7;
-    /// Read-only until the first write, which makes a copy. One of the bits that hardware leaves to the system.
+    /// The page is read-only until the first write, which copies it. Real hardware leaves such bits to the
+    /// operating system.
     pub const COPY_ON_WRITE: u16 = 1 << 8;
-    /// Stays shared when the address space is forked.
+    /// The page stays shared when the address space is forked.
     pub const SHARED: u16 = 1 << 9;
 }
 
-/// One entry of a page table.
+/// A page table entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Where it leads: of a present leaf the frame, of one that is not present the slot in the swap device, of an
-    /// upper entry the table below; [`NONE`] otherwise.
+    /// The frame of a present leaf, the swap slot of a non-present leaf, or the child table of an upper-level
+    /// entry. [`NONE`] if there is no such target.
     pub target: u32,
-    /// Of a leaf the page behind it, present or not; [`NONE`] if it was never touched.
+    /// The page that a leaf maps, whether present or not. [`NONE`] for upper-level and empty entries.
     pub page: u32,
-    /// Bits of [`flag`].
+    /// A combination of the bits in [`flag`].
     pub flags: u16,
-    /// Where each TLB holds it, of an upper entry where the walk cache does: the way, plus one; 0 if nowhere. A
-    /// real TLB searches its ways; this one is found by what it would have to search for.
+    /// For each TLB, the way that caches this entry plus one, or 0 if it is not cached. An upper-level entry
+    /// uses the first element for the walk cache. These back pointers replace the tag search of a real TLB.
     pub ways: [u16; 3],
 }
 
 impl Entry {
-    /// Nothing there.
+    /// An unused entry.
     pub const EMPTY: Self = Self { target: NONE, page: NONE, flags: 0, ways: [0; 3] };
 
-    /// Whether all of `flags` are set.
+    /// Returns `true` if all bits of `flags` are set.
     #[inline]
     pub fn has(self, flags: u16) -> bool {
         self.flags & flags == flags
     }
 
-    /// Whether it was never used, or is no longer.
+    /// Returns `true` if the entry is unused.
     pub fn is_empty(self) -> bool {
         self == Self::EMPTY
     }
 }
 
-/// An entry as it is shown.
+/// A page table entry decoded for display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[allow(missing_docs)] // the bits, by their names
-pub struct Shown {
+#[allow(missing_docs)] // each flag is named after its bit in `flag`
+#[serde(rename = "Shown")]
+pub struct EntryView {
     pub present: bool,
     pub writable: bool,
     pub user: bool,
@@ -70,14 +72,14 @@ pub struct Shown {
     pub shared: bool,
     /// The frame of a present leaf.
     pub frame: Option<u32>,
-    /// The table an upper entry leads to.
+    /// The child table of an upper-level entry.
     pub table: Option<u32>,
-    /// Where on the swap device the page is.
+    /// The swap slot of a page that is not present.
     pub swap_slot: Option<u32>,
 }
 
-impl Shown {
-    /// `entry`, which is a leaf or not.
+impl EntryView {
+    /// Decodes `entry`. `leaf` says whether it maps a page or points to a table.
     pub fn of(entry: Entry, leaf: bool) -> Self {
         let present = entry.has(flag::PRESENT);
         let target = (entry.target != NONE).then_some(entry.target);

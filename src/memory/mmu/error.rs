@@ -1,39 +1,39 @@
-//! What the machine refuses.
+//! Denied accesses and errors of the MMU.
 use distlab_data::Serialize;
 use distlab_sim::Invalid;
 use thiserror::Error;
 
 use super::space::SpaceId;
 
-/// Why an access is refused.
+/// The reason why an access was denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Denial {
-    /// A write to a page that may only be read.
+    /// A write to a read-only page.
     ReadOnly,
-    /// A page that only the system may touch.
+    /// A user-mode access to a supervisor page.
     Supervisor,
-    /// A fetch from a page that holds no instructions.
+    /// An instruction fetch from a page that is not executable.
     NotExecutable,
-    /// An address whose upper bits do not repeat the highest bit in use.
+    /// The upper bits of the address are not a sign extension of its highest used bit.
     NonCanonical,
-    /// Nothing is there.
+    /// The address is not mapped.
     Unmapped,
 }
 
-/// What the machine refuses.
+/// An error from an operation on a [`Machine`](super::Machine).
 #[derive(Clone, Debug, PartialEq, Error)]
 pub enum Error {
-    /// A parameter outside of what is allowed.
+    /// A parameter is invalid.
     #[error(transparent)]
     Invalid(Box<Invalid>),
-    /// There is no such process, or no longer.
+    /// The process does not exist or has exited.
     #[error("no process {0}")]
     NoProcess(SpaceId),
-    /// A page needs room, and there is none.
+    /// A resource such as frames or swap slots is exhausted.
     #[error("out of {what}")]
     OutOfMemory {
-        /// What there is too little of.
+        /// The name of the exhausted resource.
         what: &'static str,
     },
 }

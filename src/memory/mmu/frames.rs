@@ -1,156 +1,158 @@
-//! Physical memory: which frames are free, and which page must leave when none is.
+//! Physical memory: frame allocation, and the choice of a victim when no frame is free.
 //!
-//! The frames of small pages are under a replacement policy. Huge pages are outside of it, in memory of their own
-//! above, as with hugetlbfs: they are never evicted.
+//! A replacement policy manages the frames of base pages. As with hugetlbfs, huge pages use separate frames
+//! above those, and are never evicted.
 use std::collections::BTreeMap;
 
 use super::pages::PageId;
 use super::recency::Recency;
 use crate::paging::{Access, Direct, Policy, Replacement};
 
-/// Frame numbers end here, so that physical addresses stay below 2^63 with pages of any size.
-const LAST: u32 = 1 << 30;
+/// Upper bound on frame numbers, which keeps physical addresses below 2^63 for any page size.
+const MAX_FRAMES: u32 = 1 << 30;
 
-/// Physical memory.
+/// The frame allocator and its replacement policy.
 #[derive(Clone, Debug)]
 pub struct Frames {
-    /// Frames under the policy; `None`: as many as are needed.
+    /// Number of frames that the policy manages. `None` means unlimited.
     limit: Option<u32>,
-    /// Frame numbers end here.
+    /// Exclusive upper bound on frame numbers.
     end: u32,
-    policy: Option<Keeper>,
-    /// Whether the policy asks which pages were written to.
-    asks_for_writes: bool,
-    /// Frames below that were used at some time.
+    policy: Option<Evictor>,
+    /// `true` if the policy uses the dirty bits of pages.
+    uses_dirty_bits: bool,
+    /// The high-water mark: every frame below it has been allocated at some time.
     next: u32,
-    /// Frames below `next` that are free again.
+    /// Frames below `next` that were freed.
     free: Vec<u32>,
-    /// Frames in use at or above `next`, and of huge pages: the first one, and how many.
-    apart: BTreeMap<u32, u32>,
+    /// Frames of huge pages, and frames that were allocated by number at or above `next`, as first frame ->
+    /// count.
+    out_of_order: BTreeMap<u32, u32>,
     used: u64,
 }
 
-/// Who says which page makes room.
+/// The replacement policy that chooses victims.
 #[derive(Clone, Debug)]
-enum Keeper {
-    /// The policy that nearly everybody asks for, in a form of its own.
+enum Evictor {
+    /// A specialized implementation of LRU, the most common policy.
     Lru(Recency),
     Other(Box<Policy<Direct>>),
 }
 
 #[inline(never)]
-fn write_otherwise(policy: &mut Policy<Direct>, page: PageId) {
+fn write_generic(policy: &mut Policy<Direct>, page: PageId) {
     policy.write(page);
 }
 
 #[inline(never)]
-fn touch_otherwise(policy: &mut Policy<Direct>, page: PageId) {
+fn touch_generic(policy: &mut Policy<Direct>, page: PageId) {
     policy.access(page);
 }
 
-/// What a page that needs a frame gets.
-pub enum Room {
-    /// This frame was free.
+/// The result of requesting a frame for a page.
+pub enum Allocation {
+    /// This frame was free, and is now allocated.
     Free(u32),
-    /// The frame of that page, which must leave.
-    Of(PageId),
-    /// Nothing: the numbers of frames are used up.
+    /// This page must be evicted, and its frame reused.
+    Evict(PageId),
+    /// All frame numbers are in use.
     None,
 }
 
 impl Frames {
-    /// That many frames under a policy, or as many as are needed; all that there are have numbers below `end`.
+    /// Creates `limit` frames managed by `policy`, or unlimited frames if both are `None`. All frame numbers
+    /// are below `end`.
     pub fn new(limit: Option<u32>, policy: Option<Policy<Direct>>, end: u64) -> Self {
-        let end = end.min(LAST.into()) as u32;
+        let end = end.min(MAX_FRAMES.into()) as u32;
         assert_eq!(limit.is_some(), policy.is_some(), "a limit needs a policy");
-        let keeper = |policy| match policy {
-            Policy::Lru(_) => Keeper::Lru(Recency::new(limit.unwrap_or(0) as usize)),
-            policy => Keeper::Other(Box::new(policy)),
+        let evictor = |policy| match policy {
+            Policy::Lru(_) => Evictor::Lru(Recency::new(limit.unwrap_or(0) as usize)),
+            policy => Evictor::Other(Box::new(policy)),
         };
-        let asks_for_writes = matches!(policy, Some(Policy::Nru(_) | Policy::EnhancedSecondChance(_)));
-        let policy = policy.map(keeper);
+        let uses_dirty_bits = matches!(policy, Some(Policy::Nru(_) | Policy::EnhancedSecondChance(_)));
+        let policy = policy.map(evictor);
         Self {
             limit,
             end,
             policy,
-            asks_for_writes,
+            uses_dirty_bits,
             next: 0,
             free: Vec::new(),
-            apart: BTreeMap::new(),
+            out_of_order: BTreeMap::new(),
             used: 0,
         }
     }
 
-    /// Whether pages make room for each other.
+    /// Returns `true` if the number of frames is limited, so that pages can be evicted.
     #[inline]
     pub fn limited(&self) -> bool {
         self.policy.is_some()
     }
 
-    /// How many frames are in use, those of huge pages among them.
+    /// Returns the number of frames in use, including those of huge pages.
     pub fn used(&self) -> u64 {
         self.used
     }
 
-    /// A page in a frame is used.
+    /// Records an access to a resident page.
     #[inline]
     pub fn touch(&mut self, page: PageId, frame: u32) {
         match &mut self.policy {
-            Some(Keeper::Lru(lru)) => lru.touch(frame),
-            Some(Keeper::Other(policy)) => touch_otherwise(policy, page),
+            Some(Evictor::Lru(lru)) => lru.touch(frame),
+            Some(Evictor::Other(policy)) => touch_generic(policy, page),
             None => {}
         }
     }
 
-    /// A page in a frame was written to for the first time since it came, by the access that used it last.
+    /// Records that the latest access to a resident page made it dirty.
     #[inline]
     pub fn write(&mut self, page: PageId) {
-        if let (true, Some(Keeper::Other(policy))) = (self.asks_for_writes, &mut self.policy) {
-            write_otherwise(policy, page);
+        if let (true, Some(Evictor::Other(policy))) = (self.uses_dirty_bits, &mut self.policy) {
+            write_generic(policy, page);
         }
     }
 
-    /// Which page may have to leave when so many others have left, if that is easily said.
+    /// Returns the likely victim after `after` more evictions, if the policy can predict it cheaply.
     #[inline]
-    pub fn leaving(&self, after: usize) -> Option<PageId> {
+    pub fn upcoming_victim(&self, after: usize) -> Option<PageId> {
         match &self.policy {
-            Some(Keeper::Lru(lru)) => lru.leaving(after),
+            Some(Evictor::Lru(lru)) => lru.upcoming_victim(after),
             _ => None,
         }
     }
 
-    /// Room for a small page, which has none yet, and which the policy counts as used.
+    /// Finds a frame for a non-resident base page, and records the access in the policy.
     #[inline]
-    pub fn room(&mut self, page: PageId) -> Room {
+    pub fn allocate(&mut self, page: PageId) -> Allocation {
         match &mut self.policy {
-            Some(Keeper::Lru(lru)) if lru.full() => return Room::Of(lru.replace(page)),
-            Some(Keeper::Other(policy)) => {
+            Some(Evictor::Lru(lru)) if lru.full() => return Allocation::Evict(lru.replace(page)),
+            Some(Evictor::Other(policy)) => {
                 if let Access::Evicted(victim) = policy.access(page) {
-                    return Room::Of(victim);
+                    return Allocation::Evict(victim);
                 }
             }
             _ => {}
         }
-        self.free_room(page)
+        self.allocate_free(page)
     }
 
     #[inline(never)]
-    fn free_room(&mut self, page: PageId) -> Room {
+    fn allocate_free(&mut self, page: PageId) -> Allocation {
         let frame = self.take_any();
-        if let (Some(frame), Some(Keeper::Lru(lru))) = (frame, &mut self.policy) {
-            lru.come(frame, page);
+        if let (Some(frame), Some(Evictor::Lru(lru))) = (frame, &mut self.policy) {
+            lru.insert(frame, page);
         }
-        frame.map_or(Room::None, Room::Free)
+        frame.map_or(Allocation::None, Allocation::Free)
     }
 
-    /// Takes back [`room`](Self::room): `page` does not get the frame of `victim`.
+    /// Reverts [`allocate`](Self::allocate): `victim` keeps its frame, and `page` stays non-resident.
     pub fn undo(&mut self, page: PageId, victim: PageId, frame: u32) {
         match &mut self.policy {
-            Some(Keeper::Lru(lru)) => lru.undo(frame, victim),
-            Some(Keeper::Other(policy)) => {
+            Some(Evictor::Lru(lru)) => lru.undo(frame, victim),
+            Some(Evictor::Other(policy)) => {
                 policy.remove(page);
                 policy.access(victim);
-                policy.write(victim); // a clean one would have left
+                policy.write(victim); // Only the eviction of a dirty page can fail.
             }
             None => {}
         }
@@ -161,7 +163,7 @@ impl Frames {
             self.used += 1;
             return Some(frame);
         }
-        while let Some(end) = self.end_of_apart(self.next) {
+        while let Some(end) = self.end_of_range_at(self.next) {
             self.next = end;
         }
         let frame = self.next;
@@ -172,40 +174,41 @@ impl Frames {
         })
     }
 
-    /// The end of what is in use around `frame`, at or above `next`.
-    fn end_of_apart(&self, frame: u32) -> Option<u32> {
-        let (first, count) = self.apart.range(..=frame).next_back()?;
+    /// Returns the end of the range in `out_of_order` that contains `frame`, if there is one.
+    fn end_of_range_at(&self, frame: u32) -> Option<u32> {
+        let (first, count) = self.out_of_order.range(..=frame).next_back()?;
         (first + count > frame).then_some(first + count)
     }
 
-    /// Takes one frame for a small page, if it is free.
+    /// Allocates the given frame to a base page. Returns `false` if the frame is in use or out of range.
     pub fn take(&mut self, page: PageId, frame: u32) -> bool {
         let below = frame < self.next;
         let at = self.free.iter().position(|it| *it == frame);
-        let free = if below { at.is_some() } else { self.end_of_apart(frame).is_none() };
+        let free = if below { at.is_some() } else { self.end_of_range_at(frame).is_none() };
         if !free || frame >= self.limit.unwrap_or(self.end) {
             return false;
         }
         match at {
             Some(at) => drop(self.free.swap_remove(at)),
-            None => drop(self.apart.insert(frame, 1)),
+            None => drop(self.out_of_order.insert(frame, 1)),
         }
         self.used += 1;
         match &mut self.policy {
-            Some(Keeper::Lru(lru)) => lru.come(frame, page),
-            Some(Keeper::Other(policy)) => drop(policy.access(page)),
+            Some(Evictor::Lru(lru)) => lru.insert(frame, page),
+            Some(Evictor::Other(policy)) => drop(policy.access(page)),
             None => {}
         }
         true
     }
 
-    /// Takes the frames of a huge page: those from `first` on, or any.
+    /// Allocates `count` consecutive frames for a huge page, starting at `first` if given. Returns the first
+    /// frame, or `None` if the frames are not available.
     pub fn take_huge(&mut self, first: Option<u32>, count: u32) -> Option<u32> {
         let floor = self.limit.unwrap_or(self.next);
         let mut frame = first.unwrap_or(floor.checked_next_multiple_of(count)?);
         loop {
             let overlap = frame < floor || frame.checked_add(count)? > self.end;
-            let busy = self.apart.range(..frame.saturating_add(count)).next_back();
+            let busy = self.out_of_order.range(..frame.saturating_add(count)).next_back();
             let busy = busy.filter(|(at, many)| **at + **many > frame).map(|(at, many)| at + many);
             match (overlap, busy, first) {
                 (false, None, _) => break,
@@ -213,17 +216,17 @@ impl Frames {
                 (false, Some(end), None) => frame = end.checked_next_multiple_of(count)?,
             }
         }
-        self.apart.insert(frame, count);
+        self.out_of_order.insert(frame, count);
         self.used += u64::from(count);
         Some(frame)
     }
 
-    /// Gives back what a page was in; a small page is forgotten by the policy.
-    pub fn give_back(&mut self, page: PageId, frame: u32) {
-        match self.apart.remove(&frame) {
+    /// Frees the frames of a page, and removes a base page from the policy.
+    pub fn release(&mut self, page: PageId, frame: u32) {
+        match self.out_of_order.remove(&frame) {
             Some(count) if count > 1 => {
                 self.used -= u64::from(count);
-                // Where small pages have no limit they may have grown past the huge one.
+                // With unlimited frames, `next` may have moved past the huge page.
                 self.free.extend(frame..(frame + count).min(self.next));
                 return;
             }
@@ -231,15 +234,15 @@ impl Frames {
             _ => self.free.push(frame),
         }
         self.used -= 1;
-        if let Some(Keeper::Lru(lru)) = &mut self.policy {
-            lru.leave(frame);
+        if let Some(Evictor::Lru(lru)) = &mut self.policy {
+            lru.remove(frame);
         }
-        self.forget(page);
+        self.remove_from_policy(page);
     }
 
-    /// The policy forgets a page that no longer exists.
-    pub fn forget(&mut self, page: PageId) {
-        if let Some(Keeper::Other(policy)) = &mut self.policy {
+    /// Removes a page that no longer exists from the policy.
+    pub fn remove_from_policy(&mut self, page: PageId) {
+        if let Some(Evictor::Other(policy)) = &mut self.policy {
             policy.remove(page);
         }
     }

@@ -1,19 +1,23 @@
-//! How an address is cut up: an index into a table for each level, the root's first, and an offset in the page.
+//! The layout of a virtual address: one table index per level, starting with the root, followed by the page
+//! offset.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
-/// At most this many levels of tables.
+/// Maximum number of page table levels.
 pub const MAX_LEVELS: usize = 8;
 
-/// At most this many bits of an address may index one table.
+/// Maximum number of address bits that index one table.
 const MAX_LEVEL_BITS: u8 = 24;
 
-/// At most this many bits may make up a page number: what is left of 64 holds the process in the tag of a TLB.
+/// Maximum width of a page number in bits. The remaining bits of a 64-bit TLB tag are reserved for the
+/// process.
 pub const MAX_PAGE_NUMBER_BITS: u8 = 54;
 
-/// The ways that addresses are cut up on machines people know, and their names. Which levels may hold a leaf is as the
-/// manuals have it: on x86-64 pages of 1 GiB and 2 MiB, on RISC-V any level, on ARM64 what each granule allows with
-/// addresses of 48 bits. Of ARM64 it is the half of processes, whose addresses begin with zeros (TTBR0).
+/// The address layouts of common architectures, by name.
+///
+/// The huge page levels follow the manuals: 1 GiB and 2 MiB pages on x86-64, any level on RISC-V, and on
+/// ARM64 the sizes that each granule allows with 48-bit addresses. The ARM64 presets cover the user half of
+/// the address space (TTBR0), whose upper bits are zero.
 pub const PRESETS: [(&str, Preset); 10] = [
     ("32-bit", Preset { bits: &[20], page_bits: 12, word_bits: 32, huge_levels: &[] }),
     ("32-bit-two-level", Preset { bits: &[10, 10], page_bits: 12, word_bits: 32, huge_levels: &[0] }),
@@ -21,14 +25,15 @@ pub const PRESETS: [(&str, Preset); 10] = [
     ("x86-64-5-level", Preset { bits: &[9; 5], page_bits: 12, word_bits: 64, huge_levels: &[2, 3] }),
     ("sv39", Preset { bits: &[9; 3], page_bits: 12, word_bits: 64, huge_levels: &[0, 1] }),
     ("sv48", Preset { bits: &[9; 4], page_bits: 12, word_bits: 64, huge_levels: &[0, 1, 2] }),
-    // A page of the root's would be 256 TiB: more small pages than there are numbers of frames here.
+    // A root-level page of 256 TiB is omitted, because it would need more frames than the simulator can
+    // number.
     ("sv57", Preset { bits: &[9; 5], page_bits: 12, word_bits: 64, huge_levels: &[1, 2, 3] }),
     ("arm64", Preset { bits: &[9; 4], page_bits: 12, word_bits: 48, huge_levels: &[1, 2] }),
     ("arm64-16k", Preset { bits: &[1, 11, 11, 11], page_bits: 14, word_bits: 48, huge_levels: &[2] }),
     ("arm64-64k", Preset { bits: &[6, 13, 13], page_bits: 16, word_bits: 48, huge_levels: &[1] }),
 ];
 
-/// A known geometry.
+/// The geometry of a known architecture.
 #[derive(Clone, Copy, Debug)]
 pub struct Preset {
     bits: &'static [u8],
@@ -37,7 +42,8 @@ pub struct Preset {
     huge_levels: &'static [u8],
 }
 
-/// How an address is cut up. The offset is the lowest bits, the index into the last table comes next.
+/// The layout of a virtual address. The page offset is in the lowest bits, and the index into the last-level
+/// table is directly above it.
 ///
 /// ```
 /// use distlab_memory::mmu::Geometry;
@@ -48,22 +54,22 @@ pub struct Preset {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Geometry {
-    /// How many bits index the table of each level, the root's first.
+    /// Number of index bits of each level, starting with the root.
     pub bits: Vec<u8>,
-    /// The size of a page is two to the power of this.
+    /// log2 of the page size in bytes.
     pub page_bits: u8,
-    /// How wide an address is. Where the parts are less than a word of 64 bits, an address is canonical only if
-    /// all bits above repeat the highest bit in use.
+    /// Width of an address in bits. If it is 64 and the indices and offset use fewer bits, an address is
+    /// canonical only if its upper bits are a sign extension of the highest used bit.
     pub word_bits: u8,
-    /// The size of one entry of a table.
+    /// Size of a page table entry in bytes.
     pub entry_bytes: u8,
-    /// The levels (0 is the root's) whose entries may stand for one huge page.
+    /// The levels whose entries can map a huge page. The root is level 0.
     pub huge_levels: Vec<u8>,
 }
 
 impl Geometry {
-    /// A geometry of given parts; entries are as wide as a word, and the two levels above the last (in one of two
-    /// levels: the first) may hold huge pages.
+    /// Creates a geometry whose entries are one word wide. The two levels above the last can map huge pages,
+    /// except that the root can only in a two-level table.
     pub fn new(bits: Vec<u8>, page_bits: u8, word_bits: u8) -> Result<Self, Invalid> {
         let entry_bytes = word_bits.div_ceil(8).next_power_of_two().max(1);
         let last = bits.len().saturating_sub(1) as u8;
@@ -72,7 +78,7 @@ impl Geometry {
         geometry.check().map(|()| geometry)
     }
 
-    /// One of [`PRESETS`].
+    /// Returns the geometry called `name` in [`PRESETS`].
     pub fn preset(name: &str) -> Result<Self, Invalid> {
         let found = PRESETS.iter().find(|(known, _)| *known == name);
         let (_, preset) = found.ok_or_else(|| {
@@ -84,7 +90,7 @@ impl Geometry {
         Ok(Self { huge_levels: preset.huge_levels.to_vec(), ..geometry })
     }
 
-    /// Whether the parts add up.
+    /// Checks that all fields are in range and that the bit widths add up.
     pub fn check(&self) -> Result<(), Invalid> {
         if !(1..=MAX_LEVELS).contains(&self.bits.len()) {
             return Err(Invalid::new("levels", self.bits.len(), "from 1 to 8"));
@@ -108,7 +114,7 @@ impl Geometry {
             ));
         }
         if total - u32::from(self.page_bits) > u32::from(MAX_PAGE_NUMBER_BITS) {
-            return Err(Invalid::new("bits_per_level", total, "at most 54 bits of page number in all"));
+            return Err(Invalid::new("bits_per_level", total, "at most 54 bits of page number in total"));
         }
         if !(1..=64).contains(&self.entry_bytes) {
             return Err(Invalid::new("entry_bytes", self.entry_bytes, "from 1 to 64"));
@@ -130,53 +136,54 @@ impl Geometry {
         Ok(())
     }
 
-    /// How many levels of tables there are.
+    /// Returns the number of page table levels.
     #[inline]
     pub fn levels(&self) -> usize {
         self.bits.len()
     }
 
-    /// How many bits make up a page number.
+    /// Returns the width of a page number in bits.
     pub fn page_number_bits(&self) -> u8 {
         self.bits.iter().sum()
     }
 
-    /// How many bits of an address are in use.
+    /// Returns the number of address bits in use.
     pub fn address_bits(&self) -> u8 {
         self.page_number_bits() + self.page_bits
     }
 
-    /// How much memory can be addressed.
+    /// Returns the size of the virtual address space in bytes.
     pub fn reach_bytes(&self) -> u128 {
         1 << self.address_bits()
     }
 
-    /// How far a page number is shifted to the right to end with the index into the table of `level`.
+    /// Returns the number of page number bits below the index of `level`.
     pub fn shift(&self, level: usize) -> u8 {
         self.bits[level + 1..].iter().sum()
     }
 
-    /// The index into the table of `level`.
+    /// Returns the index of `page` in a table at `level`.
     pub fn index(&self, level: usize, page: u64) -> u32 {
         (page >> self.shift(level)) as u32 & ((1 << self.bits[level]) - 1)
     }
 
-    /// The size of what an entry of `level` stands for.
+    /// Returns the number of bytes that one entry at `level` covers.
     pub fn span_bytes(&self, level: usize) -> u64 {
         1 << (self.shift(level) + self.page_bits)
     }
 
-    /// The size of one table of `level`.
+    /// Returns the size in bytes of one table at `level`.
     pub fn table_bytes(&self, level: usize) -> u64 {
         (1 << self.bits[level]) * u64::from(self.entry_bytes)
     }
 
-    /// Whether an address fits into a word.
+    /// Returns `true` if `address` fits in `word_bits` bits.
     pub fn fits(&self, address: u64) -> bool {
         self.word_bits == 64 || address >> self.word_bits == 0
     }
 
-    /// The number of the page an address lies in; `None` if the address is not canonical (or does not fit).
+    /// Returns the page number of `address`, or `None` if the address is not canonical or does not fit in a
+    /// word.
     #[inline]
     pub fn page_number(&self, address: u64) -> Option<u64> {
         let bits = u32::from(self.address_bits());
@@ -184,19 +191,19 @@ impl Geometry {
         (self.canonical(low) == address).then_some(low >> self.page_bits)
     }
 
-    /// The address where a page begins.
+    /// Returns the address of the first byte of `page`.
     pub fn address(&self, page: u64) -> u64 {
         self.canonical(page << self.page_bits)
     }
 
-    /// The canonical form of the bits in use: in a word of 64 bits the highest of them is repeated.
+    /// Returns the canonical address for the used bits `low`, sign-extending them if the word has 64 bits.
     #[inline]
     fn canonical(&self, low: u64) -> u64 {
         let above = 64 - u32::from(self.address_bits());
         if self.word_bits == 64 { ((low << above) as i64 >> above) as u64 } else { low }
     }
 
-    /// The level whose entries stand for pages of that size.
+    /// Returns the level whose entries map pages of `page_bytes` bytes.
     pub fn level_of(&self, page_bytes: u64) -> Result<usize, Invalid> {
         let last = self.levels() - 1;
         let mut allowed = self.huge_levels.iter().map(|&it| usize::from(it)).chain([last]);
@@ -206,29 +213,29 @@ impl Geometry {
     }
 }
 
-/// How page numbers are cut out of addresses, worked out once.
+/// Extracts page numbers from addresses, using shifts precomputed from a [`Geometry`].
 #[derive(Clone, Copy, Debug)]
-pub struct Cutter {
+pub struct AddressDecoder {
     page_bits: u8,
-    /// Bits of a word above those in use; 64 minus their number where they must be zero.
+    /// Number of unused upper bits in a 64-bit address.
     above: u8,
     canonical: bool,
 }
 
-impl Cutter {
-    /// For that geometry.
+impl AddressDecoder {
+    /// Creates the decoder for `geometry`.
     pub fn new(geometry: &Geometry) -> Self {
         let above = 64 - geometry.address_bits();
         Self { page_bits: geometry.page_bits, above, canonical: geometry.word_bits == 64 }
     }
 
-    /// The number of the page if the address is canonical, and any number if not.
+    /// Returns the page number of `address`. The result is unspecified if the address is not canonical.
     #[inline]
     pub fn page_number_unchecked(self, address: u64) -> u64 {
         address << self.above >> self.above >> self.page_bits
     }
 
-    /// As [`Geometry::page_number`].
+    /// Returns the same result as [`Geometry::page_number`].
     #[inline]
     pub fn page_number(self, address: u64) -> Option<u64> {
         let raised = address << self.above;
@@ -243,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn presets_reach_what_is_known() {
+    fn presets_have_the_documented_address_space_sizes() {
         let reach = |name: &str| Geometry::preset(name).unwrap().reach_bytes();
         assert_eq!(reach("32-bit"), 1 << 32);
         assert_eq!(reach("32-bit-two-level"), 1 << 32);
@@ -254,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn huge_pages_have_the_sizes_people_know() {
+    fn presets_have_the_documented_huge_page_sizes() {
         let sizes = |name: &str| {
             let geometry = Geometry::preset(name).unwrap();
             geometry.huge_levels.iter().map(|&it| geometry.span_bytes(usize::from(it))).collect::<Vec<_>>()
@@ -275,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_cut_from_below() {
+    fn address_splits_into_table_indices() {
         let two = Geometry::preset("32-bit-two-level").unwrap();
         let page = two.page_number(0x0040_1678).unwrap();
         assert_eq!([two.index(0, page), two.index(1, page)], [1, 1]);
@@ -291,7 +298,7 @@ mod tests {
         }
         for address in [1 << 47, 0xffff_7fff_ffff_ffff, 1 << 63] {
             assert_eq!(x86.page_number(address), None);
-            assert_eq!(Cutter::new(&x86).page_number(address), None);
+            assert_eq!(AddressDecoder::new(&x86).page_number(address), None);
         }
         for name in ["32-bit", "x86-64", "sv39"] {
             let geometry = Geometry::preset(name).unwrap();
@@ -299,7 +306,10 @@ mod tests {
                 for address in
                     [1 << bit, (1 << bit) - 1, u64::MAX << bit, u64::MAX >> bit, 0x1234_5678 << bit]
                 {
-                    assert_eq!(Cutter::new(&geometry).page_number(address), geometry.page_number(address));
+                    assert_eq!(
+                        AddressDecoder::new(&geometry).page_number(address),
+                        geometry.page_number(address)
+                    );
                 }
             }
         }
@@ -308,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_that_do_not_add_up_are_refused() {
+    fn inconsistent_bit_widths_are_rejected() {
         for (bits, page, word, parameter) in [
             (vec![], 12, 32, "levels"),
             (vec![1; 9], 12, 64, "levels"),

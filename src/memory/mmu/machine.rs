@@ -1,73 +1,74 @@
-//! The machine: what it is made of, what it counts, and what things take.
+//! The simulated machine, with its configuration, counters and latencies.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Invalid, Purpose, Rng};
 
-use super::access::{Done, Outcome};
-use super::common::Misses;
+use super::access::{AccessResult, Outcome};
 use super::error::{Denial, Error};
+use super::fast_path::Misses;
 use super::frames::Frames;
-use super::geometry::{Cutter, Geometry, MAX_LEVELS};
+use super::geometry::{AddressDecoder, Geometry, MAX_LEVELS};
 use super::nested::{Nested, NestedConfig};
 use super::pages::{Backing, Pages};
 use super::space::{Space, SpaceId};
-use super::swap::{Service, Swap, not_negative};
+use super::swap::{Service, Swap, check_duration};
 use super::table::Tables;
 use super::tlb::{Tlb, TlbConfig};
 use super::walk_cache::{WalkCache, WalkCacheConfig};
 use crate::paging::{self, Direct, Policy};
 
-/// What things take, in nanoseconds.
+/// The latencies of a machine, in nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Times {
-    /// A look into a TLB of the first level.
+    /// A lookup in a first-level TLB.
     pub tlb: f64,
-    /// A look into the second level.
+    /// A lookup in the second-level TLB.
     pub second_tlb: f64,
-    /// A look into the walk cache.
+    /// A lookup in the walk cache.
     pub walk_cache: f64,
-    /// An access to memory.
+    /// A memory access, for data or for a page table entry.
     pub memory: f64,
-    /// Bringing a page in from a device.
+    /// Reading a page from a device on a major fault.
     pub fault: Service,
-    /// Writing a victim to a device.
+    /// Writing a dirty victim to a device.
     pub write_back: Service,
-    /// A fault that needs no device.
+    /// A minor page fault, which needs no device.
     pub minor_fault: f64,
-    /// Going over to another process.
+    /// A context switch.
     pub context_switch: f64,
 }
 
-/// At most this many address spaces, of processes that have ended, too.
-pub(super) const MOST_SPACES: u32 = 1 << 16;
+/// Maximum number of address spaces, including those of processes that have exited.
+pub(super) const MAX_SPACES: u32 = 1 << 16;
 
-/// What a machine is built from.
+/// The configuration of a [`Machine`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// How addresses are cut up.
+    /// The layout of virtual addresses and page tables.
     pub geometry: Geometry,
-    /// How many address spaces there are at first.
+    /// The initial number of address spaces.
     pub processes: u32,
-    /// How many frames there are; `None`: as many as are needed.
+    /// The number of frames. `None` means unlimited.
     pub frames: Option<u32>,
-    /// Which page makes room, by name.
+    /// The name of the page replacement policy.
     pub policy: String,
-    /// What can be set on that policy; its seed is that of the machine.
+    /// Options of the replacement policy. Their seed is ignored in favor of [`seed`](Self::seed).
     pub policy_options: paging::Options,
-    /// The TLBs.
+    /// The sizes and policies of the TLBs.
     pub tlb: TlbConfig,
-    /// The walk cache.
+    /// The sizes and policies of the page walk caches.
     pub walk_cache: WalkCacheConfig,
-    /// How many pages fit on the swap device; `None`: all that come.
+    /// The capacity of the swap device in pages. `None` means unlimited.
     pub swap_slots: Option<u32>,
-    /// What is behind addresses that nobody mapped; `None`: nothing, they must not be touched.
+    /// The backing of pages that are created on demand at unmapped addresses. With `None`, an access to such
+    /// an address faults.
     pub demand: Option<Backing>,
-    /// Whether the machine is the guest of another one.
+    /// The host's configuration, if the machine is a guest with nested paging.
     pub nested: Option<NestedConfig>,
-    /// What things take.
+    /// The latencies.
     pub times: Times,
-    /// For policies and times that draw lots.
+    /// The seed for random policies and random service times.
     pub seed: u64,
 }
 
@@ -84,7 +85,7 @@ impl Config {
     fn check(&self) -> Result<(), Invalid> {
         self.geometry.check()?;
         self.policy_options.check()?;
-        if !(1..=MOST_SPACES).contains(&self.processes) {
+        if !(1..=MAX_SPACES).contains(&self.processes) {
             let allowed = "from 1 to 65,536";
             return Err(Invalid::new("processes", self.processes, allowed));
         }
@@ -97,28 +98,28 @@ impl Config {
             nested.check(&self.geometry, self.frames)?;
         }
         let times = &self.times;
-        not_negative("t", times.tlb)?;
-        not_negative("second_tlb_time", times.second_tlb)?;
-        not_negative("walk_cache_time", times.walk_cache)?;
-        not_negative("m", times.memory)?;
-        not_negative("minor_fault", times.minor_fault)?;
-        not_negative("context_switch", times.context_switch)?;
+        check_duration("t", times.tlb)?;
+        check_duration("second_tlb_time", times.second_tlb)?;
+        check_duration("walk_cache_time", times.walk_cache)?;
+        check_duration("m", times.memory)?;
+        check_duration("minor_fault", times.minor_fault)?;
+        check_duration("context_switch", times.context_switch)?;
         times.fault.check("S")?;
         times.write_back.check("write_back")
     }
 }
 
-/// What a machine has counted.
+/// The event counters of a machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Counters {
-    /// Accesses in all, and how many of them wrote or fetched an instruction.
+    /// Total number of accesses, including `writes` and instruction `fetches`.
     pub accesses: u64,
     #[allow(missing_docs)]
     pub writes: u64,
     #[allow(missing_docs)]
     pub fetches: u64,
-    /// Hits and misses of the first level for instructions, that for data (also if it is for both), and the
-    /// second level.
+    /// Hits in the instruction TLB. The following fields count its misses, and the hits and misses of the
+    /// data (or unified) TLB and the second-level TLB.
     pub itlb_hits: u64,
     #[allow(missing_docs)]
     pub itlb_misses: u64,
@@ -130,53 +131,56 @@ pub struct Counters {
     pub second_tlb_hits: u64,
     #[allow(missing_docs)]
     pub second_tlb_misses: u64,
-    /// Walks, and what they read: entries of tables, those of the host included.
+    /// Number of page walks. `walk_references` counts the entries that they read, including the host's.
     pub walks: u64,
     #[allow(missing_docs)]
     pub walk_references: u64,
-    /// What of that was in tables of the host.
+    /// The part of `walk_references` that read the host's tables.
     pub host_references: u64,
-    /// Walks that began below the root.
+    /// Number of walks that started below the root.
     pub walk_cache_hits: u64,
     #[allow(missing_docs)]
     pub walk_cache_misses: u64,
-    /// Page faults that needed no device, and those that did.
+    /// Number of page faults that did not read from a device. `major_faults` counts those that did.
     pub minor_faults: u64,
     #[allow(missing_docs)]
     pub major_faults: u64,
-    /// First writes to a page that was copied then, or needed no copy any more because nobody shared it.
+    /// Number of copy-on-write faults that copied the page. `reuses` counts those where the page was no
+    /// longer shared.
     pub copies: u64,
     #[allow(missing_docs)]
     pub reuses: u64,
-    /// Pages that made room: clean ones are dropped, dirty ones written back.
+    /// Number of evicted pages: the sum of `clean_drops` and `dirty_write_backs`.
     pub evictions: u64,
     #[allow(missing_docs)]
     pub clean_drops: u64,
     #[allow(missing_docs)]
     pub dirty_write_backs: u64,
-    /// Accesses that were refused: by the rights of a page, and because nothing is there.
+    /// Number of accesses denied by page permissions or for a non-canonical address. `unmapped_faults` counts
+    /// those to unmapped addresses.
     pub protection_faults: u64,
     #[allow(missing_docs)]
     pub unmapped_faults: u64,
-    /// Entries of TLBs that were invalidated because a page left or changed.
+    /// Number of TLB entries invalidated because their page was evicted or their mapping changed.
     pub shootdowns: u64,
-    /// Times another process went on, and TLBs were emptied for it.
+    /// Number of context switches. `flushes` counts those that flushed the TLBs.
     pub context_switches: u64,
     #[allow(missing_docs)]
     pub flushes: u64,
-    /// What random services took, in nanoseconds.
+    /// Sum of the randomly drawn page fault service times, in nanoseconds; 0 if the service time is constant.
+    /// `write_back_ns` is the same for write-backs.
     pub fault_ns: u64,
     #[allow(missing_docs)]
     pub write_back_ns: u64,
 }
 
 impl Counters {
-    /// Accesses that got what they wanted.
+    /// Returns the number of accesses that were not denied.
     pub fn completed(&self) -> u64 {
         self.accesses - self.protection_faults - self.unmapped_faults
     }
 
-    /// What was counted since these were read.
+    /// Returns the increase of each counter since the snapshot `before`.
     pub fn since(&self, before: &Self) -> Self {
         Self {
             accesses: self.accesses - before.accesses,
@@ -210,7 +214,7 @@ impl Counters {
         }
     }
 
-    /// What all of it took, in nanoseconds.
+    /// Returns the total time of all counted events, in nanoseconds.
     pub fn time_ns(&self, times: &Times) -> f64 {
         let count = |count: u64, ns: f64| count as f64 * ns;
         let first = self.itlb_hits + self.itlb_misses + self.dtlb_hits + self.dtlb_misses;
@@ -226,9 +230,10 @@ impl Counters {
     }
 }
 
-/// What the parts of an access take, in nanoseconds; nothing where there is no such part.
+/// The latency of each stage of an access, in nanoseconds. It is 0 for components that the machine does not
+/// have.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Prices {
+pub(super) struct Latencies {
     tlb: f64,
     second_tlb: f64,
     walk_cache: f64,
@@ -236,10 +241,10 @@ pub(super) struct Prices {
     minor_fault: f64,
 }
 
-impl Prices {
-    /// What an access took.
+impl Latencies {
+    /// Returns the latency of an access in nanoseconds.
     #[inline]
-    pub fn of(&self, done: &Done) -> f64 {
+    pub fn of(&self, done: &AccessResult) -> f64 {
         let part = |counts: bool, ns: f64| if counts { ns } else { 0.0 };
         part(done.denial != Some(Denial::NonCanonical), self.tlb)
             + part(done.second, self.second_tlb)
@@ -250,28 +255,28 @@ impl Prices {
             + done.device_ns
     }
 
-    /// As [`of`](Self::of), for an access that was not refused.
+    /// Like [`of`](Self::of), for an access that was not denied.
     #[inline]
-    pub fn common(&self, outcome: Outcome, references: u32, device_ns: f64) -> f64 {
+    pub fn of_fast(&self, outcome: Outcome, references: u32, device_ns: f64) -> f64 {
         let second = outcome != Outcome::TlbHit;
         let walked = outcome > Outcome::SecondTlbHit;
-        self.of(&Done { outcome, second, walked, references, device_ns, ..Done::new() })
+        self.of(&AccessResult { outcome, second, walked, references, device_ns, ..AccessResult::new() })
     }
 }
 
-/// A machine with memory.
+/// A simulated machine: an MMU, physical memory, a swap device and the address spaces of its processes.
 #[derive(Clone, Debug)]
 pub struct Machine {
     pub(super) geometry: Geometry,
     pub(super) last: usize,
-    pub(super) cutter: Cutter,
+    pub(super) decoder: AddressDecoder,
     pub(super) tables: Tables,
     pub(super) pages: Pages,
     pub(super) frames: Frames,
     pub(super) swap: Swap,
     pub(super) spaces: Vec<Space>,
     pub(super) current: SpaceId,
-    /// The first level for instructions, if it is not that for data.
+    /// The first-level instruction TLB. `None` if instructions share `dtlb`.
     pub(super) itlb: Option<Tlb>,
     pub(super) dtlb: Option<Tlb>,
     pub(super) second: Option<Tlb>,
@@ -281,20 +286,20 @@ pub struct Machine {
     pub(super) demand: Option<Backing>,
     pub(super) times: Times,
     pub(super) counters: Counters,
-    /// What the common accesses of a replay under way have missed.
-    pub(super) common_misses: Misses,
+    /// Misses on the fast path of the current replay that are not yet in `counters`.
+    pub(super) fast_misses: Misses,
     pub(super) rng: Rng,
     pub(super) repeats: Repeats,
 }
 
-/// What it means to a policy that a page is used several times in a row.
+/// The effect of consecutive accesses to the same page on the state of a replacement policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Repeats {
-    /// Nothing.
+    /// Repeated accesses have no effect.
     Idle,
-    /// Nothing from the first hit on.
+    /// Only the first hit has an effect.
     IdleAfterHit,
-    /// Every time counts.
+    /// Every access has an effect.
     Count,
 }
 
@@ -305,14 +310,14 @@ impl Repeats {
             Kind::Fifo | Kind::Lru | Kind::Mru | Kind::Random | Kind::TwoQ => Self::Idle,
             Kind::Clock | Kind::Sieve | Kind::Arc => Self::IdleAfterHit,
             Kind::Lfu | Kind::S3Fifo | Kind::Opt => Self::Count,
-            // Clock interrupts count accesses.
+            // These policies time their clock interrupts by counting accesses.
             Kind::Nru | Kind::EnhancedSecondChance | Kind::Aging => Self::Count,
         }
     }
 }
 
 impl Machine {
-    /// A machine whose memory is empty.
+    /// Creates a machine with empty memory, TLBs and page tables.
     pub fn new(config: &Config) -> Result<Self, Invalid> {
         config.check()?;
         let geometry = config.geometry.clone();
@@ -326,7 +331,7 @@ impl Machine {
         let end = config.nested.as_ref().map_or(u64::MAX, NestedConfig::pages_for_frames);
         let mut machine = Self {
             last: geometry.levels() - 1,
-            cutter: Cutter::new(&geometry),
+            decoder: AddressDecoder::new(&geometry),
             tables: Tables::new(&geometry),
             pages: Pages::default(),
             frames: Frames::new(config.frames, policy, end),
@@ -342,7 +347,7 @@ impl Machine {
             demand: config.demand,
             times: config.times.clone(),
             counters: Counters::default(),
-            common_misses: Misses::default(),
+            fast_misses: Misses::default(),
             rng: Rng::stream(config.seed, Purpose::Memory, 2, 0),
             repeats: if config.frames.is_some() { Repeats::of(kind) } else { Repeats::Idle },
             geometry,
@@ -353,19 +358,19 @@ impl Machine {
         Ok(machine)
     }
 
-    /// How addresses are cut up.
+    /// Returns the address layout.
     pub fn geometry(&self) -> &Geometry {
         &self.geometry
     }
 
-    /// What things take.
+    /// Returns the latencies.
     pub fn times(&self) -> &Times {
         &self.times
     }
 
-    pub(super) fn prices(&self) -> Prices {
+    pub(super) fn latencies(&self) -> Latencies {
         let part = |exists: bool, ns: f64| if exists { ns } else { 0.0 };
-        Prices {
+        Latencies {
             tlb: part(self.dtlb.is_some(), self.times.tlb),
             second_tlb: part(self.second.is_some(), self.times.second_tlb),
             walk_cache: part(self.walk_cache.is_some(), self.times.walk_cache),
@@ -374,27 +379,27 @@ impl Machine {
         }
     }
 
-    /// What was counted so far.
+    /// Returns the event counters.
     pub fn counters(&self) -> &Counters {
         &self.counters
     }
 
-    /// Counts from zero again; what is in memory, TLBs and caches stays.
+    /// Resets the counters to zero. Memory, TLBs and caches keep their contents.
     pub fn reset_counters(&mut self) {
         self.counters = Counters::default();
     }
 
-    /// The process that runs.
+    /// Returns the running process.
     pub fn current(&self) -> SpaceId {
         self.current
     }
 
-    /// The processes there are.
+    /// Returns the processes that have not exited.
     pub fn processes(&self) -> Vec<SpaceId> {
         (0..).zip(&self.spaces).filter(|(_, it)| it.alive).map(|(id, _)| id).collect()
     }
 
-    /// How much there is of everything.
+    /// Returns the current use of tables, frames, swap slots and TLB entries.
     pub fn usage(&self) -> Usage {
         let held = |tlb: &Option<Tlb>| tlb.as_ref().map_or(0, Tlb::len) as u64;
         Usage {
@@ -410,7 +415,7 @@ impl Machine {
         }
     }
 
-    /// The tables of one process by level, and what they take.
+    /// Returns the number of page tables of one process at each level, and their total size in bytes.
     pub fn tables_of(&self, space: SpaceId) -> Result<(Vec<u64>, u64), Error> {
         let mut counts = [0; MAX_LEVELS];
         self.tables.tree(self.alive(space)?.root, &mut counts);
@@ -420,25 +425,25 @@ impl Machine {
     }
 }
 
-/// How much there is of everything.
+/// A snapshot of a machine's resource use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Usage {
-    /// What all page tables take.
+    /// Total size of all page tables in bytes.
     pub table_bytes: u64,
-    /// What those of a host take.
+    /// Total size of the host's page tables in bytes, with nested paging.
     pub host_table_bytes: u64,
-    /// How many tables there are on each level.
+    /// Number of page tables at each level.
     pub tables: Vec<u64>,
-    /// Frames in use, those of huge pages included.
+    /// Number of frames in use, including those of huge pages.
     pub frames_used: u64,
-    /// Slots in use on the swap device.
+    /// Number of swap slots in use.
     pub swap_used: u64,
-    /// Entries held by TLBs.
+    /// Number of valid entries in the instruction TLB. The next two fields are the same for the other TLBs.
     pub itlb_entries: u64,
     #[allow(missing_docs)]
     pub dtlb_entries: u64,
     #[allow(missing_docs)]
     pub second_tlb_entries: u64,
-    /// How often each level of the walk cache was what was found, the root's first.
+    /// Number of hits in the walk cache of each level, starting with the root.
     pub walk_cache_level_hits: Vec<u64>,
 }

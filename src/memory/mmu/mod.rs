@@ -1,11 +1,12 @@
-//! From a virtual address to a physical one: page tables, translation lookaside buffers, frames, swap.
+//! A memory management unit (MMU) that translates virtual addresses to physical ones, with page tables,
+//! translation lookaside buffers (TLBs), frames and swap.
 //!
-//! Source: notes 2.7. A [`Machine`] is one memory with any number of address spaces in front of it. What an
-//! access does is in `access.rs`; `replay.rs` does the same for whole arrays.
+//! Source: notes 2.7. A [`Machine`] is one physical memory shared by any number of address spaces.
+//! `access.rs` executes a single access, and `replay.rs` executes arrays of accesses with the same results.
 mod access;
-mod common;
 mod entry;
 mod error;
+mod fast_path;
 mod frames;
 mod geometry;
 mod machine;
@@ -26,18 +27,24 @@ mod walk_cache;
 mod ways;
 
 pub use access::{Kind, Outcome, Step, Victim};
-pub use entry::Shown;
+pub use entry::EntryView;
 pub use error::{Denial, Error};
 pub use geometry::{Geometry, MAX_LEVELS, PRESETS};
 pub use machine::{Config, Counters, Machine, Times, Usage};
 pub use nested::NestedConfig;
 pub use pages::Backing;
-pub use replay::{Batch, Results, Stopped, Why};
-pub use schedule::{Fared, Job, Schedule, Turn, Turns};
+pub use replay::{Batch, Results, StopReason, Stopped};
+pub use schedule::{Job, JobStats, Schedule, SchedulerConfig, Turn};
 pub use space::{Rights, SpaceId};
 pub use swap::Service;
 pub use system::{Mapping, Range};
 pub use tlb::{ArrayConfig, TlbConfig};
-pub use translate::{Shortcut, TlbLook, Translation};
+pub use translate::{TlbLookup, Translation, WalkCacheHit};
 pub use walk_cache::WalkCacheConfig;
 pub use ways::{Eviction, Shape};
+
+#[doc(hidden)]
+pub use self::{
+    EntryView as Shown, JobStats as Fared, SchedulerConfig as Turns, StopReason as Why, TlbLookup as TlbLook,
+    WalkCacheHit as Shortcut,
+};

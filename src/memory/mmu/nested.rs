@@ -1,4 +1,5 @@
-//! Nested paging: the guest's addresses and those of its tables are addresses of a host, which walks for each.
+//! Nested paging (two-dimensional page walks). The guest's frames and page tables lie in guest-physical
+//! memory, so the host must translate each of their addresses with a walk of its own.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -9,18 +10,19 @@ use super::sets::Sets;
 use super::table::{TableId, Tables};
 use super::ways::Shape;
 
-/// What the host is like.
+/// The configuration of the host under nested paging.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NestedConfig {
-    /// How the host cuts up the addresses of its guest.
+    /// The host's layout of guest-physical addresses.
     pub geometry: Geometry,
-    /// A cache of where pages of the guest are; `None`: every one is walked for.
+    /// The nested TLB, which caches translations of guest-physical pages. With `None`, each translation needs
+    /// a host walk.
     pub tlb: Option<Shape>,
 }
 
 impl NestedConfig {
-    /// Whether it can be host to a guest of that geometry and memory.
+    /// Checks that this host can run a guest with the given geometry and number of frames.
     pub fn check(&self, guest: &Geometry, frames: Option<u32>) -> Result<(), Invalid> {
         self.geometry.check().map_err(|it| it.within("nested"))?;
         if self.geometry.page_bits != guest.page_bits {
@@ -34,30 +36,31 @@ impl NestedConfig {
         self.tlb.map_or(Ok(()), |it| it.check().map_err(|it| it.within("nested.tlb")))
     }
 
-    /// How many pages the frames of the guest may take: the lower half of what the host can address. The guest's
-    /// tables have the upper half.
+    /// Returns the number of guest-physical pages available as guest frames. That is the lower half of the
+    /// host's address space; the guest's page tables use the upper half.
     pub fn pages_for_frames(&self) -> u64 {
         1 << (self.geometry.page_number_bits().min(54) - 1)
     }
 }
 
-/// The host.
+/// The host's page tables and nested TLB.
 #[derive(Clone, Debug)]
 pub struct Nested {
     geometry: Geometry,
     tables: Tables,
     root: TableId,
     tlb: Option<Sets<u32>>,
-    /// Frames of the host given out so far.
+    /// Number of host frames allocated so far.
     frames: u32,
-    /// How the guest's entries lie in its memory, which tables fill from the top.
+    /// Size of a guest entry in bytes. Guest tables are laid out downwards from the top of guest-physical
+    /// memory, `table_bytes` apart.
     entry_bytes: u64,
     table_bytes: u64,
-    most_tables: u64,
+    max_tables: u64,
 }
 
 impl Nested {
-    /// A host that has given nothing to its guest yet.
+    /// Creates a host that has not mapped any guest page yet.
     pub fn new(config: &NestedConfig, guest: &Geometry, seed: u64) -> Self {
         let mut tables = Tables::new(&config.geometry);
         let root = tables.add(0, 0, 0, NONE);
@@ -65,7 +68,7 @@ impl Nested {
         let largest = (0..guest.levels()).map(|it| guest.table_bytes(it)).max().unwrap_or(page);
         let table_bytes = largest.max(page);
         Self {
-            most_tables: config.pages_for_frames() / (table_bytes / page),
+            max_tables: config.pages_for_frames() / (table_bytes / page),
             geometry: config.geometry.clone(),
             tables,
             root,
@@ -76,24 +79,24 @@ impl Nested {
         }
     }
 
-    /// Whether the host can address so many tables of the guest.
+    /// Returns `true` if `tables` guest tables fit in the host's address space.
     pub fn has_room_for(&self, tables: usize) -> bool {
-        tables as u64 <= self.most_tables
+        tables as u64 <= self.max_tables
     }
 
-    /// The page of the guest's memory in which an entry of a table lies.
+    /// Returns the guest-physical page that holds entry `index` of a guest table.
     fn page_of(&self, table: TableId, index: u32) -> u64 {
         let top = (1_u64 << self.geometry.page_number_bits()) - 1;
         let below = u64::from(table) * self.table_bytes + u64::from(index) * self.entry_bytes;
         top.wrapping_sub(below >> self.geometry.page_bits) & top
     }
 
-    /// Finds where an entry of a guest's table lies; says how many entries the host read for that.
+    /// Translates the address of a guest table entry, and returns the number of host entries read.
     pub fn find_entry(&mut self, table: TableId, index: u32) -> u32 {
         self.find(self.page_of(table, index)).1
     }
 
-    /// The host's frame for a page of the guest's memory, and how many entries the host read to find it.
+    /// Translates a guest-physical page. Returns the host frame and the number of host entries read.
     pub fn find(&mut self, page: u64) -> (u32, u32) {
         if let Some(tlb) = &mut self.tlb
             && let Some(frame) = tlb.get(page, page)
@@ -107,35 +110,35 @@ impl Nested {
         (frame, self.geometry.levels() as u32)
     }
 
-    /// The host's frame for a page of the guest's memory, which gets one if it has none.
+    /// Walks the host's tables for a guest-physical page and returns its frame, allocating one if necessary.
     fn walk(&mut self, page: u64) -> u32 {
         let page = page & ((1 << self.geometry.page_number_bits()) - 1);
         let mut table = self.root;
         for level in 0..self.geometry.levels() {
-            let place = self.tables.make(table, self.tables.index(level, page));
-            let mut entry = self.tables.get(place);
+            let entry_id = self.tables.make(table, self.tables.index(level, page));
+            let mut entry = self.tables.get(entry_id);
             if entry.is_empty() {
                 let last = level + 1 == self.geometry.levels();
                 let target = if last {
                     self.frames += 1;
                     self.frames - 1
                 } else {
-                    self.tables.add(0, level + 1, page, place)
+                    self.tables.add(0, level + 1, page, entry_id)
                 };
                 entry = Entry { target, flags: flag::PRESENT, ..Entry::EMPTY };
-                self.tables.set(place, entry);
+                self.tables.set(entry_id, entry);
             }
             table = entry.target;
         }
         table
     }
 
-    /// The host's frame for a page of the guest's memory, without counting or keeping anything.
+    /// Returns the host frame of a guest-physical page, bypassing the nested TLB and the counters.
     pub fn peek(&mut self, page: u64) -> u32 {
         self.walk(page)
     }
 
-    /// What the tables of the host take.
+    /// Returns the total size of the host's page tables in bytes.
     pub fn table_bytes(&self) -> u64 {
         self.tables.bytes()
     }

@@ -1,58 +1,62 @@
-//! Pages: what entries stand for, whether in a frame or not. A page that several entries share is one page.
+//! The state of each page, resident or not, with a reverse map to the entries that map it. A shared page is
+//! one page with several entries.
 use distlab_data::{Deserialize, Serialize};
 use prefetch_index::prefetch_index;
 
 use super::entry::NONE;
-use super::table::Place;
+use super::table::EntryId;
 
-/// Which page, of all there ever were.
+/// The identifier of a page. Identifiers are never reused.
 pub type PageId = u32;
 
-/// Where the contents of a page come from when it is first needed, or again after it was dropped clean.
+/// The source of a page's contents on its first access, and after it was evicted while clean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Backing {
-    /// It begins as zeros: a minor fault. Once written and evicted it comes back from swap.
+    /// Anonymous memory: the page starts as zeros, with a minor fault. If it is evicted while dirty, it goes
+    /// to swap.
     Zero,
-    /// It is read from the image of the program: a major fault. Once written it belongs on swap.
+    /// The page is read from the program image, with a major fault. If it is evicted while dirty, it goes to
+    /// swap.
     Disk,
-    /// It is read from a file, and written back there: a major fault, and no slot on swap.
+    /// The page is read from a file, with a major fault, and is written back to that file. It never uses
+    /// swap.
     File,
 }
 
-/// A page.
+/// The state of one page.
 #[derive(Clone, Copy, Debug)]
 pub struct Page {
-    /// One entry that stands for it; [`NONE`] if there is none.
-    pub place: Place,
-    /// A list of further ones.
+    /// The first entry that maps the page, or [`NONE`].
+    pub entry_id: EntryId,
+    /// The head of a linked list of further entries that map the page, or [`NONE`].
     more: u32,
-    /// The (first) frame it is in; [`NONE`] if it is not resident.
+    /// The page's frame (the first one, for a huge page), or [`NONE`] if it is not resident.
     pub frame: u32,
-    /// Its slot on the swap device; [`NONE`] if it has none.
+    /// The page's swap slot, or [`NONE`].
     pub slot: u32,
-    /// Whether it was written since it was last read or written back.
+    /// `true` if the page was modified since it was last loaded or written back.
     pub dirty: bool,
-    /// Where it comes from while it has no slot.
+    /// The source of the page's contents while it has no swap slot.
     pub backing: Backing,
 }
 
 impl Page {
-    /// Whether it is in a frame.
+    /// Returns `true` if the page is in a frame.
     #[inline]
     pub fn resident(&self) -> bool {
         self.frame != NONE
     }
 }
 
-/// One more entry that stands for a page.
+/// A node in the list of entries that map a shared page.
 #[derive(Clone, Copy, Debug)]
 struct Link {
-    place: Place,
+    entry_id: EntryId,
     next: u32,
 }
 
-/// All pages.
+/// All pages of a machine, indexed by [`PageId`].
 #[derive(Clone, Debug, Default)]
 pub struct Pages {
     pages: Vec<Page>,
@@ -61,9 +65,10 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// A new page that is nowhere yet. Numbers are not used again: a replacement policy may remember them.
+    /// Creates a page that is neither mapped nor resident. Identifiers are not reused, because a replacement
+    /// policy may remember old ones.
     pub fn add(&mut self, backing: Backing) -> PageId {
-        let page = Page { place: NONE, more: NONE, frame: NONE, slot: NONE, dirty: false, backing };
+        let page = Page { entry_id: NONE, more: NONE, frame: NONE, slot: NONE, dirty: false, backing };
         self.pages.push(page);
         self.pages.len() as u32 - 1
     }
@@ -73,32 +78,32 @@ impl Pages {
         size_of_val(&self.pages[..]) + size_of_val(&self.links[..])
     }
 
-    /// A page.
+    /// Returns the page with this identifier.
     #[inline]
     pub fn get(&self, id: PageId) -> &Page {
         &self.pages[id as usize]
     }
 
-    /// A page, to be changed.
+    /// Returns the page with this identifier, mutably.
     #[inline]
     pub fn at(&mut self, id: PageId) -> &mut Page {
         &mut self.pages[id as usize]
     }
 
-    /// A page will be needed soon.
+    /// Prefetches the page's state into the CPU cache.
     #[inline]
     pub fn prefetch(&self, id: PageId) {
         prefetch_index(&self.pages, id as usize);
     }
 
-    /// From now on the entry at `place` stands for the page.
-    pub fn attach(&mut self, id: PageId, place: Place) {
+    /// Records that the entry `entry_id` maps the page.
+    pub fn attach(&mut self, id: PageId, entry_id: EntryId) {
         let page = &mut self.pages[id as usize];
-        if page.place == NONE {
-            page.place = place;
+        if page.entry_id == NONE {
+            page.entry_id = entry_id;
             return;
         }
-        let link = Link { place, next: page.more };
+        let link = Link { entry_id, next: page.more };
         page.more = self.free.pop().unwrap_or(self.links.len() as u32);
         match self.links.get_mut(page.more as usize) {
             Some(old) => *old = link,
@@ -106,17 +111,17 @@ impl Pages {
         }
     }
 
-    /// No longer does; says whether any other does.
-    pub fn detach(&mut self, id: PageId, place: Place) -> bool {
+    /// Records that the entry `entry_id` no longer maps the page. Returns `true` if another entry still does.
+    pub fn detach(&mut self, id: PageId, entry_id: EntryId) -> bool {
         let page = &mut self.pages[id as usize];
         let (mut at, mut before) = (page.more, NONE);
-        if page.place == place {
-            page.place = NONE;
+        if page.entry_id == entry_id {
+            page.entry_id = NONE;
             if at != NONE {
-                page.place = self.links[at as usize].place;
+                page.entry_id = self.links[at as usize].entry_id;
             }
         } else {
-            while self.links[at as usize].place != place {
+            while self.links[at as usize].entry_id != entry_id {
                 before = at;
                 at = self.links[at as usize].next;
             }
@@ -130,36 +135,37 @@ impl Pages {
             }
             self.free.push(at);
         }
-        page.place != NONE
+        page.entry_id != NONE
     }
 
-    /// Whether more than one entry stands for the page.
+    /// Returns `true` if more than one entry maps the page.
     #[inline]
     pub fn shared(&self, id: PageId) -> bool {
         self.pages[id as usize].more != NONE
     }
 
-    /// The entries that stand for the page; `next` is where to go on, [`NONE`] at the end.
+    /// Returns the first entry that maps the page, and a cursor for [`next_mapping`](Self::next_mapping). The
+    /// cursor is [`NONE`] if there are no more entries.
     #[inline]
-    pub fn first_place(&self, id: PageId) -> (Place, u32) {
+    pub fn first_mapping(&self, id: PageId) -> (EntryId, u32) {
         let page = &self.pages[id as usize];
-        (page.place, page.more)
+        (page.entry_id, page.more)
     }
 
-    /// The entry after the last one that was given.
-    pub fn next_place(&self, next: u32) -> (Place, u32) {
+    /// Returns the entry at the cursor `next`, and the following cursor.
+    pub fn next_mapping(&self, next: u32) -> (EntryId, u32) {
         let link = self.links[next as usize];
-        (link.place, link.next)
+        (link.entry_id, link.next)
     }
 
-    /// All entries that stand for the page.
+    /// Returns all entries that map the page.
     #[cfg(test)]
-    fn places(&self, id: PageId) -> Vec<Place> {
+    fn entry_ids(&self, id: PageId) -> Vec<EntryId> {
         let mut found = Vec::new();
-        let (mut place, mut next) = self.first_place(id);
-        while place != NONE {
-            found.push(place);
-            (place, next) = if next == NONE { (NONE, NONE) } else { self.next_place(next) };
+        let (mut entry_id, mut next) = self.first_mapping(id);
+        while entry_id != NONE {
+            found.push(entry_id);
+            (entry_id, next) = if next == NONE { (NONE, NONE) } else { self.next_mapping(next) };
         }
         found
     }
@@ -170,25 +176,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_come_and_go_in_any_order() {
+    fn entries_attach_and_detach_in_any_order() {
         let mut pages = Pages::default();
         let id = pages.add(Backing::Zero);
         let other = pages.add(Backing::Disk);
-        for place in [3, 5, 7, 9] {
-            pages.attach(id, place);
-            pages.attach(other, 100 + place);
+        for entry_id in [3, 5, 7, 9] {
+            pages.attach(id, entry_id);
+            pages.attach(other, 100 + entry_id);
         }
         let mut left = vec![3, 5, 7, 9];
         for gone in [7, 3, 9, 5] {
             left.retain(|it| *it != gone);
             assert_eq!(pages.detach(id, gone), !left.is_empty());
-            let mut found = pages.places(id);
+            let mut found = pages.entry_ids(id);
             found.sort_unstable();
             assert_eq!((found, pages.shared(id)), (left.clone(), left.len() > 1));
         }
         pages.attach(id, 11);
-        assert_eq!(pages.places(id), [11]);
-        let mut others = pages.places(other);
+        assert_eq!(pages.entry_ids(id), [11]);
+        let mut others = pages.entry_ids(other);
         others.sort_unstable();
         assert_eq!(others, [103, 105, 107, 109]);
     }

@@ -1,61 +1,65 @@
-//! Least recently used, by frame: a use is one write. Who must leave is read off an order that is made when the last one
-//! is used up, and in which frames that were used since are passed over; so it is exact, and sorting is rare.
+//! Exact LRU over frames, in which an access only writes a timestamp.
+//!
+//! Victims are taken from a snapshot of the frames in timestamp order, skipping frames that were accessed
+//! after the snapshot. The snapshot is rebuilt only when it is exhausted or the clock reaches a limit, so
+//! sorting is rare.
 //!
 //! With the general LRU of `paging` instead, `Mmu.replay` takes 1.4 times as long on a Zipf trace of 64 k pages.
 use super::pages::PageId;
 
-/// The stamp of a frame that holds no page.
+/// The timestamp of a frame that holds no page.
 const VACANT: u32 = u32::MAX;
 
-/// No frame.
+/// The marker for a missing frame.
 const NO_FRAME: u32 = u32::MAX;
 
-/// Frames in the order of their last use.
+/// The LRU order of a machine's frames.
 #[derive(Clone, Debug)]
 pub struct Recency {
-    /// How many frames there are.
+    /// Total number of frames.
     limit: usize,
-    /// When a frame was last used; while it has not been used since the order was made, its place there.
+    /// The timestamp of each frame's last access. For a frame that was not accessed since the last sort, it
+    /// equals the frame's index in `order`.
     stamps: Vec<u32>,
     /// The page in each frame.
     pages: Vec<PageId>,
-    /// Frames, the one not used for longest first, as they were when this was made.
+    /// The resident frames at the time of the last sort, least recently used first.
     order: Vec<u32>,
-    /// How many of the order have been passed.
-    passed: usize,
+    /// Number of leading frames in `order` that have been accessed since the last sort and skipped.
+    skipped: usize,
     now: u32,
-    /// The latest that it may become before the order is made anew.
-    latest: u32,
+    /// The value of `now` that triggers the next sort, which bounds the size of `by_stamp`.
+    sort_at: u32,
     resident: usize,
-    /// Room for that.
+    /// Scratch buffer for `sort`.
     by_stamp: Vec<u32>,
 }
 
 impl Recency {
-    /// So many free frames.
+    /// Creates the order for `limit` frames, all free.
     pub fn new(limit: usize) -> Self {
         let (stamps, pages, order, by_stamp) = Default::default();
-        Self { limit, stamps, pages, order, passed: 0, now: 0, latest: 1 << 10, resident: 0, by_stamp }
+        Self { limit, stamps, pages, order, skipped: 0, now: 0, sort_at: 1 << 10, resident: 0, by_stamp }
     }
 
-    /// Whether all frames hold pages.
+    /// Returns `true` if every frame holds a page.
     #[inline]
     pub fn full(&self) -> bool {
         self.resident == self.limit
     }
 
-    /// A frame that holds a page is used.
+    /// Records an access to an occupied frame.
     #[inline]
     pub fn touch(&mut self, frame: u32) {
-        if self.now >= self.latest {
+        if self.now >= self.sort_at {
             self.sort();
         }
         self.now += 1;
         self.stamps[frame as usize] = self.now;
     }
 
-    /// A page comes into a frame that is free.
-    pub fn come(&mut self, frame: u32, page: PageId) {
+    /// Puts a page into a free frame.
+    pub fn insert(&mut self, frame: u32, page: PageId) {
         let at = frame as usize;
         if at >= self.stamps.len() {
             let length = (at + 1).next_power_of_two().min(self.limit.max(at + 1));
@@ -67,7 +71,7 @@ impl Recency {
         self.resident += 1;
     }
 
-    /// A page comes into the frame that was not used for longest, where another one is that must leave: that one.
+    /// Puts `page` into the least recently used frame, and returns the evicted page.
     #[inline]
     pub fn replace(&mut self, page: PageId) -> PageId {
         let frame = self.oldest();
@@ -75,40 +79,41 @@ impl Recency {
         std::mem::replace(&mut self.pages[frame as usize], page)
     }
 
-    /// Takes back that `page` came into a frame where `victim` was; which counts as used.
+    /// Reverts [`replace`](Self::replace) by putting `victim` back into `frame`, as the most recently used
+    /// page.
     pub fn undo(&mut self, frame: u32, victim: PageId) {
         self.pages[frame as usize] = victim;
         self.touch(frame);
     }
 
-    /// A frame is free again.
-    pub fn leave(&mut self, frame: u32) {
+    /// Marks a frame as free.
+    pub fn remove(&mut self, frame: u32) {
         self.resident -= 1;
         self.stamps[frame as usize] = VACANT;
     }
 
-    /// Which page may have to leave when so many others have left.
+    /// Returns the likely victim after `after` more evictions, for prefetching.
     #[inline]
-    pub fn leaving(&self, after: usize) -> Option<PageId> {
-        self.order.get(self.passed + after).map(|it| self.pages[*it as usize])
+    pub fn upcoming_victim(&self, after: usize) -> Option<PageId> {
+        self.order.get(self.skipped + after).map(|it| self.pages[*it as usize])
     }
 
     #[inline]
     fn oldest(&mut self) -> u32 {
         loop {
-            let Some(&frame) = self.order.get(self.passed) else {
+            let Some(&frame) = self.order.get(self.skipped) else {
                 self.sort();
                 continue;
             };
-            if self.stamps[frame as usize] == self.passed as u32 {
+            if self.stamps[frame as usize] == self.skipped as u32 {
                 return frame;
             }
-            self.passed += 1;
+            self.skipped += 1;
         }
     }
 
-    /// No two stamps are alike, and there are not many more of them than frames: so frames are put down by stamp, and
-    /// what was put down is read off.
+    /// Rebuilds `order` and renumbers the timestamps from 0. The timestamps are distinct and their range is
+    /// only a few times the number of frames, so a bucket sort takes linear time.
     #[cold]
     fn sort(&mut self) {
         self.by_stamp.clear();
@@ -120,19 +125,19 @@ impl Recency {
         }
         self.order.clear();
         self.order.resize(self.resident + 1, NO_FRAME);
-        let mut place = 0;
+        let mut rank = 0;
         for &frame in &self.by_stamp {
-            // Without a branch: which stamps still count is anybody's guess.
-            self.order[place] = frame;
-            place += usize::from(frame != NO_FRAME);
+            // Branchless, because it is unpredictable which timestamps are still in use.
+            self.order[rank] = frame;
+            rank += usize::from(frame != NO_FRAME);
         }
         self.order.truncate(self.resident);
-        for (frame, place) in self.order.iter().zip(0..) {
-            self.stamps[*frame as usize] = place;
+        for (frame, rank) in self.order.iter().zip(0..) {
+            self.stamps[*frame as usize] = rank;
         }
-        self.passed = 0;
+        self.skipped = 0;
         self.now = self.resident as u32;
-        self.latest = self.now.saturating_mul(4).saturating_add(1 << 10);
+        self.sort_at = self.now.saturating_mul(4).saturating_add(1 << 10);
     }
 }
 
@@ -143,25 +148,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_leaves_as_in_a_list() {
+    fn victims_match_a_reference_list() {
         for seed in 0..300 {
             let mut rng = Rng::stream(seed, Purpose::Memory, 3, 0);
             let limit = 1 + rng.below(12) as usize;
             let mut frames = Recency::new(limit);
-            // Frames with their pages, the oldest first.
+            // The reference model: `(frame, page)` pairs, least recently used first.
             let mut list: Vec<(u32, PageId)> = Vec::new();
             for page in 0..400 {
                 match rng.below(8) {
                     0 if !list.is_empty() => {
                         let (frame, _) = list.remove(rng.below(list.len() as u64) as usize);
-                        frames.leave(frame);
+                        frames.remove(frame);
                     }
                     1..=4 if !list.is_empty() => {
                         let used = list.remove(rng.below(list.len() as u64) as usize);
                         frames.touch(used.0);
                         list.push(used);
                     }
-                    5 if rng.below(20) == 0 => frames.latest = frames.now + rng.below(3) as u32,
+                    5 if rng.below(20) == 0 => frames.sort_at = frames.now + rng.below(3) as u32,
                     _ if list.len() == limit => {
                         assert!(frames.full());
                         let (frame, victim) = list.remove(0);
@@ -175,7 +180,7 @@ mod tests {
                     _ => {
                         let free = (0..limit as u32).find(|it| list.iter().all(|(frame, _)| frame != it));
                         let frame = free.expect("not all are taken");
-                        frames.come(frame, page);
+                        frames.insert(frame, page);
                         list.push((frame, page));
                     }
                 }

@@ -1,74 +1,80 @@
-//! The pages that a replay used lately. Another access to one of them is a hit of the first TLB that changes nothing
-//! but the order of use, so it is only noted here, and made up for before anybody asks for that order.
+//! A small cache of the pages that a replay accessed most recently.
+//!
+//! Another access to a cached page is a first-level TLB hit that changes only the recency order. Such a hit
+//! is only recorded here, and is applied to the TLB and the replacement policy before their order is next
+//! needed.
 use super::entry::NONE;
-use super::table::Place;
+use super::table::EntryId;
 
-/// How many pages of data, and how many of instructions, are remembered; a power of two.
-pub(super) const MOST: usize = 4;
+/// Number of cached data pages, and also of cached instruction pages. Must be a power of two.
+pub(super) const SLOTS: usize = 4;
 
-/// A page number that no address has.
-const NOWHERE: u64 = u64::MAX;
+/// A page number that matches no address.
+const NO_PAGE: u64 = u64::MAX;
 
-/// A page that was used lately.
+/// A cached page.
 #[derive(Clone, Copy)]
 struct Slot {
-    /// Its number, if another read (or fetch), and another write, has nothing to change but the order of use.
+    /// The page number for reads and fetches, and for writes. A tag is [`NO_PAGE`] if that kind of access
+    /// would change more than the recency order.
     tags: [u64; 2],
-    /// When it was last used without being told.
+    /// One plus the index of the last deferred access, or 0 if there is none.
     stamp: usize,
-    /// The place of its entry.
-    place: Place,
+    /// The page's entry.
+    entry_id: EntryId,
 }
 
-const FORGOTTEN: Slot = Slot { tags: [NOWHERE; 2], stamp: 0, place: NONE };
+const EMPTY: Slot = Slot { tags: [NO_PAGE; 2], stamp: 0, entry_id: NONE };
 
-/// Pages of data, then pages of instructions. All of them are held by the first TLB.
+/// A direct-mapped cache with slots for data pages, followed by slots for instruction pages. Every cached
+/// page is in the first-level TLB.
 pub(super) struct Recent {
-    slots: [Slot; 2 * MOST],
-    /// Which of them was used last.
+    slots: [Slot; 2 * SLOTS],
+    /// Index of the most recently used slot.
     newest: usize,
-    /// Whether others were used since the order of use was last right.
+    /// `true` if the deferred hits change the recency order, and so must be applied.
     pending: bool,
-    /// Up to when it is right.
-    settled: usize,
-    /// How many accesses were only noted, and how many were not: where pages are seldom used again soon, it does not
-    /// pay to remember them.
-    noted: u32,
-    carried_out: u32,
-    /// How many accesses are yet to pass by unremembered.
-    passing: usize,
+    /// The recency order reflects all accesses before this index.
+    applied_up_to: usize,
+    /// Number of deferred accesses in the current trial period. `executed` counts the others. If too few are
+    /// deferred, the cache does not pay off.
+    deferred: u32,
+    executed: u32,
+    /// Number of accesses for which the cache stays bypassed. 0 if it is enabled.
+    bypass_left: usize,
 }
 
-/// So many accesses that must be carried out show whether it pays, and so many then pass by if not.
-const TRIAL: u32 = 1 << 8;
-const PASSING: usize = 1 << 15;
+/// Length of a trial period, in executed accesses. If the cache did not pay off in it, it is bypassed for
+/// `BYPASS_ACCESSES` accesses.
+const TRIAL_ACCESSES: u32 = 1 << 8;
+const BYPASS_ACCESSES: usize = 1 << 15;
 
-/// A page whose use was only noted: its number as addresses have it, the place of its entry, and whether it was one of
-/// instructions.
-pub(super) type Noted = (u64, Place, bool);
+/// A page with deferred hits: its address shifted right by the page bits, its entry, and whether the hits
+/// were instruction fetches.
+pub(super) type Deferred = (u64, EntryId, bool);
 
 impl Recent {
-    /// No pages.
+    /// Creates an empty cache.
     pub fn new() -> Self {
         Self {
-            slots: [FORGOTTEN; 2 * MOST],
+            slots: [EMPTY; 2 * SLOTS],
             newest: 0,
             pending: false,
-            settled: 0,
-            noted: 0,
-            carried_out: 0,
-            passing: 0,
+            applied_up_to: 0,
+            deferred: 0,
+            executed: 0,
+            bypass_left: 0,
         }
     }
 
     #[inline]
     fn slot(page: u64, code: usize) -> usize {
-        (page as usize & (MOST - 1)) + (code >> 1) * MOST
+        (page as usize & (SLOTS - 1)) + (code >> 1) * SLOTS
     }
 
-    /// Notes an access, if that is all there is to do.
+    /// Defers the access at index `at` and returns `true` if its page is cached for this kind of access.
     #[inline]
-    pub fn note(&mut self, page: u64, code: usize, at: usize) -> bool {
+    pub fn defer(&mut self, page: u64, code: usize, at: usize) -> bool {
         let slot = Self::slot(page, code);
         if self.slots[slot].tags[code & 1] != page {
             return false;
@@ -76,89 +82,92 @@ impl Recent {
         self.slots[slot].stamp = at + 1;
         self.pending |= self.newest != slot;
         self.newest = slot;
-        self.noted += 1;
+        self.deferred += 1;
         true
     }
 
-    /// Another access like this one would change nothing (`read`), nor would one that writes (`write`).
+    /// Caches a page after an executed access. `read` and `write` say whether later reads (or fetches) and
+    /// later writes can be deferred.
     #[inline]
-    pub fn remember(&mut self, page: u64, code: usize, place: Place, [read, write]: [bool; 2]) {
+    pub fn insert(&mut self, page: u64, code: usize, entry_id: EntryId, [read, write]: [bool; 2]) {
         let slot = Self::slot(page, code);
         self.newest = slot;
-        let tag = |it| if it { page } else { NOWHERE };
-        self.slots[slot] = Slot { tags: [tag(read), tag(write)], stamp: 0, place };
-        self.carried_out += 1;
-        if self.carried_out == TRIAL {
-            if self.noted < TRIAL / 4 {
-                self.forget_all();
-                self.passing = PASSING;
+        let tag = |it| if it { page } else { NO_PAGE };
+        self.slots[slot] = Slot { tags: [tag(read), tag(write)], stamp: 0, entry_id };
+        self.executed += 1;
+        if self.executed == TRIAL_ACCESSES {
+            if self.deferred < TRIAL_ACCESSES / 4 {
+                self.clear();
+                self.bypass_left = BYPASS_ACCESSES;
             }
-            (self.noted, self.carried_out) = (0, 0);
+            (self.deferred, self.executed) = (0, 0);
         }
     }
 
-    /// Whether it pays to remember.
+    /// Returns `true` unless the cache is currently bypassed.
     #[inline]
-    pub fn pays(&self) -> bool {
-        self.passing == 0
+    pub fn is_enabled(&self) -> bool {
+        self.bypass_left == 0
     }
 
-    /// How many accesses are to pass by before it is tried again.
-    pub fn passing(&self) -> usize {
-        self.passing
+    /// Returns the number of accesses until the cache is enabled again.
+    pub fn bypass_left(&self) -> usize {
+        self.bypass_left
     }
 
-    /// So many accesses have passed by.
-    pub fn passed(&mut self, count: usize) {
-        self.passing -= count.min(self.passing);
+    /// Records that `count` accesses bypassed the cache.
+    pub fn bypassed(&mut self, count: usize) {
+        self.bypass_left -= count.min(self.bypass_left);
     }
 
-    /// Forgets a page that the first TLB for data (0) or for instructions (1) holds no more; if these are not `apart`,
-    /// it may have been used as either. The lowest bits of a place are those of its page.
+    /// Removes a page that was evicted from the first-level data TLB (`class` 0) or instruction TLB (`class`
+    /// 1). With a unified TLB, it is removed from both classes.
+    ///
+    /// The low bits of an entry's identifier equal those of its page number, so they select the slot.
     #[inline]
-    pub fn forget(&mut self, place: Place, class: usize, apart: bool) {
-        let mut forget = |class: usize| {
-            let slot = &mut self.slots[(place as usize & (MOST - 1)) + class * MOST];
-            if slot.place == place {
-                *slot = FORGOTTEN;
+    pub fn invalidate(&mut self, entry_id: EntryId, class: usize, split_tlb: bool) {
+        let mut invalidate = |class: usize| {
+            let slot = &mut self.slots[(entry_id as usize & (SLOTS - 1)) + class * SLOTS];
+            if slot.entry_id == entry_id {
+                *slot = EMPTY;
             }
         };
-        forget(class);
-        if !apart {
-            forget(1 - class);
+        invalidate(class);
+        if !split_tlb {
+            invalidate(1 - class);
         }
     }
 
-    /// Forgets all pages. What was only noted must be made up for.
+    /// Empties the cache. Deferred hits must have been applied before.
     #[inline]
-    pub fn forget_all(&mut self) {
-        if self.passing == 0 {
-            self.slots = [FORGOTTEN; 2 * MOST];
+    pub fn clear(&mut self) {
+        if self.bypass_left == 0 {
+            self.slots = [EMPTY; 2 * SLOTS];
         }
     }
 
-    /// Whether anything must be made up for before an access at `at`.
+    /// Returns `true` if deferred hits must be applied before the access at index `at`, and clears that flag.
     #[inline]
-    pub fn settle(&mut self, at: usize) -> bool {
+    pub fn take_pending(&mut self, at: usize) -> bool {
         let pending = std::mem::take(&mut self.pending);
-        self.settled = if pending { self.settled } else { at };
+        self.applied_up_to = if pending { self.applied_up_to } else { at };
         pending
     }
 
-    /// What must be made up for: using each of these pages once, in this order, leaves the order that all their uses
-    /// would have left.
+    /// Returns the pages with deferred hits, in the order of their last access. Touching each once in this
+    /// order gives the same recency order as all their hits.
     #[inline(never)]
-    pub fn noted(&mut self, at: usize) -> impl Iterator<Item = Noted> + use<> {
-        let mut used = [(0, NOWHERE, NONE, false); 2 * MOST];
+    pub fn drain_deferred(&mut self, at: usize) -> impl Iterator<Item = Deferred> + use<> {
+        let mut used = [(0, NO_PAGE, NONE, false); 2 * SLOTS];
         let mut count = 0;
         for (number, slot) in self.slots.iter().enumerate() {
-            if slot.stamp > self.settled {
-                used[count] = (slot.stamp, slot.tags[0], slot.place, number >= MOST);
+            if slot.stamp > self.applied_up_to {
+                used[count] = (slot.stamp, slot.tags[0], slot.entry_id, number >= SLOTS);
                 count += 1;
             }
         }
         used[..count].sort_unstable();
-        self.settled = at;
-        used.into_iter().take(count).map(|(_, page, place, fetch)| (page, place, fetch))
+        self.applied_up_to = at;
+        used.into_iter().take(count).map(|(_, page, entry_id, fetch)| (page, entry_id, fetch))
     }
 }

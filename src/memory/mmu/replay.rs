@@ -1,68 +1,69 @@
-//! Many accesses in a row: the same as one after the other, only faster.
+//! Batch execution of accesses. It gives the same results as executing them one at a time, but is faster.
 //!
-//! An access to one of the few pages that were used last, with nothing in between that could have taken it out of
-//! the first TLB, is a hit that changes nothing but the order of use, in the TLB and for the replacement policy.
-//! Only counters move then, and the order is made up for before anything else asks for it: using each of these
-//! pages once, in the order in which they were used last, leaves the same order as all the uses.
+//! An access to one of the few most recently used pages is a first-level TLB hit, provided that nothing could
+//! have evicted the page since. It changes only the counters and the recency order of the TLB and the
+//! replacement policy. The update of that order is deferred until it is needed: touching each such page once,
+//! in the order of their last accesses, gives the same order as all the individual hits.
 use distlab_sim::Invalid;
 
-use super::access::{Done, Kind, Nobody, Outcome, Request};
-use super::common::{Ahead, Course, Ended};
+use super::access::{AccessResult, Kind, NoObserver, Outcome, Request};
 use super::entry::NONE;
 use super::error::{Denial, Error};
+use super::fast_path::{Ahead, Exit, ReplayState};
 use super::machine::Machine;
 use super::recent::Recent;
 use super::space::SpaceId;
 
-/// Accesses, column by column.
+/// A sequence of accesses, stored as columns of equal length.
 #[derive(Clone, Copy, Debug)]
 pub struct Batch<'a> {
     /// Virtual addresses.
     pub addresses: &'a [u64],
-    /// 0 reads, 1 writes, 2 fetches; `None`: all read.
+    /// The kind of each access: 0 for a read, 1 for a write, 2 for a fetch. With `None`, all are reads.
     pub kinds: Option<&'a [u8]>,
-    /// Whose they are; `None`: of the process that runs.
+    /// The process of each access. With `None`, all belong to the running process.
     pub processes: Option<&'a [u32]>,
-    /// Whether they are by the system itself.
+    /// `true` if the accesses are made in supervisor (kernel) mode.
     pub supervisor: bool,
-    /// Whether to go on after an access that was refused.
+    /// `true` to continue after a denied access instead of stopping.
     pub lenient: bool,
 }
 
-/// Where to write what came of each access.
+/// Optional output buffers, with one element per access.
 #[derive(Debug, Default)]
 pub struct Results<'a> {
-    /// [`Outcome`]s.
+    /// Receives the [`Outcome`] of each access, as its discriminant.
     pub outcomes: Option<&'a mut [u8]>,
-    /// What each took, in nanoseconds.
+    /// Receives the latency of each access, in nanoseconds.
     pub latencies: Option<&'a mut [f64]>,
 }
 
-/// A replay that did not come to its end.
+/// The error of a replay that stopped early.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Stopped {
-    /// At which access. It was carried out if it was refused, and not at all otherwise.
+    /// Index of the access that stopped the replay. A denied access was executed and counted; one that caused
+    /// an error was not completed.
     pub at: usize,
-    /// Why.
-    pub why: Why,
+    /// The reason for stopping.
+    pub why: StopReason,
 }
 
-/// Why a replay did not come to its end.
+/// The reason why a replay stopped early.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Why {
-    /// The access was refused.
+pub enum StopReason {
+    /// The access was denied.
     Denied(Denial),
-    /// It could not be carried out.
+    /// The access could not be executed.
     Error(Error),
 }
 
-/// Where what came of each access is written down, if that is wanted.
-pub(super) struct Shown<'a> {
+/// The output buffers of a replay. A buffer is empty if the caller did not request it.
+pub(super) struct Output<'a> {
     outcomes: &'a mut [u8],
     latencies: &'a mut [f64],
 }
 
-impl<'a> Shown<'a> {
+impl<'a> Output<'a> {
     #[inline]
     pub fn put(&mut self, at: usize, outcome: Outcome, latency_ns: f64) {
         if let Some(it) = self.latencies.get_mut(at) {
@@ -73,36 +74,36 @@ impl<'a> Shown<'a> {
         }
     }
 
-    fn part(&mut self, from: usize, to: usize) -> Shown<'_> {
+    fn part(&mut self, from: usize, to: usize) -> Output<'_> {
         let outcomes = if self.outcomes.is_empty() { &mut [][..] } else { &mut self.outcomes[from..to] };
         let latencies = if self.latencies.is_empty() { &mut [][..] } else { &mut self.latencies[from..to] };
-        Shown { outcomes, latencies }
+        Output { outcomes, latencies }
     }
 }
 
 impl Machine {
-    /// Carries out all accesses of a batch.
+    /// Executes all accesses of a batch, in order.
     pub fn replay(&mut self, batch: Batch<'_>, results: Results<'_>) -> Result<(), Stopped> {
         self.check(batch)?;
         match results {
             Results { outcomes: None, latencies: None } => {
-                self.each_process::<false>(batch, Shown { outcomes: &mut [], latencies: &mut [] })
+                self.each_process::<false>(batch, Output { outcomes: &mut [], latencies: &mut [] })
             }
             Results { outcomes, latencies } => {
                 let outcomes = outcomes.map_or(&mut [][..], |it| it);
                 let latencies = latencies.map_or(&mut [][..], |it| it);
-                self.each_process::<true>(batch, Shown { outcomes, latencies })
+                self.each_process::<true>(batch, Output { outcomes, latencies })
             }
         }
     }
 
     fn check(&self, batch: Batch<'_>) -> Result<(), Stopped> {
-        let stop = |at, why| Err(Stopped { at, why: Why::Error(why) });
+        let stop = |at, why| Err(Stopped { at, why: StopReason::Error(why) });
         let Batch { addresses, kinds, processes, .. } = batch;
-        assert!(kinds.is_none_or(|it| it.len() == addresses.len()), "columns of one length");
-        assert!(processes.is_none_or(|it| it.len() == addresses.len()), "columns of one length");
+        assert!(kinds.is_none_or(|it| it.len() == addresses.len()), "columns must have equal lengths");
+        assert!(processes.is_none_or(|it| it.len() == addresses.len()), "columns must have equal lengths");
         if let Some(kinds) = kinds
-            && kinds.iter().fold(0, |most, it| most.max(*it)) > 2
+            && kinds.iter().fold(0, |max, it| max.max(*it)) > 2
         {
             let at = kinds.iter().position(|it| *it > 2).unwrap_or(0);
             let allowed = "0 (read), 1 (write) or 2 (fetch)";
@@ -114,10 +115,10 @@ impl Machine {
         Ok(())
     }
 
-    fn each_process<const SHOWN: bool>(
+    fn each_process<const RECORD: bool>(
         &mut self,
         batch: Batch<'_>,
-        mut shown: Shown<'_>,
+        mut output: Output<'_>,
     ) -> Result<(), Stopped> {
         let total = batch.addresses.len();
         let mut from = 0;
@@ -127,17 +128,17 @@ impl Machine {
                 let space = processes[from];
                 let same = processes[from..].iter().position(|it| *it != space);
                 to = same.map_or(total, |it| from + it);
-                self.switch(space).map_err(|error| Stopped { at: from, why: Why::Error(error) })?;
+                self.switch(space).map_err(|error| Stopped { at: from, why: StopReason::Error(error) })?;
             }
             let part = Batch {
                 addresses: &batch.addresses[from..to],
                 kinds: batch.kinds.map(|it| &it[from..to]),
                 ..batch
             };
-            let shown = shown.part(from, to);
+            let output = output.part(from, to);
             let done = match part.kinds {
-                Some(kinds) => self.stretch::<SHOWN>(part, |at| kinds[at], shown),
-                None => self.stretch::<SHOWN>(part, |_| 0, shown),
+                Some(kinds) => self.replay_process::<RECORD>(part, |at| kinds[at], output),
+                None => self.replay_process::<RECORD>(part, |_| 0, output),
             };
             done.map_err(|stopped| Stopped { at: from + stopped.at, ..stopped })?;
             from = to;
@@ -145,108 +146,110 @@ impl Machine {
         Ok(())
     }
 
-    /// Accesses of one process.
-    fn stretch<const SHOWN: bool>(
+    /// Replays consecutive accesses of the current process.
+    fn replay_process<const RECORD: bool>(
         &mut self,
         batch: Batch<'_>,
         kind: impl Fn(usize) -> u8 + Copy,
-        shown: Shown<'_>,
+        output: Output<'_>,
     ) -> Result<(), Stopped> {
-        let fixed = self.fixed(batch.supervisor);
-        let mut course = Course { fixed, recent: Recent::new(), ahead: Ahead::new(), shown };
-        let mut uncommon = [0; 3];
+        let constants = self.constants(batch.supervisor);
+        let mut state = ReplayState { constants, recent: Recent::new(), ahead: Ahead::new(), output };
+        let mut slow = [0; 3];
         let mut from = 0;
         let mut result = Ok(());
         loop {
-            let ended = self.run::<SHOWN>(batch, kind, from, &mut course);
-            let (Ended::Uncommon(at) | Ended::Fault(at, _)) = ended else { break };
+            let exit = self.run::<RECORD>(batch, kind, from, &mut state);
+            let (Exit::Slow(at) | Exit::Fault(at, _)) = exit else { break };
             let (address, code) = (batch.addresses[at], usize::from(kind(at)));
-            if self.brings_near(address) {
+            if self.load_hint(address) {
                 from = at;
                 continue;
             }
-            // What comes now may push out pages that were used lately.
-            course.recent.forget_all();
+            // The fault handling or slow-path access below may evict cached pages.
+            state.recent.clear();
             from = at + 1;
-            if let Ended::Fault(_, place) = ended
-                && let Some(number) = self.cutter.page_number(address)
-                && let Some(met) = self.common_fault(number, code, place)
+            if let Exit::Fault(_, entry_id) = exit
+                && let Some(number) = self.decoder.page_number(address)
+                && let Some(fault) = self.fast_fault(number, code, entry_id)
             {
-                if SHOWN {
-                    course.shown.put(
+                if RECORD {
+                    state.output.put(
                         at,
-                        met.outcome,
-                        course.fixed.prices.common(met.outcome, met.references, met.device_ns),
+                        fault.outcome,
+                        state.constants.latencies.of_fast(fault.outcome, fault.references, fault.device_ns),
                     );
                 }
                 continue;
             }
-            uncommon[code] += 1;
-            let mut done = Done::new();
+            slow[code] += 1;
+            let mut done = AccessResult::new();
             let kind = Kind::of(code as u8).unwrap_or(Kind::Read);
-            let met = self.access_address((self.current, address), kind, batch.supervisor, &mut done);
-            course.fixed.misses_are_common = self.misses_are_common();
-            if SHOWN && met.is_ok() {
-                course.shown.put(at, done.outcome, self.prices().of(&done));
+            let fault = self.access_address((self.current, address), kind, batch.supervisor, &mut done);
+            state.constants.handles_misses = self.handles_misses();
+            if RECORD && fault.is_ok() {
+                state.output.put(at, done.outcome, self.latencies().of(&done));
             }
-            let denial = done.denial.filter(|_| !batch.lenient).map(Why::Denied);
-            if let Some(why) = met.err().map(Why::Error).or(denial) {
+            let denial = done.denial.filter(|_| !batch.lenient).map(StopReason::Denied);
+            if let Some(why) = fault.err().map(StopReason::Error).or(denial) {
                 result = Err(Stopped { at, why });
                 break;
             }
         }
         let done = result.as_ref().map_or(from, |()| batch.addresses.len());
-        self.make_up(&mut course, done);
-        self.count_common(batch.kinds.map(|it| &it[..done]), done as u64, uncommon);
+        self.apply_deferred(&mut state, done);
+        self.count_fast(batch.kinds.map(|it| &it[..done]), done as u64, slow);
         result
     }
 
-    /// Whether the entry of a small page was not near at hand, and is now.
-    fn brings_near(&mut self, address: u64) -> bool {
-        let Some(page) = self.cutter.page_number(address) else { return false };
-        if self.tables.near_at_hand().find(self.current, page) != NONE {
+    /// Returns `true` if the address is in a base page that the hint cache missed. In that case the hint is
+    /// loaded, and the fast path can retry.
+    fn load_hint(&mut self, address: u64) -> bool {
+        let Some(page) = self.decoder.page_number(address) else { return false };
+        if self.tables.view().find(self.current, page) != NONE {
             return false;
         }
         let root = self.spaces[self.current as usize].root;
         self.tables.leaf(self.current, root, page).is_some_and(|it| it.level as usize == self.last)
     }
 
-    /// An access by address.
+    /// Executes one access to a virtual address on the slow path.
     #[inline]
     pub(super) fn access_address(
         &mut self,
         (space, address): (SpaceId, u64),
         kind: Kind,
         supervisor: bool,
-        done: &mut Done,
+        done: &mut AccessResult,
     ) -> Result<(), Error> {
-        let Some(page) = self.cutter.page_number(address) else {
+        let Some(page) = self.decoder.page_number(address) else {
             if !self.geometry.fits(address) {
-                let allowed = "an address of the geometry's word";
+                let allowed = "an address that fits in the geometry's word size";
                 return Err(Invalid::new("address", format!("{address:#x}"), allowed).into());
             }
             self.deny_address(kind, done);
             return Ok(());
         };
-        self.access(Request { space, page, kind, supervisor }, done, &mut Nobody)
+        self.access(Request { space, page, kind, supervisor }, done, &mut NoObserver)
     }
 
-    /// Counts the common accesses: all but those that were not. What they missed is counted already.
-    fn count_common(&mut self, kinds: Option<&[u8]>, done: u64, uncommon: [u64; 3]) {
+    /// Adds the fast-path accesses and their misses to the counters. `done` is the number of all executed
+    /// accesses, and `slow` the number on the slow path, by kind.
+    fn count_fast(&mut self, kinds: Option<&[u8]>, done: u64, slow: [u64; 3]) {
         let count = |code| kinds.map_or(0, |kinds| occurrences(kinds, code));
-        let (writes, fetches) = (count(1) - uncommon[1], count(2) - uncommon[2]);
-        let all = done - uncommon.iter().sum::<u64>();
+        let (writes, fetches) = (count(1) - slow[1], count(2) - slow[2]);
+        let all = done - slow.iter().sum::<u64>();
         let counters = &mut self.counters;
         counters.accesses += all;
         counters.writes += writes;
         counters.fetches += fetches;
-        let missed = std::mem::take(&mut self.common_misses);
+        let missed = std::mem::take(&mut self.fast_misses);
         let [data_misses, misses] = missed.first;
-        let apart = if self.itlb.is_some() { fetches } else { 0 };
-        counters.itlb_hits += apart - misses;
+        let itlb_lookups = if self.itlb.is_some() { fetches } else { 0 };
+        counters.itlb_hits += itlb_lookups - misses;
         counters.itlb_misses += misses;
         if self.dtlb.is_some() {
-            counters.dtlb_hits += all - apart - data_misses;
+            counters.dtlb_hits += all - itlb_lookups - data_misses;
             counters.dtlb_misses += data_misses;
         }
         if self.second.is_some() {
@@ -262,7 +265,8 @@ impl Machine {
     }
 }
 
-/// How often a byte occurs. Runs so short that a byte can count them are counted many bytes at a time.
+/// Counts the occurrences of `byte`. Chunks of 255 bytes keep each partial count in a `u8`, which lets the
+/// loop vectorize.
 fn occurrences(bytes: &[u8], byte: u8) -> u64 {
     let runs = bytes.chunks(255);
     runs.map(|run| u64::from(run.iter().fold(0_u8, |count, it| count + u8::from(*it == byte)))).sum()

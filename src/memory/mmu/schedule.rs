@@ -1,105 +1,111 @@
-//! Several processes on one processor: one that faults sleeps while its page is transferred, and others go on.
+//! Multiprogramming: round-robin scheduling of processes on one CPU. A process that takes a major page fault
+//! blocks during the transfer, while the others run.
 use std::collections::VecDeque;
 
 use distlab_data::Serialize;
 use distlab_sim::Invalid;
 
-use super::access::{Done, Kind};
+use super::access::{AccessResult, Kind};
 use super::machine::Machine;
-use super::replay::{Stopped, Why};
+use super::replay::{StopReason, Stopped};
 use super::space::SpaceId;
 
-/// After how many accesses of one turn it ends in any case, and it is asked whether to go on.
-const OFTEN: usize = 1 << 18;
+/// Maximum number of accesses in one time slice, and the interval between calls of the `stop` callback.
+const MAX_SLICE_ACCESSES: usize = 1 << 18;
 
-/// What one process does.
+/// The accesses of one process.
 #[derive(Clone, Copy, Debug)]
 pub struct Job<'a> {
-    /// Which process.
+    /// The process that makes the accesses.
     pub space: SpaceId,
-    /// The addresses it accesses.
+    /// The virtual addresses, in order.
     pub addresses: &'a [u64],
-    /// 0 reads, 1 writes, 2 fetches; `None`: all read.
+    /// The kind of each access: 0 for a read, 1 for a write, 2 for a fetch. With `None`, all are reads.
     pub kinds: Option<&'a [u8]>,
 }
 
-/// How the processor is given away.
+/// Options of the CPU scheduler.
 #[derive(Clone, Copy, Debug)]
-pub struct Turns {
-    /// After how many nanoseconds it is another one's turn; infinite: only when one sleeps or ends.
+pub struct SchedulerConfig {
+    /// The time quantum in nanoseconds. If it is infinite, a process runs until it blocks or finishes.
     pub quantum_ns: f64,
-    /// Whether transfers go on by themselves (direct memory access); otherwise the processor waits for each.
+    /// `true` if transfers use direct memory access (DMA), so that other processes can run meanwhile.
+    /// Otherwise the CPU waits for each transfer.
     pub dma: bool,
-    /// How many turns to take down.
+    /// Maximum number of intervals to record in [`Schedule::turns`].
     pub most_turns: usize,
 }
 
-/// Some time that the processor spent in one way.
+/// An interval in which the CPU ran one job or waited.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Turn {
-    /// Which job; `None`: nobody could go on.
+    /// Index of the job, or `None` if all jobs were blocked.
     pub job: Option<u32>,
-    /// From when, in nanoseconds.
+    /// Start time in nanoseconds.
     pub begin_ns: f64,
-    /// Until when.
+    /// End time in nanoseconds.
     pub end_ns: f64,
-    /// Whether it waited for a transfer.
+    /// `true` if the CPU was waiting for a transfer.
     pub waiting: bool,
 }
 
-/// How one process fared.
+/// The statistics of one job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Fared {
-    /// What it spent on the processor.
+#[serde(rename = "Fared")]
+pub struct JobStats {
+    /// CPU time in nanoseconds.
     pub cpu_ns: f64,
-    /// What it spent asleep, until its transfers were done.
+    /// Time spent blocked on transfers, in nanoseconds.
     pub blocked_ns: f64,
-    /// When it ended.
+    /// Completion time in nanoseconds.
     pub finished_ns: f64,
-    /// How often it waited for the device.
+    /// Number of times that the job waited for the device.
     pub transfers: u64,
 }
 
-/// What came of it.
+/// The result of running a set of jobs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Schedule {
-    /// When the last process ended.
+    /// Completion time of the last job, in nanoseconds.
     pub total_ns: f64,
-    /// When the processor worked, for processes and for going from one to the other.
+    /// CPU time spent on jobs and context switches, in nanoseconds.
     pub busy_ns: f64,
-    /// When it waited.
+    /// Time that the CPU was idle, in nanoseconds.
     pub idle_ns: f64,
-    /// When the device worked.
+    /// Time that the device was busy, in nanoseconds.
     pub device_ns: f64,
-    /// How often the processor went over to another process.
+    /// Number of context switches.
     pub switches: u64,
-    /// Each process.
-    pub jobs: Vec<Fared>,
-    /// What the processor did, as far as it was taken down.
+    /// The statistics of each job.
+    pub jobs: Vec<JobStats>,
+    /// The CPU's timeline, truncated to [`SchedulerConfig::most_turns`] intervals.
     pub turns: Vec<Turn>,
 }
 
-/// Where things are.
+/// The state of the scheduler during a run.
 struct Run<'a> {
     jobs: &'a [Job<'a>],
-    turns: Turns,
+    turns: SchedulerConfig,
     next: Vec<usize>,
     ready: VecDeque<usize>,
-    /// When they wake, and who. The device serves one after the other, so they wake in this order.
-    asleep: VecDeque<(f64, usize)>,
+    /// The blocked jobs, as `(wake-up time, job)`. The device serves transfers in FIFO order, so the queue is
+    /// sorted by time.
+    blocked: VecDeque<(f64, usize)>,
     now: f64,
     device_free: f64,
     report: Schedule,
 }
 
 impl Machine {
-    /// Runs all jobs to their end. An access whose page must be transferred counts as made when the transfer
-    /// begins; its process sleeps until it ends. The device does one transfer after the other.
-    /// `stop` is asked now and then whether to give up, with what there is.
+    /// Runs all jobs to completion.
+    ///
+    /// An access that needs a transfer takes effect immediately, and its process then blocks until the
+    /// transfer ends. The device performs one transfer at a time. `stop` is called periodically; if it
+    /// returns `true`, the partial result is returned.
     pub fn schedule(
         &mut self,
         jobs: &[Job<'_>],
-        turns: Turns,
+        turns: SchedulerConfig,
         mut stop: impl FnMut() -> bool,
     ) -> Result<Schedule, Stopped> {
         let mut run = Run {
@@ -107,12 +113,12 @@ impl Machine {
             turns,
             next: vec![0; jobs.len()],
             ready: (0..jobs.len()).collect(),
-            asleep: VecDeque::new(),
+            blocked: VecDeque::new(),
             now: 0.0,
             device_free: 0.0,
-            report: Schedule { jobs: vec![Fared::default(); jobs.len()], ..Schedule::default() },
+            report: Schedule { jobs: vec![JobStats::default(); jobs.len()], ..Schedule::default() },
         };
-        let (mut last, mut since_asked) = (None, 0);
+        let (mut last, mut since_check) = (None, 0);
         while let Some(job) = run.next_job() {
             if last.is_some_and(|it| it != job) {
                 run.report.switches += 1;
@@ -120,25 +126,24 @@ impl Machine {
                 run.report.busy_ns += self.times.context_switch;
             }
             last = Some(job);
-            self.switch(jobs[job].space).map_err(|error| Stopped { at: 0, why: Why::Error(error) })?;
-            since_asked += self.turn(&mut run, job)?;
-            if since_asked >= OFTEN && std::mem::take(&mut since_asked) > 0 && stop() {
+            self.switch(jobs[job].space).map_err(|error| Stopped { at: 0, why: StopReason::Error(error) })?;
+            since_check += self.turn(&mut run, job)?;
+            if since_check >= MAX_SLICE_ACCESSES && std::mem::take(&mut since_check) > 0 && stop() {
                 break;
             }
         }
-        run.report.total_ns = run.report.jobs.iter().fold(0.0, |most, it| f64::max(most, it.finished_ns));
+        run.report.total_ns = run.report.jobs.iter().fold(0.0, |latest, it| f64::max(latest, it.finished_ns));
         Ok(run.report)
     }
 
-    /// One process goes on until it sleeps, ends, or its time is over.
-    /// Says how many accesses that were.
+    /// Runs a job until it blocks, finishes or uses up its quantum. Returns the number of accesses executed.
     fn turn(&mut self, run: &mut Run<'_>, job: usize) -> Result<usize, Stopped> {
         let Job { space, addresses, kinds } = run.jobs[job];
         let (begin, first) = (run.now, run.next[job]);
         let mut device_ns = 0.0;
         while run.next[job] < addresses.len() && device_ns == 0.0 {
             let over = run.now - begin >= run.turns.quantum_ns && run.now > begin;
-            if over || run.next[job] - first >= OFTEN {
+            if over || run.next[job] - first >= MAX_SLICE_ACCESSES {
                 break;
             }
             let at = run.next[job];
@@ -146,71 +151,72 @@ impl Machine {
             let code = kinds.map_or(0, |it| it[at]);
             let kind = Kind::of(code).ok_or_else(|| {
                 let allowed = "0 (read), 1 (write) or 2 (fetch)";
-                stop(Why::Error(Invalid::new("kinds", code, allowed).into()))
+                stop(StopReason::Error(Invalid::new("kinds", code, allowed).into()))
             })?;
-            let mut done = Done::new();
+            let mut done = AccessResult::new();
             let address = (space, addresses[at]);
-            self.access_address(address, kind, false, &mut done).map_err(|it| stop(Why::Error(it)))?;
+            self.access_address(address, kind, false, &mut done).map_err(|it| stop(StopReason::Error(it)))?;
             if let Some(denial) = done.denial {
-                return Err(stop(Why::Denied(denial)));
+                return Err(stop(StopReason::Denied(denial)));
             }
             device_ns = done.device_ns;
-            run.now += self.prices().of(&done) - device_ns;
+            run.now += self.latencies().of(&done) - device_ns;
             run.next[job] += 1;
         }
-        run.spent(Some(job), begin, false);
-        run.after(job, device_ns);
+        run.charge_cpu(Some(job), begin, false);
+        run.end_slice(job, device_ns);
         Ok(run.next[job] - first)
     }
 }
 
 impl Run<'_> {
-    /// Who goes on; waits for somebody to wake if nobody can.
+    /// Returns the next ready job. If all jobs are blocked, advances the time until one wakes up.
     fn next_job(&mut self) -> Option<usize> {
         self.wake();
-        // Who wakes may have nothing left to do.
+        // A job that wakes up may already have finished its accesses.
         while self.ready.is_empty() {
-            let (at, _) = *self.asleep.front()?;
+            let (at, _) = *self.blocked.front()?;
             let begin = std::mem::replace(&mut self.now, at);
             self.report.idle_ns += at - begin;
-            self.note(None, begin, true);
+            self.record_turn(None, begin, true);
             self.wake();
         }
         self.ready.pop_front()
     }
 
     fn wake(&mut self) {
-        while let Some(&(at, job)) = self.asleep.front()
+        while let Some(&(at, job)) = self.blocked.front()
             && at <= self.now
         {
-            self.asleep.pop_front();
+            self.blocked.pop_front();
             if self.next[job] < self.jobs[job].addresses.len() {
                 self.ready.push_back(job);
             }
         }
     }
 
-    fn spent(&mut self, job: Option<usize>, begin: f64, waiting: bool) {
+    fn charge_cpu(&mut self, job: Option<usize>, begin: f64, waiting: bool) {
         self.report.busy_ns += self.now - begin;
         if let Some(job) = job {
             self.report.jobs[job].cpu_ns += self.now - begin;
             self.report.jobs[job].finished_ns = self.now;
         }
-        self.note(job, begin, waiting);
+        self.record_turn(job, begin, waiting);
     }
 
-    fn note(&mut self, job: Option<usize>, begin_ns: f64, waiting: bool) {
+    fn record_turn(&mut self, job: Option<usize>, begin_ns: f64, waiting: bool) {
         if self.report.turns.len() < self.turns.most_turns && self.now > begin_ns {
             let job = job.map(|it| it as u32);
             self.report.turns.push(Turn { job, begin_ns, end_ns: self.now, waiting });
         }
     }
 
-    /// A turn is over, perhaps because of a transfer.
-    fn after(&mut self, job: usize, device_ns: f64) {
+    /// Requeues or blocks a job after its time slice. `device_ns` is the duration of the transfer that it
+    /// needs, or 0.
+    fn end_slice(&mut self, job: usize, device_ns: f64) {
         let more = self.next[job] < self.jobs[job].addresses.len();
         if device_ns == 0.0 {
-            // Who woke meanwhile was here first.
+            // Jobs that woke up during the slice are queued ahead of this one.
             self.wake();
             if more {
                 self.ready.push_back(job);
@@ -221,19 +227,19 @@ impl Run<'_> {
         let end = begin + device_ns;
         self.device_free = end;
         self.report.device_ns += device_ns;
-        let fared = &mut self.report.jobs[job];
-        fared.transfers += 1;
-        fared.blocked_ns += end - self.now;
-        fared.finished_ns = end;
+        let stats = &mut self.report.jobs[job];
+        stats.transfers += 1;
+        stats.blocked_ns += end - self.now;
+        stats.finished_ns = end;
         if self.turns.dma {
-            self.asleep.push_back((end, job));
+            self.blocked.push_back((end, job));
             return;
         }
         let begin = std::mem::replace(&mut self.now, end);
         self.report.idle_ns += end - begin;
-        self.note(Some(job), begin, true);
+        self.record_turn(Some(job), begin, true);
         if more {
-            // Nothing keeps it from going on.
+            // Without DMA, the same job continues after its transfer.
             self.ready.push_front(job);
         }
     }

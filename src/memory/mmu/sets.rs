@@ -1,7 +1,8 @@
-//! A set-associative cache of values under keys, for what is not found by the entry it stands for.
+//! A set-associative key-value cache that searches by tag. The nested TLB uses it; the other TLBs use back
+//! pointers from their entries instead.
 use super::ways::{Shape, Ways};
 
-/// A cache of values under keys.
+/// A set-associative cache from `u64` keys to values.
 #[derive(Clone, Debug)]
 pub struct Sets<V> {
     ways: Ways,
@@ -9,12 +10,12 @@ pub struct Sets<V> {
 }
 
 impl<V: Copy> Sets<V> {
-    /// An empty cache; draws of different caches of one seed differ by `stream`.
+    /// Creates an empty cache. `stream` gives caches with the same `seed` independent random numbers.
     pub fn new(shape: Shape, seed: u64, stream: u32) -> Self {
         Self { ways: Ways::new(shape, seed, stream), held: vec![None; shape.entries as usize] }
     }
 
-    /// What is held under `key`; using it counts.
+    /// Looks up `key` in the set that `number` selects, and records a use on a hit.
     pub fn get(&mut self, number: u64, key: u64) -> Option<V> {
         let (set, first) = self.ways.set(number);
         let held = &self.held[first..first + self.ways.count()];
@@ -26,7 +27,7 @@ impl<V: Copy> Sets<V> {
         Some(value)
     }
 
-    /// Puts in what is not held yet.
+    /// Inserts a key that is not yet cached, evicting another if the set is full.
     pub fn fill(&mut self, number: u64, key: u64, value: V) {
         let (set, first) = self.ways.set(number);
         let held = &self.held;
@@ -50,7 +51,7 @@ mod tests {
         cache.clone().get(0, key)
     }
 
-    /// How often keys that all belong to set 0 are found.
+    /// Accesses each key in set 0, and returns for each whether it was a hit.
     fn hits(cache: &mut Sets<u32>, keys: &[u64]) -> Vec<bool> {
         let mut access = |key: u64| {
             let hit = cache.get(0, key).is_some();
@@ -72,13 +73,13 @@ mod tests {
     }
 
     #[test]
-    fn tree_evicts_what_its_bits_point_to() {
+    fn tree_plru_follows_its_bits_to_the_victim() {
         let mut tree = cache(4, 4, Eviction::TreePlru);
         hits(&mut tree, &[0, 1, 2, 3]);
-        // After 0 the root points right, where 2 is the side not used last.
+        // After the access to 0, the root points to the right half, where 2 is less recently used than 3.
         hits(&mut tree, &[0, 9]);
         assert!(peek(&tree, 2).is_none() && peek(&tree, 1).is_some());
-        // Now 9 was last on the right and 0 on the left: next go 1, then 3.
+        // Now 9 is the most recent key on the right and 0 on the left, so the next victims are 1 and then 3.
         hits(&mut tree, &[8, 7]);
         assert!(peek(&tree, 1).is_none() && peek(&tree, 3).is_none() && peek(&tree, 0).is_some());
     }

@@ -1,4 +1,4 @@
-//! Address spaces: a root table, and the regions that say what may be touched.
+//! Address spaces, each with a root page table and a set of mapped regions.
 use std::collections::BTreeMap;
 
 use distlab_data::{Deserialize, Serialize};
@@ -7,26 +7,26 @@ use super::entry::flag;
 use super::pages::Backing;
 use super::table::TableId;
 
-/// Which address space: the number of its process.
+/// The identifier of an address space, which is also its process number.
 pub type SpaceId = u32;
 
-/// What may be done with the pages of a region, and what is in them.
+/// A range of reserved virtual pages with the same permissions and backing, like a VMA in Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Region {
-    /// The first page after it.
+    /// The page number just past the end of the region.
     pub end: u64,
-    /// Bits of [`flag`] for its entries.
+    /// The [`flag`] bits for the region's entries.
     pub flags: u16,
-    /// Where its pages come from.
+    /// The source of the pages' contents.
     pub backing: Backing,
-    /// The level of its entries: not the last if its pages are huge.
+    /// The level of the region's leaf entries. It is above the last level for huge pages.
     pub level: u8,
 }
 
-/// What pages may be used for.
+/// The access permissions of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(missing_docs)] // the bits, by their names
+#[allow(missing_docs)] // each permission is named after its bit in `flag`
 pub struct Rights {
     pub writable: bool,
     pub user: bool,
@@ -34,39 +34,39 @@ pub struct Rights {
 }
 
 impl Rights {
-    /// As bits of an entry.
+    /// Returns the permissions as entry flags.
     pub fn flags(self) -> u16 {
         let of = |given, flag| if given { flag } else { 0 };
         of(self.writable, flag::WRITABLE) | of(self.user, flag::USER) | of(self.executable, flag::EXECUTABLE)
     }
 
-    /// All bits that rights decide about.
+    /// The mask of all entry flags that represent permissions.
     pub const FLAGS: u16 = flag::WRITABLE | flag::USER | flag::EXECUTABLE;
 }
 
 /// An address space.
 #[derive(Clone, Debug)]
 pub struct Space {
-    /// The table a walk begins at.
+    /// The root page table.
     pub root: TableId,
-    /// By first page.
+    /// The regions, keyed by their first page.
     pub regions: BTreeMap<u64, Region>,
-    /// False once the process has ended.
+    /// `false` once the process has exited.
     pub alive: bool,
 }
 
 impl Space {
-    /// The region a page lies in.
+    /// Returns the region that contains `page`.
     pub fn region(&self, page: u64) -> Option<&Region> {
         self.regions.range(..=page).next_back().map(|(_, it)| it).filter(|it| page < it.end)
     }
 
-    /// Whether any part of `first..end` belongs to a region.
+    /// Returns `true` if any page in `first..end` belongs to a region.
     pub fn overlaps(&self, first: u64, end: u64) -> bool {
         self.regions.range(..end).next_back().is_some_and(|(_, it)| it.end > first)
     }
 
-    /// Cuts regions at `page`, so that none has it in its middle.
+    /// Splits the region that contains `page`, so that a region starts exactly at `page`.
     pub fn cut(&mut self, page: u64) {
         if let Some((_, region)) = self.regions.range_mut(..page).next_back()
             && region.end > page
@@ -77,7 +77,7 @@ impl Space {
         }
     }
 
-    /// The first pages of the regions within `first..end`, which were cut at both.
+    /// Returns the first page of each region that starts in `first..end`.
     pub fn within(&self, first: u64, end: u64) -> Vec<u64> {
         self.regions.range(first..end).map(|(it, _)| *it).collect()
     }

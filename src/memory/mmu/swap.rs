@@ -1,14 +1,14 @@
-//! The swap device: slots, and how long a transfer takes.
+//! The swap device's slot allocator, and the service times of transfers.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Distribution, Invalid, Rng};
 
-/// How long something takes.
+/// The service time of a device operation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Service {
-    /// Always that many nanoseconds.
+    /// A constant time in nanoseconds.
     Constant(f64),
-    /// It varies.
+    /// A time drawn from a distribution.
     Random(Distribution),
 }
 
@@ -19,16 +19,17 @@ impl Default for Service {
 }
 
 impl Service {
-    /// Whether it makes sense.
+    /// Checks that the time or distribution is valid. `name` is the parameter to report in an error.
     pub fn check(&self, name: &str) -> Result<(), Invalid> {
         match self {
-            Self::Constant(ns) => not_negative(name, *ns),
+            Self::Constant(ns) => check_duration(name, *ns),
             Self::Random(it) => it.check().map_err(|it| it.within(name)),
         }
     }
 
-    /// One duration in nanoseconds. What varies is in whole ones, also added up: the sum must not depend on how
-    /// a replay is cut into pieces.
+    /// Returns one service time in nanoseconds, and adds it to `sum` if it is random.
+    ///
+    /// Random times are integers, so that their sum does not depend on how a replay is divided into batches.
     #[inline]
     pub fn draw(&self, rng: &mut Rng, sum: &mut u64) -> f64 {
         match self {
@@ -41,7 +42,8 @@ impl Service {
         }
     }
 
-    /// What `count` of them took, `sum` of which is what varied.
+    /// Returns the total time of `count` operations in nanoseconds. `sum` is the total that
+    /// [`draw`](Self::draw) accumulated.
     pub fn total(&self, count: u64, sum: u64) -> f64 {
         match self {
             Self::Constant(ns) => count as f64 * ns,
@@ -50,12 +52,12 @@ impl Service {
     }
 }
 
-/// A duration in nanoseconds, of any size that is one.
-pub fn not_negative(name: &str, ns: f64) -> Result<(), Invalid> {
+/// Checks that `ns` is a duration from 0 to 1e18 nanoseconds.
+pub fn check_duration(name: &str, ns: f64) -> Result<(), Invalid> {
     if (0.0..=1e18).contains(&ns) { Ok(()) } else { Err(Invalid::new(name, ns, "a time from 0 to 1e18 ns")) }
 }
 
-/// The swap device.
+/// The slot allocator of the swap device.
 #[derive(Clone, Debug)]
 pub struct Swap {
     limit: u32,
@@ -64,18 +66,18 @@ pub struct Swap {
 }
 
 impl Swap {
-    /// With room for that many pages; `None`: for all that come.
+    /// Creates a device with `limit` slots, or with unlimited slots for `None`.
     pub fn new(limit: Option<u32>) -> Self {
         Self { limit: limit.unwrap_or(u32::MAX - 1), next: 0, free: Vec::new() }
     }
 
-    /// Whether any slot is free.
+    /// Returns `true` if a slot is free.
     #[inline]
     pub fn has_room(&self) -> bool {
         self.next < self.limit || !self.free.is_empty()
     }
 
-    /// A free slot.
+    /// Allocates a slot, or returns `None` if the device is full.
     pub fn take(&mut self) -> Option<u32> {
         self.free.pop().or_else(|| {
             (self.next < self.limit).then(|| {
@@ -85,12 +87,12 @@ impl Swap {
         })
     }
 
-    /// A slot is free again.
-    pub fn give_back(&mut self, slot: u32) {
+    /// Frees a slot.
+    pub fn release(&mut self, slot: u32) {
         self.free.push(slot);
     }
 
-    /// How many slots are in use.
+    /// Returns the number of slots in use.
     pub fn used(&self) -> u64 {
         u64::from(self.next) - self.free.len() as u64
     }

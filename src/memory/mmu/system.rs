@@ -1,35 +1,36 @@
-//! What the operating system does with address spaces: make and end them, map and unmap, protect, share, fork.
+//! Operating system calls on address spaces: create, switch, map, unmap, protect, share, fork and exit, and
+//! TLB invalidation.
 use distlab_sim::Invalid;
 
-use super::access::{Kind, Nobody, Request, denied};
-use super::entry::{Entry, NONE, Shown, flag};
+use super::access::{Kind, NoObserver, Request, denied};
+use super::entry::{Entry, EntryView, NONE, flag};
 use super::error::{Denial, Error};
-use super::machine::{MOST_SPACES, Machine};
+use super::machine::{MAX_SPACES, Machine};
 use super::pages::{Backing, PageId};
 use super::space::{Region, Rights, Space, SpaceId};
-use super::table::{Leaf, Place, TableId, Tables};
+use super::table::{EntryId, Leaf, TableId, Tables};
 
-/// Pages from one on, before another one.
+/// A half-open range of virtual pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Range {
     /// The first page.
     pub first: u64,
-    /// The page after the last.
+    /// The page just past the end of the range.
     pub end: u64,
 }
 
-/// How pages are mapped.
+/// The attributes of a new mapping.
 #[derive(Clone, Copy, Debug)]
 pub struct Mapping {
-    /// What they may be used for.
+    /// The access permissions.
     pub rights: Rights,
-    /// Whether the entries are good for all address spaces.
+    /// `true` if the TLB entries are global, and so valid in all address spaces.
     pub global: bool,
-    /// Whether they stay shared when the address space is forked.
+    /// `true` if the pages stay shared when the address space is forked.
     pub shared: bool,
-    /// Where they come from.
+    /// The source of the pages' contents.
     pub backing: Backing,
-    /// The level of their entries.
+    /// The level of the leaf entries, which determines the page size.
     pub level: usize,
 }
 
@@ -41,22 +42,23 @@ impl Mapping {
     }
 }
 
-/// How many pages one call brings in or shares at most: a slip of the pen must not take all memory.
-const MOST_AT_ONCE: u64 = 1 << 24;
+/// Maximum number of pages that one call maps or shares, so that a mistyped length cannot exhaust the real
+/// memory.
+const MAX_PAGES_PER_CALL: u64 = 1 << 24;
 
-/// The most bytes that the simulator uses for the page tables and pages of one machine.
-const MOST_BYTES: usize = 750_000_000;
+/// Maximum number of bytes that the simulator uses for the page tables and pages of one machine.
+const MAX_SIMULATOR_BYTES: usize = 750_000_000;
 
-fn at_once(range: Range, level: usize, machine: &Machine) -> Result<(), Error> {
+fn check_page_count(range: Range, level: usize, machine: &Machine) -> Result<(), Error> {
     let pages = (range.end - range.first) >> machine.tables.shift(level);
-    if pages > MOST_AT_ONCE {
+    if pages > MAX_PAGES_PER_CALL {
         return Err(Invalid::new("length", format!("{pages} pages"), "at most 2^24 pages at once").into());
     }
     Ok(())
 }
 
 impl Machine {
-    /// A process that may have accesses.
+    /// Returns the address space of a process, or an error if it does not exist or has exited.
     pub(super) fn alive(&self, space: SpaceId) -> Result<&Space, Error> {
         self.spaces.get(space as usize).filter(|it| it.alive).ok_or(Error::NoProcess(space))
     }
@@ -64,17 +66,17 @@ impl Machine {
     /// Fails if the simulator's own memory for page tables and pages, with `more` bytes, exceeds its limit.
     #[inline]
     pub(super) fn check_size(&self, more: usize) -> Result<(), Error> {
-        if self.tables.simulator_bytes() + self.pages.simulator_bytes() + more > MOST_BYTES {
+        if self.tables.simulator_bytes() + self.pages.simulator_bytes() + more > MAX_SIMULATOR_BYTES {
             return Err(Error::OutOfMemory { what: "memory for simulated page tables (at most 750 MB)" });
         }
         Ok(())
     }
 
-    /// A new process with an empty address space.
+    /// Creates a process with an empty address space, and returns its identifier.
     pub fn add_space(&mut self) -> Result<SpaceId, Invalid> {
         let id = self.spaces.len() as u32;
-        if id >= MOST_SPACES {
-            return Err(Invalid::new("processes", id + 1, "at most 65,536 in all"));
+        if id >= MAX_SPACES {
+            return Err(Invalid::new("processes", id + 1, "at most 65,536 in total"));
         }
         if self.check_size(0).is_err() {
             return Err(Invalid::new(
@@ -88,7 +90,7 @@ impl Machine {
         Ok(id)
     }
 
-    /// Another process goes on.
+    /// Performs a context switch to `space`. Untagged TLBs are flushed, except for their global entries.
     pub fn switch(&mut self, space: SpaceId) -> Result<(), Error> {
         self.alive(space)?;
         if space == self.current {
@@ -103,90 +105,96 @@ impl Machine {
         Ok(())
     }
 
-    /// All TLBs forget everything (or everything that is not global), and so does the walk cache.
+    /// Flushes all TLBs and the walk cache, optionally keeping global entries. Returns the number of TLB
+    /// entries dropped.
     pub fn invalidate_all(&mut self, keep_global: bool) -> u64 {
-        let dropped = self.forget_if(|machine, place| !(keep_global && machine.get(place).has(flag::GLOBAL)));
+        let dropped =
+            self.invalidate_if(|machine, entry_id| !(keep_global && machine.get(entry_id).has(flag::GLOBAL)));
         if let Some(cache) = &mut self.walk_cache {
-            cache.forget_space(&mut self.tables, None);
+            cache.flush_space(&mut self.tables, None);
         }
         dropped
     }
 
-    /// All TLBs and the walk cache forget one process, but not what is global.
+    /// Drops the non-global entries of one process from all TLBs and the walk cache. Returns the number of
+    /// TLB entries dropped.
     pub fn invalidate_space(&mut self, space: SpaceId) -> Result<u64, Error> {
         self.alive(space)?;
-        Ok(self.forget_space(space))
+        Ok(self.flush_space(space))
     }
 
-    fn forget_space(&mut self, space: SpaceId) -> u64 {
-        let dropped =
-            self.forget_if(|it, place| it.owner(place).0 == space && !it.get(place).has(flag::GLOBAL));
+    fn flush_space(&mut self, space: SpaceId) -> u64 {
+        let dropped = self.invalidate_if(|it, entry_id| {
+            it.owner(entry_id).0 == space && !it.get(entry_id).has(flag::GLOBAL)
+        });
         if let Some(cache) = &mut self.walk_cache {
-            cache.forget_space(&mut self.tables, Some(space));
+            cache.flush_space(&mut self.tables, Some(space));
         }
         dropped
     }
 
-    fn forget_if(&mut self, doomed: impl Fn(&Tables, Place) -> bool) -> u64 {
+    fn invalidate_if(&mut self, matches: impl Fn(&Tables, EntryId) -> bool) -> u64 {
         let tlbs = [&mut self.itlb, &mut self.dtlb, &mut self.second].into_iter().flatten();
-        tlbs.map(|it| it.forget_if(&mut self.tables, &doomed)).sum()
+        tlbs.map(|it| it.invalidate_if(&mut self.tables, &matches)).sum()
     }
 
-    /// All TLBs and the walk cache forget a page.
+    /// Drops the entries for one page from all TLBs and the walk cache. Returns the number of TLB entries
+    /// dropped.
     pub fn invalidate_page(&mut self, space: SpaceId, page: u64) -> Result<u64, Error> {
         let root = self.alive(space)?.root;
         let own = self.tables.find_leaf(root, page);
         let tlbs = [&mut self.itlb, &mut self.dtlb, &mut self.second].into_iter().flatten();
-        let dropped = tlbs.map(|it| it.forget_page(&mut self.tables, own, page)).sum();
+        let dropped = tlbs.map(|it| it.invalidate_page(&mut self.tables, own, page)).sum();
         if let Some(cache) = &mut self.walk_cache {
             let mut table = self.tables.deepest(root, page);
             while self.tables.parent(table) != NONE {
-                let place = self.tables.parent(table);
-                cache.forget(&mut self.tables, place);
-                table = self.tables.table_of(place);
+                let entry_id = self.tables.parent(table);
+                cache.invalidate(&mut self.tables, entry_id);
+                table = self.tables.table_of(entry_id);
             }
         }
         Ok(dropped)
     }
 
-    /// Whether anything in a range is mapped or belongs to a region.
+    /// Returns `true` if any page in `range` is mapped or belongs to a region.
     fn occupied(&self, space: SpaceId, range: Range) -> bool {
         let space = &self.spaces[space as usize];
         space.overlaps(range.first, range.end) || !self.leaves(space.root, range).is_empty()
     }
 
-    fn unoccupied(&self, space: SpaceId, range: Range) -> Result<(), Error> {
+    fn check_unoccupied(&self, space: SpaceId, range: Range) -> Result<(), Error> {
         if self.occupied(space, range) {
             let address = format!("{:#x}", self.geometry.address(range.first));
-            return Err(Invalid::new("address", address, "where nothing is mapped yet").into());
+            return Err(Invalid::new("address", address, "an address where nothing is mapped yet").into());
         }
         Ok(())
     }
 
-    /// The places of the leaves that stand for pages of a range, in order.
-    fn leaves(&self, table: TableId, range: Range) -> Vec<Place> {
+    /// Returns the leaf entries under `table` that map pages in `range`, in address order.
+    fn leaves(&self, table: TableId, range: Range) -> Vec<EntryId> {
         let mut found = Vec::new();
         self.collect_leaves(table, range, &mut found);
         found
     }
 
-    fn collect_leaves(&self, table: TableId, range: Range, found: &mut Vec<Place>) {
-        for place in self.tables.used(table) {
-            let (_, first) = self.tables.owner(place);
-            let size = 1_u64 << self.tables.shift(self.tables.level(place));
+    fn collect_leaves(&self, table: TableId, range: Range, found: &mut Vec<EntryId>) {
+        for entry_id in self.tables.used(table) {
+            let (_, first) = self.tables.owner(entry_id);
+            let size = 1_u64 << self.tables.shift(self.tables.level(entry_id));
             if first >= range.end || first + size <= range.first {
                 continue;
             }
-            let entry = self.tables.get(place);
+            let entry = self.tables.get(entry_id);
             if entry.page != NONE {
-                found.push(place);
+                found.push(entry_id);
             } else {
                 self.collect_leaves(entry.target, range, found);
             }
         }
     }
 
-    /// Maps pages now, from `frame` on or to any frames.
+    /// Maps the pages in `range` and makes them resident. They get consecutive frames starting at `frame`, or
+    /// any frames if it is `None`.
     pub fn map(
         &mut self,
         space: SpaceId,
@@ -195,9 +203,9 @@ impl Machine {
         frame: Option<u32>,
     ) -> Result<(), Error> {
         self.alive(space)?;
-        self.aligned(range, mapping.level)?;
-        at_once(range, mapping.level, self)?;
-        self.unoccupied(space, range)?;
+        self.check_aligned(range, mapping.level)?;
+        check_page_count(range, mapping.level, self)?;
+        self.check_unoccupied(space, range)?;
         let step = 1 << self.tables.shift(mapping.level);
         let mut frame = frame;
         for page in (range.first..range.end).step_by(step as usize) {
@@ -218,54 +226,58 @@ impl Machine {
         let level = mapping.level;
         let id = self.pages.add(mapping.backing);
         let frame = match frame {
-            Some(wanted) => self.take_frame(id, level, wanted)?,
-            None => self.room_for(id, level)?,
+            Some(requested) => self.take_frame(id, level, requested)?,
+            None => self.allocate_frame(id, level)?,
         };
-        let place = self.way_to(space, page, level)?;
+        let entry_id = self.create_path(space, page, level)?;
         self.pages.at(id).frame = frame;
         let flags = mapping.flags(self.last) | flag::PRESENT;
-        self.tables.set(place, Entry { target: frame, page: id, flags, ..Entry::EMPTY });
-        self.pages.attach(id, place);
+        self.tables.set(entry_id, Entry { target: frame, page: id, flags, ..Entry::EMPTY });
+        self.pages.attach(id, entry_id);
         Ok(())
     }
 
-    fn take_frame(&mut self, id: PageId, level: usize, wanted: u32) -> Result<u32, Error> {
+    fn take_frame(&mut self, id: PageId, level: usize, requested: u32) -> Result<u32, Error> {
         let count = 1_u32 << self.tables.shift(level);
         let taken = if level == self.last {
-            self.frames.take(id, wanted).then_some(wanted)
-        } else if wanted.is_multiple_of(count) {
-            self.frames.take_huge(Some(wanted), count)
+            self.frames.take(id, requested).then_some(requested)
+        } else if requested.is_multiple_of(count) {
+            self.frames.take_huge(Some(requested), count)
         } else {
             None
         };
-        let allowed = "a free frame (for a huge page: so many, from a multiple of them on, above the limit)";
-        taken.ok_or_else(|| Invalid::new("frame", wanted, allowed).into())
+        let allowed = "a free frame (for a huge page: an aligned run of free frames above the frame limit)";
+        taken.ok_or_else(|| Invalid::new("frame", requested, allowed).into())
     }
 
-    /// The place of a page's entry on `level`, with the tables that lead there.
-    fn way_to(&mut self, space: SpaceId, page: u64, level: usize) -> Result<Place, Error> {
+    /// Returns the entry for `page` at `level`, creating any missing tables above it.
+    fn create_path(&mut self, space: SpaceId, page: u64, level: usize) -> Result<EntryId, Error> {
         let mut table = self.spaces[space as usize].root;
         for above in 0..level {
-            let place = self.tables.make(table, self.tables.index(above, page));
-            let entry = self.tables.get(place);
-            table = if entry.is_empty() { self.lead_down(space, page, above, place) } else { entry.target };
+            let entry_id = self.tables.make(table, self.tables.index(above, page));
+            let entry = self.tables.get(entry_id);
+            table = if entry.is_empty() {
+                self.add_child_table(space, page, above, entry_id)
+            } else {
+                entry.target
+            };
         }
         Ok(self.tables.make(table, self.tables.index(level, page)))
     }
 
-    /// The leaf that stands for a page.
-    pub(super) fn leaf(&self, space: SpaceId, page: u64) -> Option<Place> {
-        self.tables.find_leaf(self.spaces[space as usize].root, page).map(|it| it.place)
+    /// Returns the leaf entry that maps `page`, if there is one.
+    pub(super) fn leaf(&self, space: SpaceId, page: u64) -> Option<EntryId> {
+        self.tables.find_leaf(self.spaces[space as usize].root, page).map(|it| it.entry_id)
     }
 
-    /// The entry that stands for a page, as it is shown, and its level.
-    pub fn entry(&self, space: SpaceId, page: u64) -> Result<Option<(Shown, usize)>, Error> {
+    /// Returns the decoded leaf entry that maps `page` and its level, or `None` if the page has no entry.
+    pub fn entry(&self, space: SpaceId, page: u64) -> Result<Option<(EntryView, usize)>, Error> {
         self.alive(space)?;
         let leaf = self.leaf(space, page);
-        Ok(leaf.map(|it| (Shown::of(self.tables.get(it), true), self.tables.level(it))))
+        Ok(leaf.map(|it| (EntryView::of(self.tables.get(it), true), self.tables.level(it))))
     }
 
-    fn aligned(&self, range: Range, level: usize) -> Result<(), Error> {
+    fn check_aligned(&self, range: Range, level: usize) -> Result<(), Error> {
         let mask = (1_u64 << self.tables.shift(level)) - 1;
         if range.first & mask != 0 {
             let address = format!("{:#x}", self.geometry.address(range.first));
@@ -278,11 +290,11 @@ impl Machine {
         Ok(())
     }
 
-    /// Sets a region aside, whose pages come when they are touched.
+    /// Reserves a region for demand paging: each page is loaded on its first access.
     pub fn reserve(&mut self, space: SpaceId, range: Range, mapping: Mapping) -> Result<(), Error> {
         self.alive(space)?;
-        self.aligned(range, mapping.level)?;
-        self.unoccupied(space, range)?;
+        self.check_aligned(range, mapping.level)?;
+        self.check_unoccupied(space, range)?;
         let flags = mapping.flags(self.last);
         let level = mapping.level as u8;
         let region = Region { end: range.end, flags, backing: mapping.backing, level };
@@ -290,13 +302,15 @@ impl Machine {
         Ok(())
     }
 
-    /// Where a region of `count` pages of `level` fits, from the lower quarter of the address space on.
+    /// Returns the first page of the lowest free range that holds `count` pages of `level`. The search starts
+    /// at one quarter of the address space.
     pub fn gap(&self, space: SpaceId, count: u64, level: usize) -> Result<u64, Error> {
         let space = self.alive(space)?;
         let total = 1_u64 << self.geometry.page_number_bits();
         let size = 1_u64 << self.tables.shift(level);
         let pages = count.checked_mul(size).filter(|it| *it <= total);
-        let pages = pages.ok_or_else(|| Invalid::new("length", count, "what fits into the address space"))?;
+        let pages = pages
+            .ok_or_else(|| Invalid::new("length", count, "a length that fits into the address space"))?;
         let mut first = (total / 4).next_multiple_of(size);
         while first + pages <= total {
             let range = Range { first, end: first + pages };
@@ -310,13 +324,13 @@ impl Machine {
                 None => return Ok(first),
             }
         }
-        Err(Invalid::new("length", count, "what fits between the regions there are").into())
+        Err(Invalid::new("length", count, "a length that fits between the existing regions").into())
     }
 
-    /// Regions and pages of a range are no more. Tables that are left empty are given back.
+    /// Removes the regions and pages in `range`, and frees the page tables that become empty.
     pub fn unmap(&mut self, space: SpaceId, range: Range) -> Result<(), Error> {
         self.alive(space)?;
-        self.whole(space, range)?;
+        self.check_mapped_range(space, range)?;
         let space_at = &mut self.spaces[space as usize];
         space_at.cut(range.first);
         space_at.cut(range.end);
@@ -328,15 +342,15 @@ impl Machine {
         Ok(())
     }
 
-    /// Whether a range has something in it, and cuts no huge page.
-    fn whole(&self, space: SpaceId, range: Range) -> Result<(), Error> {
-        self.aligned(range, self.last)?;
+    /// Checks that `range` contains a mapping or region, and that its ends do not split a huge page.
+    fn check_mapped_range(&self, space: SpaceId, range: Range) -> Result<(), Error> {
+        self.check_aligned(range, self.last)?;
         let refuse = |allowed| {
             let address = format!("{:#x}", self.geometry.address(range.first));
             Err(Invalid::new("address", address, allowed).into())
         };
         if !self.occupied(space, range) {
-            return refuse("where something is mapped");
+            return refuse("an address where something is mapped");
         }
         let space = &self.spaces[space as usize];
         for edge in [range.first, range.end] {
@@ -345,7 +359,7 @@ impl Machine {
             let leaf = leaf.first().map(|it| self.tables.level(*it));
             for level in region.into_iter().chain(leaf) {
                 if edge & ((1 << self.tables.shift(level)) - 1) != 0 {
-                    return refuse("a range that cuts no huge page");
+                    return refuse("a range that does not split a huge page");
                 }
             }
         }
@@ -353,50 +367,50 @@ impl Machine {
     }
 
     fn unmap_below(&mut self, table: TableId, range: Range) {
-        for place in self.tables.used(table) {
-            let (_, first) = self.tables.owner(place);
-            let size = 1_u64 << self.tables.shift(self.tables.level(place));
+        for entry_id in self.tables.used(table) {
+            let (_, first) = self.tables.owner(entry_id);
+            let size = 1_u64 << self.tables.shift(self.tables.level(entry_id));
             if first >= range.end || first + size <= range.first {
                 continue;
             }
-            let entry = self.tables.get(place);
+            let entry = self.tables.get(entry_id);
             if entry.page != NONE {
-                self.remove_leaf(place);
+                self.remove_leaf(entry_id);
                 continue;
             }
             self.unmap_below(entry.target, range);
             if self.tables.vacant(entry.target) {
                 if let Some(cache) = &mut self.walk_cache {
-                    cache.forget(&mut self.tables, place);
+                    cache.invalidate(&mut self.tables, entry_id);
                 }
                 self.tables.release(entry.target);
-                self.tables.set(place, Entry::EMPTY);
+                self.tables.set(entry_id, Entry::EMPTY);
             }
         }
     }
 
-    fn remove_leaf(&mut self, place: Place) {
-        let entry = self.tables.get(place);
-        let (_, first) = self.tables.owner(place);
-        self.forget(Leaf { place, level: self.tables.level(place) as u32 }, first);
-        if !self.pages.detach(entry.page, place) {
+    fn remove_leaf(&mut self, entry_id: EntryId) {
+        let entry = self.tables.get(entry_id);
+        let (_, first) = self.tables.owner(entry_id);
+        self.invalidate(Leaf { entry_id, level: self.tables.level(entry_id) as u32 }, first);
+        if !self.pages.detach(entry.page, entry_id) {
             let page = *self.pages.get(entry.page);
             if page.resident() {
-                self.frames.give_back(entry.page, page.frame);
+                self.frames.release(entry.page, page.frame);
             } else {
-                self.frames.forget(entry.page);
+                self.frames.remove_from_policy(entry.page);
             }
             if page.slot != NONE {
-                self.swap.give_back(page.slot);
+                self.swap.release(page.slot);
             }
         }
-        self.tables.set(place, Entry::EMPTY);
+        self.tables.set(entry_id, Entry::EMPTY);
     }
 
-    /// Changes what the pages of a range may be used for.
+    /// Changes the permissions of the pages in `range`.
     pub fn protect(&mut self, space: SpaceId, range: Range, rights: Rights) -> Result<(), Error> {
         self.alive(space)?;
-        self.whole(space, range)?;
+        self.check_mapped_range(space, range)?;
         let space_at = &mut self.spaces[space as usize];
         space_at.cut(range.first);
         space_at.cut(range.end);
@@ -404,20 +418,21 @@ impl Machine {
             region.flags = region.flags & !Rights::FLAGS | rights.flags();
         }
         let root = space_at.root;
-        for place in self.leaves(root, range) {
-            let mut entry = self.tables.get(place);
+        for entry_id in self.leaves(root, range) {
+            let mut entry = self.tables.get(entry_id);
             entry.flags = entry.flags & !(Rights::FLAGS | flag::COPY_ON_WRITE) | rights.flags();
             if rights.writable && self.pages.shared(entry.page) && !entry.has(flag::SHARED) {
                 entry.flags = entry.flags & !flag::WRITABLE | flag::COPY_ON_WRITE;
             }
-            *self.tables.at(place) = entry;
-            let (_, first) = self.tables.owner(place);
-            self.forget(Leaf { place, level: self.tables.level(place) as u32 }, first);
+            *self.tables.at(entry_id) = entry;
+            let (_, first) = self.tables.owner(entry_id);
+            self.invalidate(Leaf { entry_id, level: self.tables.level(entry_id) as u32 }, first);
         }
         Ok(())
     }
 
-    /// Maps pages of one process into another one, too: both see what either writes.
+    /// Maps a range of pages of one process into another, as shared memory. `to` gives the target process and
+    /// its first page.
     pub fn share(
         &mut self,
         from: (SpaceId, Range),
@@ -427,24 +442,25 @@ impl Machine {
         let ((source, range), (target, first)) = (from, to);
         self.alive(source)?;
         self.alive(target)?;
-        self.aligned(range, self.last)?;
-        at_once(range, self.last, self)?;
+        self.check_aligned(range, self.last)?;
+        check_page_count(range, self.last, self)?;
         let end = first.checked_add(range.end - range.first);
         let end = end.filter(|it| *it <= 1 << self.geometry.page_number_bits());
-        let end =
-            end.ok_or_else(|| Invalid::new("at", first, "so that all pages fit into the address space"))?;
-        self.unoccupied(target, Range { first, end })?;
-        // Nothing is changed before everything is known to be possible.
+        let end = end.ok_or_else(|| {
+            Invalid::new("at", first, "an address at which all pages fit into the address space")
+        })?;
+        self.check_unoccupied(target, Range { first, end })?;
+        // Validate all pages before changing anything.
         for page in range.first..range.end {
             self.can_share(source, page)?;
         }
-        for (page, there) in (range.first..range.end).zip(first..) {
-            let place = self.entry_for(source, page)?;
-            self.tables.at(place).flags |= flag::SHARED;
-            let entry = self.tables.get(place);
+        for (page, target_page) in (range.first..range.end).zip(first..) {
+            let entry_id = self.entry_for(source, page)?;
+            self.tables.at(entry_id).flags |= flag::SHARED;
+            let entry = self.tables.get(entry_id);
             let flags = rights.map_or(entry.flags, |it| entry.flags & !Rights::FLAGS | it.flags());
             let flags = flags & !(flag::ACCESSED | flag::DIRTY);
-            let other = self.way_to(target, there, self.last)?;
+            let other = self.create_path(target, target_page, self.last)?;
             self.tables.set(other, Entry { flags, ways: [0; 3], ..entry });
             self.pages.attach(entry.page, other);
         }
@@ -457,64 +473,66 @@ impl Machine {
             Err(Invalid::new("address", address, allowed).into())
         };
         match self.leaf(space, page) {
-            Some(place) if self.tables.get(place).has(flag::HUGE) => refuse("pages that are not huge"),
-            Some(place) if self.tables.get(place).has(flag::COPY_ON_WRITE) => {
-                refuse("pages that are not lent by fork; write to them first")
+            Some(entry_id) if self.tables.get(entry_id).has(flag::HUGE) => refuse("pages that are not huge"),
+            Some(entry_id) if self.tables.get(entry_id).has(flag::COPY_ON_WRITE) => {
+                refuse("pages that are not copy-on-write after a fork; write to them first")
             }
             Some(_) => Ok(()),
             None => match self.spaces[space as usize].region(page) {
                 Some(region) if usize::from(region.level) < self.last => refuse("pages that are not huge"),
-                None if self.demand.is_none() => refuse("where something is mapped"),
+                None if self.demand.is_none() => refuse("an address where something is mapped"),
                 _ => Ok(()),
             },
         }
     }
 
-    /// The place of a small page's entry, which is put there, not present, if it was never touched.
-    fn entry_for(&mut self, space: SpaceId, page: u64) -> Result<Place, Error> {
-        if let Some(place) = self.leaf(space, page) {
-            return Ok(place);
+    /// Returns the entry of a base page, creating a non-present entry if the page was never accessed.
+    fn entry_for(&mut self, space: SpaceId, page: u64) -> Result<EntryId, Error> {
+        if let Some(entry_id) = self.leaf(space, page) {
+            return Ok(entry_id);
         }
         let all = flag::WRITABLE | flag::USER | flag::EXECUTABLE;
         let region = self.spaces[space as usize].region(page);
         let (flags, backing) =
             region.map_or((all, self.demand.unwrap_or(Backing::Zero)), |it| (it.flags, it.backing));
         self.check_size(0)?;
-        let place = self.way_to(space, page, self.last)?;
+        let entry_id = self.create_path(space, page, self.last)?;
         let id = self.pages.add(backing);
-        self.tables.set(place, Entry { page: id, flags, ..Entry::EMPTY });
-        self.pages.attach(id, place);
-        Ok(place)
+        self.tables.set(entry_id, Entry { page: id, flags, ..Entry::EMPTY });
+        self.pages.attach(id, entry_id);
+        Ok(entry_id)
     }
 
-    /// A copy of an address space. Pages that may be written are lent to both, until one of them writes.
+    /// Copies an address space and returns the child. Private writable pages become copy-on-write in both
+    /// processes.
     pub fn fork(&mut self, parent: SpaceId) -> Result<SpaceId, Error> {
         let regions = self.alive(parent)?.regions.clone();
         self.check_size(self.tables.bytes_of_copy(self.spaces[parent as usize].root))?;
         let child = self.add_space()?;
         self.spaces[child as usize].regions = regions;
         let (from, to) = (self.spaces[parent as usize].root, self.spaces[child as usize].root);
-        self.lend(from, to, child);
-        let lent =
-            self.forget_if(|it, place| it.owner(place).0 == parent && !it.get(place).has(flag::GLOBAL));
-        self.counters.shootdowns += lent;
+        self.fork_tables(from, to, child);
+        let flushed = self.invalidate_if(|it, entry_id| {
+            it.owner(entry_id).0 == parent && !it.get(entry_id).has(flag::GLOBAL)
+        });
+        self.counters.shootdowns += flushed;
         Ok(child)
     }
 
-    fn lend(&mut self, from: TableId, to: TableId, child: SpaceId) {
-        for place in self.tables.used(from) {
-            let (_, first) = self.tables.owner(place);
-            let level = self.tables.level(place);
+    fn fork_tables(&mut self, from: TableId, to: TableId, child: SpaceId) {
+        for entry_id in self.tables.used(from) {
+            let (_, first) = self.tables.owner(entry_id);
+            let level = self.tables.level(entry_id);
             let other = self.tables.make(to, self.tables.index(level, first));
-            let mut entry = self.tables.get(place);
+            let mut entry = self.tables.get(entry_id);
             if entry.page == NONE {
-                let below = self.lead_down(child, first, level, other);
-                self.lend(entry.target, below, child);
+                let below = self.add_child_table(child, first, level, other);
+                self.fork_tables(entry.target, below, child);
                 continue;
             }
             if entry.has(flag::WRITABLE) && entry.flags & (flag::SHARED | flag::GLOBAL) == 0 {
                 entry.flags = entry.flags & !flag::WRITABLE | flag::COPY_ON_WRITE;
-                *self.tables.at(place) = entry;
+                *self.tables.at(entry_id) = entry;
             }
             let flags = entry.flags & !(flag::ACCESSED | flag::DIRTY);
             self.tables.set(other, Entry { flags, ways: [0; 3], ..entry });
@@ -522,12 +540,12 @@ impl Machine {
         }
     }
 
-    /// A process ends: its pages, tables and entries in TLBs are no more.
+    /// Ends a process, and frees its pages, page tables and TLB entries.
     pub fn exit(&mut self, space: SpaceId) -> Result<(), Error> {
         let root = self.alive(space)?.root;
         let all = Range { first: 0, end: 1 << self.geometry.page_number_bits() };
         self.unmap_below(root, all);
-        self.forget_space(space);
+        self.flush_space(space);
         self.tables.release(root);
         let space = &mut self.spaces[space as usize];
         space.alive = false;
@@ -535,12 +553,13 @@ impl Machine {
         Ok(())
     }
 
-    /// A frame for a page that is mapped by hand.
-    fn room_for(&mut self, id: PageId, level: usize) -> Result<u32, Error> {
-        self.frame_by_hand(id, level, &mut Nobody)
+    /// Allocates a frame for a page that is mapped explicitly.
+    fn allocate_frame(&mut self, id: PageId, level: usize) -> Result<u32, Error> {
+        self.frame_for_mapping(id, level, &mut NoObserver)
     }
 
-    /// Whether a page could be used in that way, without using it: what `translate` would be refused for.
+    /// Checks an access without executing it. Returns the reason why [`translate`](Self::translate) would
+    /// deny it, or `None` if it is permitted.
     pub fn allowed(
         &self,
         space: SpaceId,
@@ -551,8 +570,8 @@ impl Machine {
         let at = self.alive(space)?;
         let request = Request { space, page, kind, supervisor };
         let flags = match self.leaf(space, page) {
-            Some(place) => {
-                let entry = self.tables.get(place);
+            Some(entry_id) => {
+                let entry = self.tables.get(entry_id);
                 if entry.has(flag::COPY_ON_WRITE) { entry.flags | flag::WRITABLE } else { entry.flags }
             }
             None => match (at.region(page), self.demand) {

@@ -1,129 +1,134 @@
-//! Page tables of all address spaces, in one arena: tables are made when first needed, and what they would take
-//! on a real machine is counted.
+//! The page tables of all address spaces, stored in one arena. Tables are created on first use, and the size
+//! that they would have on real hardware is tracked separately.
 //!
-//! A cache of [`Hint`]s finds the entry of a small page without a walk. It halves the time of an access on the sample trace.
+//! A cache of [`Hint`]s finds the entry of a base page without a walk. It halves the time of an access on the
+//! sample trace.
 use prefetch_index::prefetch_index;
 
 use super::entry::{Entry, NONE, flag};
 use super::geometry::{Geometry, MAX_LEVELS};
 
-/// A table is kept in pieces of this many entries, made on demand, so that a table of 2^20 costs what is used.
-const PIECE_BITS: u8 = 6;
-const PIECE: usize = 1 << PIECE_BITS;
+/// log2 of the number of entries in a chunk. Tables are allocated in chunks on demand, so that a table with
+/// 2^20 entries takes memory only for the parts in use.
+const CHUNK_BITS: u8 = 6;
+const CHUNK: usize = 1 << CHUNK_BITS;
 
-/// Which table.
+/// The identifier of a page table.
 pub type TableId = u32;
 
-/// Where an entry lies in the arena. It stays there as long as its table lives.
-pub type Place = u32;
+/// The index of an entry in the arena. It stays valid until the entry's table is released.
+pub type EntryId = u32;
 
 #[derive(Clone, Debug)]
 struct Table {
-    /// Its pieces: `directory[first..first + pieces]`.
+    /// Start of the table's chunks in `directory`.
     first: u32,
-    /// Entries that are not empty.
+    /// Number of non-empty entries.
     used: u32,
     level: u8,
     process: u32,
-    /// The number of the first page it stands for.
+    /// The first virtual page that the table covers.
     page: u64,
-    /// The entry that leads to it; [`NONE`] for a root.
-    parent: Place,
+    /// The entry that points to this table, or [`NONE`] for a root.
+    parent: EntryId,
 }
 
-/// An entry that stands for a page.
+/// A leaf entry, which maps a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leaf {
-    /// Where it lies.
-    pub place: Place,
-    /// Its level.
+    /// The entry's index in the arena.
+    pub entry_id: EntryId,
+    /// The level of the entry's table.
     pub level: u32,
 }
 
-/// How many pieces of last tables are remembered at first, and at most: there is room for all, up to that.
-const FEWEST_HINTS: usize = 1 << 9;
-const MOST_HINTS: usize = 1 << 16;
+/// Initial size of the hint cache. It grows with the number of chunks, up to `MAX_HINTS`.
+const MIN_HINTS: usize = 1 << 9;
+const MAX_HINTS: usize = 1 << 16;
 
-/// Where a piece of a last table was found: walks of this program, not of the machine it plays.
+/// The cached location of a chunk of a last-level table. Hints only speed up the simulator; the simulated
+/// machine does not see them.
 #[derive(Clone, Copy, Debug)]
 struct Hint {
-    /// The number of the first page of the piece, without the bits within it.
+    /// The chunk's first page number, without the bits that index within the chunk.
     group: u64,
     space: u32,
-    /// The place of its first entry.
-    first: Place,
+    /// The first entry of the chunk.
+    first: EntryId,
 }
 
-/// What piece of which table.
+/// The position of a chunk within its table.
 #[derive(Clone, Copy, Debug)]
-struct Piece {
+struct Chunk {
     table: TableId,
-    /// Which of the table's pieces.
+    /// Index of the chunk within the table.
     number: u32,
-    /// The entry that leads to the table.
-    parent: Place,
+    /// The entry that points to the table.
+    parent: EntryId,
 }
 
-/// How a level's index is cut out of a page number.
+/// The layout of one level: the shift and mask that extract its index from a page number, and the number of
+/// chunks per table.
 #[derive(Clone, Copy, Debug, Default)]
-struct Cut {
+struct LevelLayout {
     shift: u8,
     mask: u32,
-    pieces: u32,
+    chunks: u32,
 }
 
 /// The page tables of all address spaces.
 #[derive(Clone, Debug)]
 pub struct Tables {
-    cuts: [Cut; MAX_LEVELS],
+    layouts: [LevelLayout; MAX_LEVELS],
     sizes: [u64; MAX_LEVELS],
     tables: Vec<Table>,
-    /// Of each table its pieces; [`NONE`] where there is none yet.
+    /// The chunks of each table, with [`NONE`] for those that are not allocated.
     directory: Vec<u32>,
-    pieces: Vec<Piece>,
+    chunks: Vec<Chunk>,
     entries: Vec<Entry>,
-    /// Tables and pieces to be used again.
+    /// Released tables by level, available for reuse, like the chunks in `free_chunks`.
     free_tables: [Vec<TableId>; MAX_LEVELS],
-    free_pieces: Vec<u32>,
-    /// Tables in use, by level.
+    free_chunks: Vec<u32>,
+    /// Number of tables in use at each level.
     counts: [u64; MAX_LEVELS],
     last: usize,
-    /// How many bits of a page number are within a piece.
-    within: u8,
+    /// Number of low page number bits that index within a last-level chunk.
+    chunk_bits: u8,
     hints: Vec<Hint>,
 }
 
 const NO_HINT: Hint = Hint { group: u64::MAX, space: NONE, first: NONE };
 
 impl Tables {
-    /// No tables yet.
+    /// Creates an arena without tables.
     pub fn new(geometry: &Geometry) -> Self {
-        let mut cuts = [Cut::default(); MAX_LEVELS];
+        let mut layouts = [LevelLayout::default(); MAX_LEVELS];
         let mut sizes = [0; MAX_LEVELS];
         for level in 0..geometry.levels() {
             let bits = geometry.bits[level];
-            let pieces = 1 << bits.saturating_sub(PIECE_BITS);
-            cuts[level] = Cut { shift: geometry.shift(level), mask: (1 << bits) - 1, pieces };
+            let chunks = 1 << bits.saturating_sub(CHUNK_BITS);
+            layouts[level] = LevelLayout { shift: geometry.shift(level), mask: (1 << bits) - 1, chunks };
             sizes[level] = geometry.table_bytes(level);
         }
         Self {
-            cuts,
+            layouts,
             sizes,
             tables: Vec::new(),
             directory: Vec::new(),
-            pieces: Vec::new(),
+            chunks: Vec::new(),
             entries: Vec::new(),
             free_tables: Default::default(),
-            free_pieces: Vec::new(),
+            free_chunks: Vec::new(),
             counts: [0; MAX_LEVELS],
             last: geometry.levels() - 1,
-            within: geometry.bits[geometry.levels() - 1].min(PIECE_BITS),
-            hints: vec![NO_HINT; FEWEST_HINTS],
+            chunk_bits: geometry.bits[geometry.levels() - 1].min(CHUNK_BITS),
+            hints: vec![NO_HINT; MIN_HINTS],
         }
     }
 
-    /// A new table of `level` for the pages from `page` on, to which the entry at `parent` is to lead.
-    pub fn add(&mut self, process: u32, level: usize, page: u64, parent: Place) -> TableId {
+    /// Creates a table at `level` that covers the pages starting at `page`. The caller must point the entry
+    /// `parent` to it.
+    pub fn add(&mut self, process: u32, level: usize, page: u64, parent: EntryId) -> TableId {
         self.counts[level] += 1;
         if let Some(id) = self.free_tables[level].pop() {
             let table = &mut self.tables[id as usize];
@@ -131,130 +136,132 @@ impl Tables {
             return id;
         }
         let first = self.directory.len() as u32;
-        self.directory.resize(self.directory.len() + self.cuts[level].pieces as usize, NONE);
+        self.directory.resize(self.directory.len() + self.layouts[level].chunks as usize, NONE);
         self.tables.push(Table { first, used: 0, level: level as u8, process, page, parent });
         self.tables.len() as u32 - 1
     }
 
     /// Returns the bytes that the simulator needs for the entries in use and for its directory of them.
     pub(super) fn simulator_bytes(&self) -> usize {
-        (self.pieces.len() - self.free_pieces.len()) * PIECE * size_of::<Entry>()
+        (self.chunks.len() - self.free_chunks.len()) * CHUNK * size_of::<Entry>()
             + size_of_val(&self.directory[..])
     }
 
     /// Returns the bytes that the simulator needs for a copy of a table and of all tables below it.
     pub(super) fn bytes_of_copy(&self, id: TableId) -> usize {
         let used = self.used(id);
-        let pieces = used.chunk_by(|a, b| a >> PIECE_BITS == b >> PIECE_BITS).count();
-        let directory = self.cuts[self.table_level(id)].pieces as usize * size_of::<u32>();
-        let below = used.iter().map(|place| self.get(*place)).filter(|entry| entry.page == NONE);
-        pieces * PIECE * size_of::<Entry>()
+        let chunks = used.chunk_by(|a, b| a >> CHUNK_BITS == b >> CHUNK_BITS).count();
+        let directory = self.layouts[self.table_level(id)].chunks as usize * size_of::<u32>();
+        let below = used.iter().map(|entry_id| self.get(*entry_id)).filter(|entry| entry.page == NONE);
+        chunks * CHUNK * size_of::<Entry>()
             + directory
             + below.map(|it| self.bytes_of_copy(it.target)).sum::<usize>()
     }
 
-    /// Gives a table back, whose entries have all been cleared.
+    /// Frees a table. All its entries must be empty.
     pub fn release(&mut self, id: TableId) {
         let table = &self.tables[id as usize];
-        assert_eq!(table.used, 0, "a table in use is given back");
+        assert_eq!(table.used, 0, "a released table must be empty");
         let level = usize::from(table.level);
         self.counts[level] -= 1;
         self.free_tables[level].push(id);
         let first = table.first as usize;
-        for at in first..first + self.cuts[level].pieces as usize {
-            let piece = std::mem::replace(&mut self.directory[at], NONE);
-            if piece != NONE {
-                self.free_pieces.push(piece);
-                self.unlearn(level, piece);
+        for at in first..first + self.layouts[level].chunks as usize {
+            let chunk = std::mem::replace(&mut self.directory[at], NONE);
+            if chunk != NONE {
+                self.free_chunks.push(chunk);
+                self.remove_hint(level, chunk);
             }
         }
     }
 
-    /// A piece is no longer where it was remembered.
-    fn unlearn(&mut self, level: usize, piece: u32) {
+    /// Removes the hint for a chunk that is being freed.
+    fn remove_hint(&mut self, level: usize, chunk: u32) {
         if level == self.last {
-            let (space, page) = self.owner(piece << PIECE_BITS);
-            let at = self.hint(space, page >> self.within);
-            if self.hints[at].first == piece << PIECE_BITS {
+            let (space, page) = self.owner(chunk << CHUNK_BITS);
+            let at = self.hint(space, page >> self.chunk_bits);
+            if self.hints[at].first == chunk << CHUNK_BITS {
                 self.hints[at] = NO_HINT;
             }
         }
     }
 
-    /// Where a piece is remembered.
+    /// Returns the index of a chunk's slot in the hint cache.
     fn hint(&self, space: u32, group: u64) -> usize {
         hint(&self.hints, space, group)
     }
 
-    /// The entry that stands for a page of a space, present or not.
+    /// Returns the leaf entry that maps `page` in `space`, whether the page is present or not.
     #[inline]
     pub fn leaf(&mut self, space: u32, root: TableId, page: u64) -> Option<Leaf> {
-        let place = find(&self.hints, self.within, space, page);
-        if place == NONE {
-            return self.learn(space, root, page);
+        let entry_id = find(&self.hints, self.chunk_bits, space, page);
+        if entry_id == NONE {
+            return self.find_and_add_hint(space, root, page);
         }
-        let known = self.entries[place as usize].page != NONE;
-        known.then_some(Leaf { place, level: self.last as u32 })
+        let known = self.entries[entry_id as usize].page != NONE;
+        known.then_some(Leaf { entry_id, level: self.last as u32 })
     }
 
-    /// How many entries of a last table lie side by side, at places with the lowest bits of their pages' numbers.
+    /// Returns the number of last-level entries that are contiguous in the arena. Within such a run, the low
+    /// bits of an entry's identifier equal those of its page number.
     pub fn neighbours(&self) -> usize {
-        1 << self.within
+        1 << self.chunk_bits
     }
 
-    /// What common accesses need.
+    /// Borrows the parts of the arena that the fast path needs.
     #[inline]
-    pub fn near_at_hand(&mut self) -> Near<'_> {
-        let Self { cuts, hints, pieces, entries, within, .. } = self;
-        Near { entries, hints, pieces, cuts, within: *within }
+    pub fn view(&mut self) -> TablesView<'_> {
+        let Self { layouts, hints, chunks, entries, chunk_bits, .. } = self;
+        TablesView { entries, hints, chunks, layouts, chunk_bits: *chunk_bits }
     }
 
-    /// An entry will be needed soon.
+    /// Prefetches an entry into the CPU cache.
     #[inline]
-    pub fn prefetch(&self, place: Place) {
-        prefetch_index(&self.entries, place as usize);
+    pub fn prefetch(&self, entry_id: EntryId) {
+        prefetch_index(&self.entries, entry_id as usize);
     }
 
-    /// All entries, by place.
+    /// Returns all entries, indexed by [`EntryId`].
     #[inline]
     pub fn entries(&mut self) -> &mut [Entry] {
         &mut self.entries
     }
 
     #[inline(never)]
-    fn learn(&mut self, space: u32, root: TableId, page: u64) -> Option<Leaf> {
-        let group = page >> self.within;
+    fn find_and_add_hint(&mut self, space: u32, root: TableId, page: u64) -> Option<Leaf> {
+        let group = page >> self.chunk_bits;
         let leaf = self.find_leaf(root, page)?;
         if leaf.level as usize == self.last {
-            let first = leaf.place >> PIECE_BITS << PIECE_BITS;
+            let first = leaf.entry_id >> CHUNK_BITS << CHUNK_BITS;
             let at = self.hint(space, group);
             self.hints[at] = Hint { group, space, first };
         }
         Some(leaf)
     }
 
-    /// As [`leaf`](Self::leaf), from the root.
+    /// Like [`leaf`](Self::leaf), but walks from the root without using the hints.
     pub fn find_leaf(&self, root: TableId, page: u64) -> Option<Leaf> {
         let mut table = root;
         for level in 0..=self.last {
-            let place = self.place(table, self.index(level, page))?;
-            let entry = self.get(place);
+            let entry_id = self.find_entry_id(table, self.index(level, page))?;
+            let entry = self.get(entry_id);
             if entry.is_empty() {
                 return None;
             }
             if entry.page != NONE {
-                return Some(Leaf { place, level: level as u32 });
+                return Some(Leaf { entry_id, level: level as u32 });
             }
             table = entry.target;
         }
         None
     }
 
-    /// The last table there is on the way to a page.
+    /// Returns the deepest existing table on the path to `page`.
     pub fn deepest(&self, root: TableId, page: u64) -> TableId {
         let mut table = root;
         for level in 0..self.last {
-            let entry = self.place(table, self.index(level, page)).map_or(Entry::EMPTY, |it| self.get(it));
+            let entry =
+                self.find_entry_id(table, self.index(level, page)).map_or(Entry::EMPTY, |it| self.get(it));
             if entry.is_empty() || entry.page != NONE {
                 break;
             }
@@ -263,132 +270,132 @@ impl Tables {
         table
     }
 
-    /// The entry that leads to a table.
+    /// Returns the entry that points to a table, or [`NONE`] for a root.
     #[inline]
-    pub fn parent(&self, id: TableId) -> Place {
+    pub fn parent(&self, id: TableId) -> EntryId {
         self.tables[id as usize].parent
     }
 
-    /// The table an entry lies in.
+    /// Returns the table that contains an entry.
     #[inline]
-    pub fn table_of(&self, place: Place) -> TableId {
-        self.pieces[(place >> PIECE_BITS) as usize].table
+    pub fn table_of(&self, entry_id: EntryId) -> TableId {
+        self.chunks[(entry_id >> CHUNK_BITS) as usize].table
     }
 
-    /// The level of a table.
+    /// Returns the level of a table.
     #[inline]
     pub fn table_level(&self, id: TableId) -> usize {
         usize::from(self.tables[id as usize].level)
     }
 
-    /// The index into a table of `level`.
+    /// Returns the index of `page` in a table at `level`.
     #[inline]
     pub fn index(&self, level: usize, page: u64) -> u32 {
-        let cut = self.cuts[level];
-        (page >> cut.shift) as u32 & cut.mask
+        let layout = self.layouts[level];
+        (page >> layout.shift) as u32 & layout.mask
     }
 
-    /// How many small pages an entry of `level` stands for, as a power of two.
+    /// Returns log2 of the number of base pages that an entry at `level` covers.
     #[inline]
     pub fn shift(&self, level: usize) -> u8 {
-        self.cuts[level].shift
+        self.layouts[level].shift
     }
 
-    /// Where the entry of `index` lies; `None` if nothing near it was ever written.
+    /// Returns the identifier of entry `index` of a table, or `None` if its chunk is not allocated.
     #[inline]
-    pub fn place(&self, id: TableId, index: u32) -> Option<Place> {
-        let piece = self.directory[(self.tables[id as usize].first + (index >> PIECE_BITS)) as usize];
-        (piece != NONE).then(|| (piece << PIECE_BITS) + (index & (PIECE as u32 - 1)))
+    pub fn find_entry_id(&self, id: TableId, index: u32) -> Option<EntryId> {
+        let chunk = self.directory[(self.tables[id as usize].first + (index >> CHUNK_BITS)) as usize];
+        (chunk != NONE).then(|| (chunk << CHUNK_BITS) + (index & (CHUNK as u32 - 1)))
     }
 
-    /// Where the entry of `index` lies, with room made for it.
-    pub fn make(&mut self, id: TableId, index: u32) -> Place {
-        if let Some(place) = self.place(id, index) {
-            return place;
+    /// Returns the identifier of entry `index` of a table, allocating its chunk if necessary.
+    pub fn make(&mut self, id: TableId, index: u32) -> EntryId {
+        if let Some(entry_id) = self.find_entry_id(id, index) {
+            return entry_id;
         }
-        let number = index >> PIECE_BITS;
-        let piece = self.free_pieces.pop().unwrap_or_else(|| {
-            self.pieces.push(Piece { table: NONE, number: 0, parent: NONE });
-            self.entries.resize(self.entries.len() + PIECE, Entry::EMPTY);
-            self.pieces.len() as u32 - 1
+        let number = index >> CHUNK_BITS;
+        let chunk = self.free_chunks.pop().unwrap_or_else(|| {
+            self.chunks.push(Chunk { table: NONE, number: 0, parent: NONE });
+            self.entries.resize(self.entries.len() + CHUNK, Entry::EMPTY);
+            self.chunks.len() as u32 - 1
         });
-        if self.pieces.len() > self.hints.len() && self.hints.len() < MOST_HINTS {
+        if self.chunks.len() > self.hints.len() && self.hints.len() < MAX_HINTS {
             self.hints = vec![NO_HINT; 2 * self.hints.len()];
         }
-        self.pieces[piece as usize] = Piece { table: id, number, parent: self.tables[id as usize].parent };
-        self.directory[(self.tables[id as usize].first + number) as usize] = piece;
-        (piece << PIECE_BITS) + (index & (PIECE as u32 - 1))
+        self.chunks[chunk as usize] = Chunk { table: id, number, parent: self.tables[id as usize].parent };
+        self.directory[(self.tables[id as usize].first + number) as usize] = chunk;
+        (chunk << CHUNK_BITS) + (index & (CHUNK as u32 - 1))
     }
 
-    /// An entry.
+    /// Returns a copy of an entry.
     #[inline]
-    pub fn get(&self, place: Place) -> Entry {
-        self.entries[place as usize]
+    pub fn get(&self, entry_id: EntryId) -> Entry {
+        self.entries[entry_id as usize]
     }
 
-    /// Changes an entry that is not empty and does not become so.
+    /// Returns an entry for modification. It must be non-empty and stay so; otherwise use [`set`](Self::set).
     #[inline]
-    pub fn at(&mut self, place: Place) -> &mut Entry {
-        &mut self.entries[place as usize]
+    pub fn at(&mut self, entry_id: EntryId) -> &mut Entry {
+        &mut self.entries[entry_id as usize]
     }
 
-    /// Writes an entry; a table keeps count of those that are not empty.
-    pub fn set(&mut self, place: Place, entry: Entry) {
-        let before = std::mem::replace(&mut self.entries[place as usize], entry);
-        let table = &mut self.tables[self.pieces[(place >> PIECE_BITS) as usize].table as usize];
+    /// Overwrites an entry, and updates its table's count of non-empty entries.
+    pub fn set(&mut self, entry_id: EntryId, entry: Entry) {
+        let before = std::mem::replace(&mut self.entries[entry_id as usize], entry);
+        let table = &mut self.tables[self.chunks[(entry_id >> CHUNK_BITS) as usize].table as usize];
         table.used = table.used + u32::from(!entry.is_empty()) - u32::from(!before.is_empty());
     }
 
-    /// The address space an entry belongs to, and the first page it stands for.
+    /// Returns the address space of an entry, and the first page that the entry covers.
     #[inline]
-    pub fn owner(&self, place: Place) -> (u32, u64) {
-        let piece = self.pieces[(place >> PIECE_BITS) as usize];
-        let table = &self.tables[piece.table as usize];
-        let index = u64::from((piece.number << PIECE_BITS) + (place & (PIECE as u32 - 1)));
-        (table.process, table.page + (index << self.cuts[usize::from(table.level)].shift))
+    pub fn owner(&self, entry_id: EntryId) -> (u32, u64) {
+        let chunk = self.chunks[(entry_id >> CHUNK_BITS) as usize];
+        let table = &self.tables[chunk.table as usize];
+        let index = u64::from((chunk.number << CHUNK_BITS) + (entry_id & (CHUNK as u32 - 1)));
+        (table.process, table.page + (index << self.layouts[usize::from(table.level)].shift))
     }
 
-    /// The level of the table an entry lies in.
-    pub fn level(&self, place: Place) -> usize {
-        usize::from(self.tables[self.pieces[(place >> PIECE_BITS) as usize].table as usize].level)
+    /// Returns the level of the table that contains an entry.
+    pub fn level(&self, entry_id: EntryId) -> usize {
+        usize::from(self.tables[self.chunks[(entry_id >> CHUNK_BITS) as usize].table as usize].level)
     }
 
-    /// The places of a table's entries that are not empty, in order.
-    pub fn used(&self, id: TableId) -> Vec<Place> {
+    /// Returns the non-empty entries of a table, in index order.
+    pub fn used(&self, id: TableId) -> Vec<EntryId> {
         let table = &self.tables[id as usize];
-        let pieces = self.cuts[usize::from(table.level)].pieces;
-        let found = self.directory[table.first as usize..(table.first + pieces) as usize].iter();
-        let places =
-            found.filter(|it| **it != NONE).flat_map(|it| (it << PIECE_BITS)..(it + 1) << PIECE_BITS);
-        places.filter(|it| !self.get(*it).is_empty()).collect()
+        let chunks = self.layouts[usize::from(table.level)].chunks;
+        let found = self.directory[table.first as usize..(table.first + chunks) as usize].iter();
+        let entry_ids =
+            found.filter(|it| **it != NONE).flat_map(|it| (it << CHUNK_BITS)..(it + 1) << CHUNK_BITS);
+        entry_ids.filter(|it| !self.get(*it).is_empty()).collect()
     }
 
-    /// Whether a table has no entry in use.
+    /// Returns `true` if all entries of a table are empty.
     pub fn vacant(&self, id: TableId) -> bool {
         self.tables[id as usize].used == 0
     }
 
-    /// How many tables there have been at once.
-    pub fn most(&self) -> usize {
+    /// Returns the number of table identifiers allocated so far, including released ones.
+    pub fn allocated(&self) -> usize {
         self.tables.len()
     }
 
-    /// Tables in use, by level.
+    /// Returns the number of tables in use at each level.
     pub fn counts(&self) -> &[u64] {
         &self.counts
     }
 
-    /// What all tables take.
+    /// Returns the total size in bytes that the tables would have on real hardware.
     pub fn bytes(&self) -> u64 {
         self.counts.iter().zip(self.sizes).map(|(count, size)| count * size).sum()
     }
 
-    /// The tables of one address space, by level: from `root` down.
+    /// Adds `root` and all tables below it to `counts`, by level.
     pub fn tree(&self, root: TableId, counts: &mut [u64; MAX_LEVELS]) {
         let level = usize::from(self.tables[root as usize].level);
         counts[level] += 1;
-        for place in self.used(root) {
-            let entry = self.get(place);
+        for entry_id in self.used(root) {
+            let entry = self.get(entry_id);
             if entry.page == NONE && entry.has(flag::PRESENT) && !entry.has(flag::HUGE) {
                 self.tree(entry.target, counts);
             }
@@ -396,55 +403,55 @@ impl Tables {
     }
 }
 
-/// Where a piece is remembered.
+/// Returns the index of a chunk's slot in the hint cache.
 #[inline]
 fn hint(hints: &[Hint], space: u32, group: u64) -> usize {
-    // Programs put their parts at round addresses: higher bits are mixed in.
+    // Mix in higher bits, because programs place their segments at aligned addresses.
     (group as usize ^ (group >> 9) as usize ^ (space as usize).wrapping_mul(0x9e5)) & (hints.len() - 1)
 }
 
-/// Where the entry of a small page lies, if its piece is remembered; [`NONE`] otherwise.
+/// Returns the entry of a base page if the hint cache has its chunk, and [`NONE`] otherwise.
 #[inline]
-fn find(hints: &[Hint], within: u8, space: u32, page: u64) -> Place {
-    let group = page >> within;
+fn find(hints: &[Hint], chunk_bits: u8, space: u32, page: u64) -> EntryId {
+    let group = page >> chunk_bits;
     let found = hints[hint(hints, space, group)];
-    let place = found.first.wrapping_add(page as u32 & ((1 << within) - 1));
-    if found.group == group && found.space == space { place } else { NONE }
+    let entry_id = found.first.wrapping_add(page as u32 & ((1 << chunk_bits) - 1));
+    if found.group == group && found.space == space { entry_id } else { NONE }
 }
 
-/// The tables, as common accesses see them: entries, and where those of small pages lie.
-pub struct Near<'a> {
-    /// All entries, by place.
+/// The fast path's view of the tables: the entries and the hint cache.
+pub struct TablesView<'a> {
+    /// All entries, indexed by [`EntryId`].
     pub entries: &'a mut [Entry],
     hints: &'a [Hint],
-    pieces: &'a [Piece],
-    cuts: &'a [Cut],
-    within: u8,
+    chunks: &'a [Chunk],
+    layouts: &'a [LevelLayout],
+    chunk_bits: u8,
 }
 
-impl Near<'_> {
-    /// Where the entry of a small page lies, if it is near at hand, which not every one is; [`NONE`] otherwise.
+impl TablesView<'_> {
+    /// Returns the entry of a base page if the hint cache has its chunk, and [`NONE`] otherwise.
     #[inline]
-    pub fn find(&self, space: u32, page: u64) -> Place {
-        find(self.hints, self.within, space, page)
+    pub fn find(&self, space: u32, page: u64) -> EntryId {
+        find(self.hints, self.chunk_bits, space, page)
     }
 
-    /// An entry will be needed soon.
+    /// Prefetches an entry into the CPU cache.
     #[inline]
-    pub fn prefetch(&self, place: Place) {
-        prefetch_index(&*self.entries, place as usize);
+    pub fn prefetch(&self, entry_id: EntryId) {
+        prefetch_index(&*self.entries, entry_id as usize);
     }
 
-    /// The entry that leads to the table an entry lies in.
+    /// Returns the entry that points to the table containing `entry_id`.
     #[inline]
-    pub fn above(&self, place: Place) -> Place {
-        self.pieces[(place >> PIECE_BITS) as usize].parent
+    pub fn above(&self, entry_id: EntryId) -> EntryId {
+        self.chunks[(entry_id >> CHUNK_BITS) as usize].parent
     }
 
-    /// As [`Tables::shift`].
+    /// Returns the same value as [`Tables::shift`].
     #[inline]
     pub fn shift(&self, level: usize) -> u8 {
-        self.cuts[level].shift
+        self.layouts[level].shift
     }
 }
 
@@ -453,26 +460,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_are_found_where_they_were_put_and_know_their_page() {
+    fn entries_can_be_found_and_traced_back_to_their_page() {
         let geometry = Geometry::new(vec![3, 9], 12, 24).unwrap();
         let mut tables = Tables::new(&geometry);
         let root = tables.add(0, 0, 0, NONE);
         let below = tables.add(7, 1, 5 << 9, NONE);
-        assert_eq!(tables.place(below, 300), None);
-        let place = tables.make(below, 300);
-        tables.set(place, Entry { target: 4, page: 9, flags: flag::PRESENT, ways: [0; 3] });
-        assert_eq!((tables.place(below, 300), tables.owner(place)), (Some(place), (7, (5 << 9) + 300)));
+        assert_eq!(tables.find_entry_id(below, 300), None);
+        let entry_id = tables.make(below, 300);
+        tables.set(entry_id, Entry { target: 4, page: 9, flags: flag::PRESENT, ways: [0; 3] });
+        assert_eq!(
+            (tables.find_entry_id(below, 300), tables.owner(entry_id)),
+            (Some(entry_id), (7, (5 << 9) + 300))
+        );
         let upper = tables.make(root, 5);
         assert_eq!(tables.owner(upper), (0, 5 << 9));
         assert_eq!(
             (tables.used(below), tables.vacant(below), tables.vacant(root)),
-            (vec![place], false, true)
+            (vec![entry_id], false, true)
         );
         assert_eq!(tables.bytes(), 8 * 4 + 512 * 4);
-        tables.set(place, Entry::EMPTY);
+        tables.set(entry_id, Entry::EMPTY);
         tables.release(below);
         assert_eq!(tables.bytes(), 8 * 4);
         let again = tables.add(1, 1, 0, NONE);
-        assert_eq!((again, tables.place(again, 300)), (below, None));
+        assert_eq!((again, tables.find_entry_id(again, 300)), (below, None));
     }
 }

@@ -1,97 +1,99 @@
-//! One access with everything it did, to be looked at.
+//! Translation of a single address, with a record of every step for inspection.
 use distlab_data::Serialize;
 
-use super::access::{Done, Kind, Outcome, Request, Step, Victim, Watch};
-use super::entry::Shown;
+use super::access::{AccessResult, Kind, Observer, Outcome, Request, Step, Victim};
+use super::entry::EntryView;
 use super::error::{Denial, Error};
 use super::machine::Machine;
 use super::space::SpaceId;
 use super::table::TableId;
 
-/// A look into a TLB.
+/// The result of one TLB lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct TlbLook {
-    /// Which: `itlb`, `dtlb`, `tlb` (one for both), `second`.
+#[serde(rename = "TlbLook")]
+pub struct TlbLookup {
+    /// The name of the TLB: `itlb`, `dtlb`, `tlb` (a unified first level) or `second`.
     pub tlb: &'static str,
-    /// Whether the page was known.
+    /// `true` if the lookup was a hit.
     pub hit: bool,
 }
 
-/// Where the walk cache led.
+/// A walk cache hit, which lets a page walk skip the upper levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct Shortcut {
-    /// The level of the table it led to.
+#[serde(rename = "Shortcut")]
+pub struct WalkCacheHit {
+    /// The level at which the walk starts.
     pub level: usize,
-    /// The table.
+    /// The table at which the walk starts.
     pub table: TableId,
 }
 
-/// One access with everything it did.
+/// The full record of one access.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Translation {
     /// The virtual address.
     pub virtual_address: u64,
-    /// The physical address; `None` if the access was refused.
+    /// The physical address, or `None` if the access was denied.
     pub physical_address: Option<u64>,
-    /// Of a guest: the address its own tables lead to, which the host translates further.
+    /// With nested paging, the guest-physical address, which the host translates to `physical_address`.
     pub guest_address: Option<u64>,
-    /// Whose access.
+    /// The process that made the access.
     pub process: SpaceId,
-    /// What it was for.
+    /// Read, write or instruction fetch.
     pub kind: Kind,
-    /// How it went.
+    /// The outcome of the access.
     pub outcome: Outcome,
-    /// Why it was refused.
+    /// The reason why the access was denied, if it was.
     pub denial: Option<Denial>,
-    /// The number of the page; `None` if the address is not canonical.
+    /// The virtual page number, or `None` if the address is not canonical.
     pub page: Option<u64>,
-    /// The offset in the page (in the huge page, if it is one).
+    /// The offset in bytes within the page, which may be a huge page.
     pub offset: u64,
-    /// The size of the page.
+    /// The size of the page in bytes.
     pub page_bytes: u64,
-    /// The index into the table of each level, down to the level of the entry.
+    /// The table index at each level, down to the level of the leaf entry.
     pub indices: Vec<u32>,
-    /// The first frame of the page.
+    /// The first frame of the page, or `None` if the access was denied.
     pub frame: Option<u32>,
-    /// The entry as it is now.
-    pub entry: Option<Shown>,
-    /// Looks into TLBs, in order.
-    pub tlbs: Vec<TlbLook>,
-    /// Where the walk cache led; `None` if nowhere, or there was no walk.
-    pub walk_cache: Option<Shortcut>,
-    /// What the walk read.
+    /// The leaf entry after the access.
+    pub entry: Option<EntryView>,
+    /// The TLB lookups, in order.
+    pub tlbs: Vec<TlbLookup>,
+    /// The walk cache hit, or `None` if the cache missed or there was no walk.
+    pub walk_cache: Option<WalkCacheHit>,
+    /// The entries that the page walk read.
     pub steps: Vec<Step>,
-    /// How many entries it read, those of the host included.
+    /// Number of entries read, including the host's.
     pub references: u32,
-    /// Pages that made room.
+    /// The pages that were evicted.
     pub victims: Vec<Victim>,
-    /// Whether the page was copied for this write (true), or no longer needed to be (false).
+    /// For a copy-on-write fault, `true` if the page was copied and `false` if it was no longer shared.
     pub copied: Option<bool>,
-    /// What it took, in nanoseconds.
+    /// The latency of the access in nanoseconds.
     pub time_ns: f64,
-    /// What of that was waiting for devices.
+    /// The part of `time_ns` that was spent waiting for devices.
     pub device_ns: f64,
 }
 
-/// Takes everything down.
+/// An observer that records all events.
 #[derive(Default)]
-struct Notes {
-    tlbs: Vec<TlbLook>,
-    walk_cache: Option<Shortcut>,
+struct Recorder {
+    tlbs: Vec<TlbLookup>,
+    walk_cache: Option<WalkCacheHit>,
     steps: Vec<Step>,
     victims: Vec<Victim>,
     copied: Option<bool>,
 }
 
-impl Watch for Notes {
+impl Observer for Recorder {
     const ON: bool = true;
 
     fn tlb(&mut self, tlb: &'static str, hit: bool) {
-        self.tlbs.push(TlbLook { tlb, hit });
+        self.tlbs.push(TlbLookup { tlb, hit });
     }
 
     fn cached(&mut self, level: usize, table: TableId) {
-        self.walk_cache = Some(Shortcut { level, table });
+        self.walk_cache = Some(WalkCacheHit { level, table });
     }
 
     fn step(&mut self, step: Step) {
@@ -108,7 +110,8 @@ impl Watch for Notes {
 }
 
 impl Machine {
-    /// Carries out one access of a process, which goes on if another one ran.
+    /// Executes one access and returns its full record. If `space` is not running, a context switch happens
+    /// first.
     pub fn translate(
         &mut self,
         space: SpaceId,
@@ -117,20 +120,20 @@ impl Machine {
         supervisor: bool,
     ) -> Result<Translation, Error> {
         self.alive(space)?;
-        let page = self.cutter.page_number(address);
+        let page = self.decoder.page_number(address);
         if page.is_none() && !self.geometry.fits(address) {
-            // Refused with the words of a replay.
-            self.access_address((space, address), kind, supervisor, &mut Done::new())?;
+            // The address is too wide: produce the same error as a replay would.
+            self.access_address((space, address), kind, supervisor, &mut AccessResult::new())?;
         }
         self.switch(space)?;
-        let mut notes = Notes::default();
-        let mut done = Done::new();
+        let mut recorder = Recorder::default();
+        let mut done = AccessResult::new();
         match page {
-            Some(page) => self.access(Request { space, page, kind, supervisor }, &mut done, &mut notes)?,
+            Some(page) => self.access(Request { space, page, kind, supervisor }, &mut done, &mut recorder)?,
             None => self.deny_address(kind, &mut done),
         }
         let leaf = page.and_then(|page| self.leaf(space, page));
-        // A global entry may be another process's, and of a page of another size.
+        // A hit on a global entry may come from another process, with a different page size.
         let level = match done.denial {
             None => done.leaf.level as usize,
             Some(_) => leaf.map_or(self.last, |it| self.tables.level(it)),
@@ -163,14 +166,14 @@ impl Machine {
             page_bytes,
             indices,
             frame: done.denial.is_none().then_some(done.frame),
-            entry: leaf.map(|it| Shown::of(self.tables.get(it), true)),
-            tlbs: notes.tlbs,
-            walk_cache: notes.walk_cache,
-            steps: notes.steps,
+            entry: leaf.map(|it| EntryView::of(self.tables.get(it), true)),
+            tlbs: recorder.tlbs,
+            walk_cache: recorder.walk_cache,
+            steps: recorder.steps,
             references: done.references,
-            victims: notes.victims,
-            copied: notes.copied,
-            time_ns: self.prices().of(&done),
+            victims: recorder.victims,
+            copied: recorder.copied,
+            time_ns: self.latencies().of(&done),
             device_ns: done.device_ns,
         })
     }

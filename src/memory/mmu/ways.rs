@@ -1,39 +1,41 @@
-//! The ways of a set-associative cache: which one makes room. What is held in them is kept by who uses this.
+//! The replacement state of a set-associative cache, which chooses the way to evict. The caller stores the
+//! contents of the ways.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Invalid, Purpose, Rng};
 
-/// At most this many entries in one cache.
+/// Maximum number of entries in one cache.
 const MAX_ENTRIES: u32 = 1 << 20;
 
-/// Which entry of a full set makes room.
+/// The replacement policy within a set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Eviction {
-    /// The one not used for longest.
+    /// Evicts the least recently used entry.
     #[default]
     Lru,
-    /// The oldest.
+    /// Evicts the entry that was inserted first.
     Fifo,
-    /// Any, all alike.
+    /// Evicts an entry chosen uniformly at random.
     Random,
-    /// The one a binary tree of bits points to, each of which points away from the side used last.
+    /// Tree pseudo-LRU: follows a binary tree of bits, each of which points away from its most recently used
+    /// half.
     TreePlru,
 }
 
-/// The shape of a cache.
+/// The size, associativity and replacement policy of a cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Shape {
-    /// How many entries it holds.
+    /// Total number of entries.
     pub entries: u32,
-    /// How many of them a key may be in.
+    /// The associativity: the number of entries per set.
     pub ways: u32,
-    /// Which of them makes room.
+    /// The replacement policy within a set.
     pub policy: Eviction,
 }
 
 impl Shape {
-    /// Whether it can be built.
+    /// Checks that the sizes are in range and divide into a power of two of sets.
     pub fn check(&self) -> Result<(), Invalid> {
         let &Self { entries, ways, policy } = self;
         if !(1..=MAX_ENTRIES).contains(&entries) {
@@ -48,7 +50,11 @@ impl Shape {
         }
         if !(entries / ways).is_power_of_two() {
             let given = format_args!("{ways}, with {entries} entries").to_string();
-            return Err(Invalid::new("ways", given, "so many that the number of sets is a power of two"));
+            return Err(Invalid::new(
+                "ways",
+                given,
+                "a value for which the number of sets is a power of two",
+            ));
         }
         if policy == Eviction::TreePlru && !(ways.is_power_of_two() && ways <= 64) {
             return Err(Invalid::new("ways", ways, "a power of two up to 64, with policy 'tree-plru'"));
@@ -57,35 +63,38 @@ impl Shape {
     }
 }
 
-/// The ways of all sets of a cache, in the order in which they make room.
+/// The replacement state of all sets of a cache.
 #[derive(Clone, Debug)]
 pub struct Ways {
     ways: usize,
-    /// Sets, minus one.
+    /// Number of sets minus one, used as an index mask.
     mask: u64,
     policy: Eviction,
-    /// Of each set the tree of [`Eviction::TreePlru`], or the [`Order`] of its ways if they are not many.
+    /// For each set, the bit tree of [`Eviction::TreePlru`] or the packed [`Order`] of its ways. Empty if the
+    /// sets are wide.
     states: Vec<u64>,
-    /// Of wide sets: when a way was last used or, with FIFO, filled; 0 if it is vacant.
+    /// For wide sets, the time of each way's last use (LRU) or insertion (FIFO), or 0 if the way is vacant.
     stamps: Vec<u64>,
     clock: u64,
-    /// Whether sets are too wide for an [`Order`].
+    /// `true` if the sets have too many ways for an [`Order`].
     wide: bool,
-    /// Whether the [`Order`] alone says who makes room, and whether a use changes it.
+    /// `true` if the victim is always the last way of the [`Order`]. `reorder_on_hit` is `true` if a hit also
+    /// updates that order.
     ordered: bool,
-    renewed: bool,
-    /// The bits of an [`Order`] that are in use.
+    reorder_on_hit: bool,
+    /// Mask of the bits of an [`Order`] that are in use.
     used: u64,
     rng: Rng,
 }
 
 impl Ways {
-    /// Ways that hold nothing; draws of different caches of one seed differ by `stream`.
+    /// Creates the state of an empty cache. `stream` gives caches with the same `seed` independent random
+    /// numbers.
     pub fn new(shape: Shape, seed: u64, stream: u32) -> Self {
         let entries = shape.entries as usize;
         let ways = shape.ways as usize;
         let tree = shape.policy == Eviction::TreePlru;
-        let wide = ways > Order::MOST && !tree;
+        let wide = ways > Order::MAX_WAYS && !tree;
         let state = if tree { 0 } else { Order::FIRST.0 };
         Self {
             ways,
@@ -96,46 +105,46 @@ impl Ways {
             clock: 0,
             wide,
             ordered: !wide && matches!(shape.policy, Eviction::Lru | Eviction::Fifo),
-            renewed: !wide && shape.policy == Eviction::Lru,
-            used: u64::MAX >> (64 - 4 * ways.min(Order::MOST)),
+            reorder_on_hit: !wide && shape.policy == Eviction::Lru,
+            used: u64::MAX >> (64 - 4 * ways.min(Order::MAX_WAYS)),
             rng: Rng::stream(seed, Purpose::Memory, 1, stream),
         }
     }
 
-    /// The set that a number belongs to, and the place of its first way among those of all sets.
+    /// Returns the set that `number` maps to, and the index of that set's first way among all ways.
     #[inline]
     pub fn set(&self, number: u64) -> (usize, usize) {
         let set = (number & self.mask) as usize;
         (set, set * self.ways)
     }
 
-    /// How many ways a set has.
+    /// Returns the number of ways per set.
     pub fn count(&self) -> usize {
         self.ways
     }
 
-    /// A way was found.
+    /// Records a hit on a way.
     #[inline]
     pub fn used(&mut self, set: usize, way: usize) {
-        if self.renewed {
+        if self.reorder_on_hit {
             let state = &mut self.states[set];
             *state = Order(*state).to_front(way).0;
         } else {
-            self.used_otherwise(set, way);
+            self.used_generic(set, way);
         }
     }
 
     #[inline(never)]
-    fn used_otherwise(&mut self, set: usize, way: usize) {
+    fn used_generic(&mut self, set: usize, way: usize) {
         match self.policy {
-            Eviction::Lru => self.goes_last(set, way),
+            Eviction::Lru => self.move_to_front(set, way),
             Eviction::TreePlru => self.point_away(set, way),
             Eviction::Fifo | Eviction::Random => {}
         }
     }
 
-    /// A way is the last of its set to make room.
-    fn goes_last(&mut self, set: usize, way: usize) {
+    /// Makes a way the last of its set to be evicted.
+    fn move_to_front(&mut self, set: usize, way: usize) {
         if self.wide {
             self.clock += 1;
             self.stamps[set * self.ways + way] = self.clock;
@@ -145,25 +154,25 @@ impl Ways {
         }
     }
 
-    /// The way where there is room, or room is made, which is filled now; a vacant one, which `vacant` finds among so
-    /// many, comes first.
+    /// Chooses the way for a new entry and marks it as filled. A vacant way is preferred; `vacant(ways)` must
+    /// return one if there is any.
     #[inline]
     pub fn fill(&mut self, set: usize, vacant: impl FnOnce(usize) -> Option<usize>) -> usize {
         if self.ordered {
-            // Vacant ways are the first to go.
+            // Vacant ways are always at the eviction end of the order.
             let state = &mut self.states[set];
             let way = Order(*state).last(self.ways);
             *state = Order(*state).last_to_front(way, self.used).0;
             return way;
         }
-        self.fill_otherwise(set, vacant(self.ways))
+        self.fill_generic(set, vacant(self.ways))
     }
 
     #[inline(never)]
-    fn fill_otherwise(&mut self, set: usize, vacant: Option<usize>) -> usize {
+    fn fill_generic(&mut self, set: usize, vacant: Option<usize>) -> usize {
         let way = self.victim(set, vacant);
         match self.policy {
-            Eviction::Lru | Eviction::Fifo => self.goes_last(set, way),
+            Eviction::Lru | Eviction::Fifo => self.move_to_front(set, way),
             Eviction::TreePlru => self.point_away(set, way),
             Eviction::Random => {}
         }
@@ -205,7 +214,7 @@ impl Ways {
         }
     }
 
-    /// A way holds nothing any more.
+    /// Records that a way is now vacant.
     #[inline]
     pub fn vacated(&mut self, set: usize, way: usize) {
         if self.wide {
@@ -217,22 +226,24 @@ impl Ways {
     }
 }
 
-/// The order of at most 16 ways: their numbers, the one to go last in the lowest four bits.
+/// The eviction order of up to 16 ways, packed as 4-bit way numbers. The front, in the lowest four bits, is
+/// evicted last.
 #[derive(Clone, Copy)]
 struct Order(u64);
 
 impl Order {
-    const MOST: usize = 16;
+    const MAX_WAYS: usize = 16;
 
-    /// Way 0 goes first, then 1, and so on, for any number of ways: unused numbers are above.
+    /// The initial order for any number of ways, with way 0 at the front. The unused way numbers are in the
+    /// upper bits.
     const FIRST: Self = Self(0xfedc_ba98_7654_3210);
 
-    /// Where the number of a way stands, as a shift.
+    /// Returns the bit offset of a way's number.
     #[inline]
     fn at(self, way: usize) -> u32 {
         const ONES: u64 = 0x1111_1111_1111_1111;
         let differing = self.0 ^ (way as u64 * ONES);
-        // The lowest group of four zeros: borrows can only mislead above it.
+        // Find the lowest all-zero nibble. Borrows can cause false positives only above it.
         let zeros = differing.wrapping_sub(ONES) & !differing & (ONES << 3);
         zeros.trailing_zeros() - 3
     }
@@ -245,7 +256,7 @@ impl Order {
         Self(above | below << 4 | way as u64)
     }
 
-    /// To where the first of `ways` to go stands.
+    /// Moves a way to the back of an order of `ways` ways, so that it is evicted next.
     fn to_back(self, way: usize, ways: usize) -> Self {
         let (at, end) = (self.at(way), 4 * (ways as u32 - 1));
         let below = self.0 & ((1 << at) - 1);
@@ -254,7 +265,7 @@ impl Order {
         Self(above | (way as u64) << end | between << at | below)
     }
 
-    /// What [`to_front`](Self::to_front) makes of the [`last`](Self::last) way; `used` are the bits in use.
+    /// A faster [`to_front`](Self::to_front) for the [`last`](Self::last) way. `used` masks the bits in use.
     #[inline]
     fn last_to_front(self, last: usize, used: u64) -> Self {
         Self(self.0 & !used | self.0 << 4 & used | last as u64)
@@ -271,7 +282,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_order_moves_ways_as_a_list_would() {
+    fn packed_order_matches_a_reference_list() {
         for ways in 1..=16 {
             let mut list: Vec<usize> = (0..ways).collect();
             let mut order = Order::FIRST;
@@ -296,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn shapes_that_cannot_be_built_are_refused() {
+    fn invalid_shapes_are_rejected() {
         let check = |entries, ways, policy| Shape { entries, ways, policy }.check();
         assert!(check(64, 4, Eviction::Lru).is_ok() && check(1536, 12, Eviction::Lru).is_ok());
         for (entries, ways) in [(0, 1), (64, 0), (64, 3), (48, 4), (1 << 21, 1), (4, 8)] {

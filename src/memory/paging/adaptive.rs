@@ -1,22 +1,23 @@
-//! Adaptive replacement (ARC): two LRU lists, of pages used once and of pages used again, and of each a list of those
-//! that have just left it; who comes back tells which of the two should have been longer.
+//! Adaptive replacement cache (ARC). It keeps two LRU lists, for pages used once and pages used repeatedly,
+//! and for each a ghost list of recently evicted pages. A hit in a ghost list shows which of the two lists
+//! should grow.
 use super::index::{Index, Slots};
 use super::queues::Logs;
 use super::replacement::{Access, Repeat, Replacement};
 
-/// Pages used once and more often (`T1`, `T2` of the paper), and who has left these (`B1`, `B2`).
+/// The four lists, which the paper calls `T1`, `T2`, `B1` and `B2`, in this order.
 const ONCE: usize = 0;
 const AGAIN: usize = 1;
 const GHOST_ONCE: usize = 2;
 const GHOST_AGAIN: usize = 3;
 
-/// ARC.
+/// The ARC policy (Megiddo and Modha 2003).
 #[derive(Clone, Debug)]
 pub struct Arc<I: Index> {
     frames: usize,
     slots: Slots<I>,
     queues: Logs<4>,
-    /// How many frames pages used once should have (`p`).
+    /// The target size of the list of pages used once (`p` in the paper).
     target: f64,
 }
 
@@ -38,10 +39,11 @@ impl<I: Index> Arc<I> {
         self.queues.push(queue, &mut self.slots, slot);
     }
 
-    /// Who came back says which list was too short, the more so the fewer its ghosts are.
-    fn learn(&mut self, ghosts: usize) {
-        let (mine, others) = (self.len(ghosts) as f64, self.len(GHOST_ONCE + GHOST_AGAIN - ghosts) as f64);
-        let step = (others / mine).max(1.0);
+    /// Adapts the target after a hit in the ghost list `ghosts`. The shorter that list is relative to the
+    /// other, the larger the step.
+    fn adapt(&mut self, ghosts: usize) {
+        let (own, others) = (self.len(ghosts) as f64, self.len(GHOST_ONCE + GHOST_AGAIN - ghosts) as f64);
+        let step = (others / own).max(1.0);
         self.target = if ghosts == GHOST_ONCE {
             (self.target + step).min(self.frames as f64)
         } else {
@@ -49,7 +51,8 @@ impl<I: Index> Arc<I> {
         };
     }
 
-    /// The oldest page of one of the lists leaves and is remembered (REPLACE of the paper).
+    /// Evicts the least recently used page of one of the two lists, and moves it to its ghost list (REPLACE
+    /// in the paper).
     fn replace(&mut self, came_from: Option<usize>) -> I::Page {
         let once = self.len(ONCE) as f64;
         let over = once > self.target || once == self.target && came_from == Some(GHOST_AGAIN);
@@ -63,7 +66,7 @@ impl<I: Index> Arc<I> {
         self.queues.pop(queue, &mut self.slots).map(|slot| self.slots.release(slot))
     }
 
-    /// Makes room for a page that is nowhere (case IV of the paper).
+    /// Evicts a page for a new page that is in none of the four lists (case IV in the paper).
     fn make_room(&mut self) -> I::Page {
         if self.len(ONCE) + self.len(GHOST_ONCE) < self.frames {
             let all: usize = (ONCE..=GHOST_AGAIN).map(|queue| self.len(queue)).sum();
@@ -75,7 +78,7 @@ impl<I: Index> Arc<I> {
         if self.forget_oldest(GHOST_ONCE).is_some() {
             return self.replace(None);
         }
-        self.forget_oldest(ONCE).expect("it has all the frames")
+        self.forget_oldest(ONCE).expect("T1 holds all frames")
     }
 }
 
@@ -88,7 +91,7 @@ impl<I: Index> Replacement for Arc<I> {
         let found = self.find(page);
         if let Some((slot, queue @ (ONCE | AGAIN))) = found {
             if queue == AGAIN {
-                self.queues.renew(AGAIN, &mut self.slots, slot);
+                self.queues.move_to_end(AGAIN, &mut self.slots, slot);
             } else {
                 self.queues.remove(ONCE, &mut self.slots, slot);
                 self.enter(slot, AGAIN);
@@ -102,7 +105,7 @@ impl<I: Index> Replacement for Arc<I> {
             self.enter(slot, ONCE);
             return victim.map_or(Access::Filled, Access::Evicted);
         };
-        self.learn(ghosts);
+        self.adapt(ghosts);
         self.queues.remove(ghosts, &mut self.slots, slot);
         let victim = full.then(|| self.replace(Some(ghosts)));
         self.enter(slot, AGAIN);

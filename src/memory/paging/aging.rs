@@ -1,59 +1,65 @@
-//! The policies with a clock interrupt, or tick: aging and NRU (Tanenbaum, Modern Operating Systems, 3.4).
+//! Aging and not recently used (NRU), the policies driven by a periodic clock interrupt or tick (Tanenbaum,
+//! Modern Operating Systems, 3.4).
 //!
-//! A page has a bit that its uses set, and a counter. At a tick all counters are shifted to the right, the bits move into
-//! their highest places, and are cleared. Nothing is really shifted here: a page keeps its counter as of its last use. A
-//! page whose counter has come to 0 waits in a set; the others are put in order once a tick at most, if none waits.
+//! In aging, each page has a referenced bit and a counter. A tick shifts every counter right, moves the
+//! referenced bit into its top bit, and clears the referenced bit. This implementation shifts lazily: a page
+//! stores its counter as of its last use. Pages whose counter has reached 0 are kept in a sorted set. The
+//! others are sorted only when that set is empty, and at most once per tick.
 //!
-//! NRU is the same without a counter: the bit alone is left, and then who was written to is spared.
+//! NRU is aging with a counter of zero bits. Among pages with the same referenced bit, it evicts clean pages
+//! first.
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, VecDeque};
 
 use super::index::{Index, Slots};
 use super::replacement::{Access, Repeat, Replacement};
 
-/// The arrival of nobody: the slot is free.
-const NOBODY: u64 = u64::MAX;
+/// The `arrival` value of a free slot.
+const FREE: u64 = u64::MAX;
 
-/// What is known of the page in a slot.
+/// The state of the page in a slot.
 #[derive(Clone, Copy, Debug)]
 struct Page {
     arrival: u64,
-    /// In which tick it was last used.
+    /// The tick of the page's last use.
     tick: u64,
-    /// Its counter in that tick.
+    /// The page's counter at that tick.
     counter: u64,
     written: bool,
 }
 
-/// The order in which pages leave: the counter with the bit in front of it, whether written to, the arrival, the slot.
+/// The eviction priority of a page, lowest first: the referenced bit and counter, the dirty bit, the arrival
+/// number, and the slot.
 type Rank = (u64, bool, u64, u32);
 
-/// Aging, or NRU.
+/// The aging policy, or NRU as a special case of it.
 #[derive(Clone, Debug)]
 pub struct Aging<I: Index> {
     frames: usize,
     resident: usize,
     counter_bits: u32,
-    /// Whether it matters that a page was written to.
+    /// `true` if clean pages are evicted before dirty ones, as in NRU.
     spares_written: bool,
-    /// How many references a tick is apart from the next, and how many are left of this one.
+    /// Number of references per tick. `left` counts down to the next tick.
     references_per_tick: u64,
     left: u64,
     now: u64,
     arrivals: u64,
     slots: Slots<I>,
     pages: Vec<Page>,
-    /// Uses that still show in a counter, the oldest first: of each tick and slot one.
+    /// The `(tick, slot)` of uses that have not yet been shifted out of their counters, oldest first and
+    /// without duplicates.
     uses: VecDeque<(u64, u32)>,
-    /// Pages whose counter is 0.
-    waiting: BTreeSet<(bool, u64, u32)>,
-    /// All pages as they stood at some time in the tick `ordered`. In one tick nobody comes nearer to leaving.
+    /// The pages whose referenced bit and counter are 0, in eviction order.
+    expired: BTreeSet<(bool, u64, u32)>,
+    /// A heap of all pages by their rank at some point in the tick `ordered`. Ranks only grow within a tick,
+    /// so a stale entry can be corrected when it is popped.
     order: BinaryHeap<Reverse<Rank>>,
     ordered: u64,
 }
 
 impl<I: Index> Aging<I> {
-    /// Aging with counters of so many bits.
+    /// Creates the aging policy with counters of `counter_bits` bits.
     pub(super) fn new(frames: usize, counter_bits: u8, references_per_tick: u64) -> Self {
         Self {
             frames,
@@ -67,18 +73,18 @@ impl<I: Index> Aging<I> {
             slots: Slots::new(),
             pages: Vec::new(),
             uses: VecDeque::new(),
-            waiting: BTreeSet::new(),
+            expired: BTreeSet::new(),
             order: BinaryHeap::new(),
             ordered: u64::MAX,
         }
     }
 
-    /// NRU.
+    /// Creates the NRU policy.
     pub(super) fn not_recently_used(frames: usize, references_per_tick: u64) -> Self {
         Self { spares_written: true, ..Self::new(frames, 0, references_per_tick) }
     }
 
-    /// The counter as it stands now, with the bit in front of it.
+    /// Returns the page's current counter, with the referenced bit as an extra top bit.
     fn counter(&self, page: Page) -> u64 {
         (1 << self.counter_bits | page.counter) >> (self.now - page.tick).min(63)
     }
@@ -88,13 +94,13 @@ impl<I: Index> Aging<I> {
         (self.counter(page), page.written, page.arrival, slot)
     }
 
-    /// A page comes into a slot, and is used.
-    fn come(&mut self, slot: u32) {
+    /// Initializes the state of a page that was just loaded into `slot`, and marks it as referenced.
+    fn insert(&mut self, slot: u32) {
         let page = &mut self.pages[slot as usize];
-        let noted = page.tick == self.now;
+        let already_queued = page.tick == self.now;
         *page = Page { arrival: self.arrivals, tick: self.now, counter: 0, written: false };
         self.arrivals += 1;
-        if !noted {
+        if !already_queued {
             self.uses.push_back((self.now, slot));
         }
         if self.ordered == self.now {
@@ -109,7 +115,7 @@ impl<I: Index> Aging<I> {
         }
         let counter = self.counter(page);
         if counter == 0 {
-            self.waiting.remove(&(page.written, page.arrival, slot));
+            self.expired.remove(&(page.written, page.arrival, slot));
         }
         self.pages[slot as usize] = Page { tick: self.now, counter, ..page };
         self.uses.push_back((self.now, slot));
@@ -124,29 +130,29 @@ impl<I: Index> Aging<I> {
         {
             self.uses.pop_front();
             let page = self.pages[slot as usize];
-            if page.tick == tick && page.arrival != NOBODY {
-                self.waiting.insert((page.written, page.arrival, slot));
+            if page.tick == tick && page.arrival != FREE {
+                self.expired.insert((page.written, page.arrival, slot));
             }
         }
     }
 
     fn victim(&mut self) -> u32 {
-        if let Some((_, _, slot)) = self.waiting.pop_first() {
+        if let Some((_, _, slot)) = self.expired.pop_first() {
             return slot;
         }
         if self.ordered != self.now {
-            let all = (0..self.pages.len() as u32).filter(|it| self.pages[*it as usize].arrival != NOBODY);
+            let all = (0..self.pages.len() as u32).filter(|it| self.pages[*it as usize].arrival != FREE);
             self.order = all.map(|it| Reverse(self.rank(it))).collect();
             self.ordered = self.now;
         }
         loop {
-            let Reverse(then) = self.order.pop().expect("all frames are taken, and there is at least one");
-            let now = self.rank(then.3);
-            if now == then {
-                return then.3;
+            let Reverse(stored) = self.order.pop().expect("memory is full and has at least one frame");
+            let now = self.rank(stored.3);
+            if now == stored {
+                return stored.3;
             }
-            if now.2 == then.2 {
-                self.order.push(Reverse(now)); // used or written to since
+            if now.2 == stored.2 {
+                self.order.push(Reverse(now)); // The page was used or written since it was pushed.
             }
         }
     }
@@ -158,36 +164,36 @@ impl<I: Index> Replacement for Aging<I> {
 
     #[inline]
     fn access(&mut self, page: I::Page) -> Access<I::Page> {
-        let met = if let Some(slot) = self.slots.find(page) {
+        let result = if let Some(slot) = self.slots.find(page) {
             self.use_again(slot);
             Access::Hit
         } else if self.resident < self.frames {
             let slot = self.slots.take(page);
-            let free = Page { arrival: NOBODY, tick: u64::MAX, counter: 0, written: false };
+            let free = Page { arrival: FREE, tick: u64::MAX, counter: 0, written: false };
             self.pages.resize(self.slots.width(), free);
             self.resident += 1;
-            self.come(slot);
+            self.insert(slot);
             Access::Filled
         } else {
             let slot = self.victim();
             let old = self.slots.replace(slot, page);
-            self.come(slot);
+            self.insert(slot);
             Access::Evicted(old)
         };
         self.left -= 1;
         if self.left == 0 {
             self.tick();
         }
-        met
+        result
     }
 
     fn write(&mut self, page: I::Page) {
         if let (true, Some(slot)) = (self.spares_written, self.slots.find(page)) {
             let page = self.pages[slot as usize];
             self.pages[slot as usize].written = true;
-            // With a tick right behind the access that wrote, the page may wait already.
-            if !page.written && self.waiting.remove(&(false, page.arrival, slot)) {
-                self.waiting.insert((true, page.arrival, slot));
+            // If a tick directly followed the access that wrote, the page may already be in `expired`.
+            if !page.written && self.expired.remove(&(false, page.arrival, slot)) {
+                self.expired.insert((true, page.arrival, slot));
             }
         }
     }
@@ -195,8 +201,8 @@ impl<I: Index> Replacement for Aging<I> {
     fn remove(&mut self, page: I::Page) -> bool {
         let Some(slot) = self.slots.find(page) else { return false };
         let page = &mut self.pages[slot as usize];
-        self.waiting.remove(&(page.written, page.arrival, slot));
-        page.arrival = NOBODY;
+        self.expired.remove(&(page.written, page.arrival, slot));
+        page.arrival = FREE;
         self.resident -= 1;
         self.slots.release(slot);
         true

@@ -1,17 +1,18 @@
-//! The policies with a hand: CLOCK, enhanced second chance, and SIEVE.
+//! Policies that sweep a hand over the pages: CLOCK, enhanced second chance and SIEVE.
 use std::collections::BTreeSet;
 
 use super::index::{Index, Slots};
-use super::places::NONE;
+use super::page_map::NONE;
 use super::queues::List;
 use super::replacement::{Access, Repeat, Replacement};
 
-/// Second chance: frames in a circle. The hand goes round; who was used since it last came by is spared once.
+/// CLOCK (second chance). The hand sweeps over the frames in a circle, clears the referenced bits that it
+/// passes, and evicts the first page whose bit is already clear.
 #[derive(Clone, Debug)]
 pub struct Clock<I: Index> {
     frames: usize,
     insert_referenced: bool,
-    /// The note of a frame says whether its page was used; [`NONE`]: no page is in it.
+    /// Each slot's note is its referenced bit, or [`NONE`] if the frame is empty.
     slots: Slots<I>,
     resident: usize,
     hand: usize,
@@ -25,7 +26,7 @@ impl<I: Index> Clock<I> {
         Self { frames, insert_referenced, slots: Slots::new(), resident: 0, hand: 0 }
     }
 
-    /// Moves the hand on to a frame whose page was not used, and past it.
+    /// Advances the hand past the next unreferenced frame, and returns that frame.
     #[inline]
     fn sweep(&mut self) -> u32 {
         loop {
@@ -78,26 +79,29 @@ impl<I: Index> Replacement for Clock<I> {
     }
 }
 
-/// Enhanced second chance: a clock that spares who was written to, too. The hand looks once round for a page that was
-/// neither used nor written to, and changes nothing; then for one that was not used, and clears the bits of those it
-/// passes; then it begins again. A clock interrupt, if there is one, clears all bits of use.
+/// Enhanced second chance: CLOCK that prefers to evict clean pages.
+///
+/// The hand first makes one pass in search of a page that is unreferenced and clean, without changing any
+/// bits. It then makes a pass in search of an unreferenced page, clearing the referenced bits that it passes.
+/// If both fail, it starts over. An optional clock interrupt clears all referenced bits.
 #[derive(Clone, Debug)]
 pub struct EnhancedClock<I: Index> {
     frames: usize,
-    /// The note of a frame has the bits [`USED`] and [`WRITTEN`].
+    /// Each slot's note holds the bits [`USED`] and [`WRITTEN`].
     slots: Slots<I>,
-    /// The frames with neither, for the hand to go to without a look at the others.
+    /// The frames with neither bit set, so that the first pass needs no scan.
     idle: BTreeSet<u32>,
     resident: usize,
     hand: u32,
-    /// After how many references a clock interrupt comes, how many are left, and whose bits were set since the last one.
+    /// Number of references per clock interrupt, if any. `left` counts down to the next one, and `used` lists
+    /// the frames referenced since the last one.
     tick: Option<u64>,
     left: u64,
     used: Vec<u32>,
 }
 
 const WRITTEN: u32 = 2;
-/// No page is in the frame.
+/// The note of an empty frame.
 const VACANT: u32 = 4;
 
 impl<I: Index> EnhancedClock<I> {
@@ -106,7 +110,7 @@ impl<I: Index> EnhancedClock<I> {
         Self { frames, slots, idle, resident: 0, hand: 0, tick, left, used }
     }
 
-    /// Clears the bit of use of a frame; false if it was not set.
+    /// Clears the referenced bit of a frame, and returns whether it was set.
     fn clear(&mut self, slot: u32) -> bool {
         let bits = self.slots.note_mut(slot);
         let used = *bits & USED != 0;
@@ -117,7 +121,7 @@ impl<I: Index> EnhancedClock<I> {
         used
     }
 
-    /// A reference has passed.
+    /// Counts one reference, and runs the clock interrupt if it is due.
     fn count(&mut self) {
         let Some(tick) = self.tick else { return };
         self.left -= 1;
@@ -171,7 +175,7 @@ impl<I: Index> Replacement for EnhancedClock<I> {
             self.count();
             return Access::Hit;
         }
-        let (slot, met) = if self.resident < self.frames {
+        let (slot, result) = if self.resident < self.frames {
             self.resident += 1;
             (self.slots.take(page), Access::Filled)
         } else {
@@ -181,7 +185,7 @@ impl<I: Index> Replacement for EnhancedClock<I> {
         *self.slots.note_mut(slot) = VACANT;
         self.mark(slot, USED);
         self.count();
-        met
+        result
     }
 
     fn write(&mut self, page: I::Page) {
@@ -208,15 +212,15 @@ impl<I: Index> Replacement for EnhancedClock<I> {
     }
 }
 
-/// SIEVE: a queue by age. The hand goes from the oldest to the newest and sifts out who was not used; who was stays
-/// where it is, and new pages come in at the end.
+/// SIEVE: a FIFO queue with a hand that moves from the oldest page to the newest and evicts the first
+/// unreferenced one. Referenced pages keep their position, and new pages are appended.
 #[derive(Clone, Debug)]
 pub struct Sieve<I: Index> {
     frames: usize,
-    /// The note of a slot says whether its page was used.
+    /// Each slot's note is its referenced bit.
     slots: Slots<I>,
     queue: List,
-    /// Where the hand will look next; none: at the oldest.
+    /// The slot that the hand examines next. `None` means the oldest.
     hand: Option<u32>,
 }
 
@@ -227,7 +231,7 @@ impl<I: Index> Sieve<I> {
 
     #[inline]
     fn victim(&mut self) -> u32 {
-        let oldest = self.queue.oldest().expect("all frames are taken, and there is at least one");
+        let oldest = self.queue.oldest().expect("memory is full and has at least one frame");
         let mut at = self.hand.unwrap_or(oldest);
         while self.slots.note(at) == USED {
             *self.slots.note_mut(at) = UNUSED;
@@ -248,7 +252,7 @@ impl<I: Index> Replacement for Sieve<I> {
             *self.slots.note_mut(slot) = USED;
             return Access::Hit;
         }
-        let (slot, met) = if self.queue.len() < self.frames {
+        let (slot, result) = if self.queue.len() < self.frames {
             (self.slots.take(page), Access::Filled)
         } else {
             let slot = self.victim();
@@ -257,7 +261,7 @@ impl<I: Index> Replacement for Sieve<I> {
         };
         *self.slots.note_mut(slot) = UNUSED;
         self.queue.push(slot);
-        met
+        result
     }
 
     fn remove(&mut self, page: I::Page) -> bool {

@@ -1,41 +1,43 @@
-//! A row of bits that knows how many of them are set before any one.
+//! A bit vector with rank queries, which count the set bits before a given index.
 use prefetch_index::prefetch_index;
 
-/// How many parts each part of the lines has: a section groups, a group blocks, a block words.
+/// The fan-out of the hierarchy: words per block, blocks per group and groups per section.
 const PARTS: usize = 16;
 
-/// Lines of a word, a block, a group, a section.
+/// Number of bits in a word, a block, a group and a section.
 const WORD: usize = 64;
 const BLOCK: usize = PARTS * WORD;
 const GROUP: usize = PARTS * BLOCK;
 const SECTION: usize = PARTS * GROUP;
 
-/// How many bits are before each of sixteen parts in their whole: numbers side by side in words (of 16 bits in 4 words,
-/// of 32 in 8), so that few instructions change all of them. A number that is not known yet may borrow from those
-/// behind it, which are not known either.
+/// Sixteen prefix counts: for each child, the number of set bits before it within its parent.
+///
+/// The counts are packed into words (as 16-bit lanes in 4 words, or 32-bit lanes in 8), so that a few
+/// instructions update them all. A count that is not yet initialized can underflow and borrow from later
+/// counts, which are uninitialized too.
 #[derive(Clone, Copy)]
 #[repr(align(32))]
-struct Parts<const WORDS: usize>([u64; WORDS]);
+struct PrefixCounts<const WORDS: usize>([u64; WORDS]);
 
-/// For each part the numbers that are 1 for the parts behind it.
-const fn behind<const WORDS: usize>() -> [[u64; WORDS]; PARTS] {
-    let mut behind = [[0; WORDS]; PARTS];
+/// Returns, for each child, the packed counts that are 1 for all later children and 0 for the rest.
+const fn later<const WORDS: usize>() -> [[u64; WORDS]; PARTS] {
+    let mut later = [[0; WORDS]; PARTS];
     let mut at = 0;
     while at < PARTS * PARTS {
         let (part, other) = (at / PARTS, at % PARTS);
         if other > part {
             let per_word = PARTS / WORDS;
-            behind[part][other / per_word] |= 1 << (other % per_word * (64 / per_word));
+            later[part][other / per_word] |= 1 << (other % per_word * (64 / per_word));
         }
         at += 1;
     }
-    behind
+    later
 }
 
-static BEHIND_4: [[u64; 4]; PARTS] = behind::<4>();
-static BEHIND_8: [[u64; 8]; PARTS] = behind::<8>();
+static LATER_4: [[u64; 4]; PARTS] = later::<4>();
+static LATER_8: [[u64; 8]; PARTS] = later::<8>();
 
-impl<const WORDS: usize> Parts<WORDS> {
+impl<const WORDS: usize> PrefixCounts<WORDS> {
     const PER_WORD: usize = PARTS / WORDS;
     const BITS: usize = 64 / Self::PER_WORD;
 
@@ -51,128 +53,130 @@ impl<const WORDS: usize> Parts<WORDS> {
         *word = *word & !(((1 << Self::BITS) - 1) << shift) | u64::from(count) << shift;
     }
 
-    /// A bit of a part goes: how many there are before the part.
+    /// Records that a bit in child `part` was cleared, and returns the number of set bits before that child.
     #[inline(always)]
-    fn take(&mut self, part: usize, behind: &[[u64; WORDS]; PARTS]) -> u32 {
+    fn take(&mut self, part: usize, later: &[[u64; WORDS]; PARTS]) -> u32 {
         let before = self.get(part);
-        let behind = &behind[part];
-        self.0 = std::array::from_fn(|at| self.0[at].wrapping_sub(behind[at]));
+        let later = &later[part];
+        self.0 = std::array::from_fn(|at| self.0[at].wrapping_sub(later[at]));
         before
     }
 }
 
-/// A row of bits, set one behind the other and cleared in any order. How many are before a line is a sum of five
-/// numbers, worked out without a loop; a bit that goes makes the numbers behind it smaller, in steps that do not depend
-/// on where it was.
+/// A bit vector whose bits are set in index order and cleared in any order.
+///
+/// A rank query is the sum of five numbers and needs no loop. Clearing a bit decrements all later prefix
+/// counts at each level at once.
 pub(super) struct CountedBits {
     words: Vec<u64>,
-    /// Bits before each word in its block, each block in its group, each group in its section, and each section.
-    blocks: Vec<Parts<4>>,
-    groups: Vec<Parts<4>>,
-    sections: Vec<Parts<8>>,
+    /// Prefix counts of the words in each block. `groups`, `sections` and `whole` hold those of the higher
+    /// levels.
+    blocks: Vec<PrefixCounts<4>>,
+    groups: Vec<PrefixCounts<4>>,
+    sections: Vec<PrefixCounts<8>>,
     whole: Vec<u32>,
-    /// So many lines were used.
+    /// Number of bits pushed so far.
     end: usize,
     ones: u32,
 }
 
 impl CountedBits {
-    /// With room for so many bits at least.
-    pub(super) fn new(lines: usize) -> Self {
-        // No line has the number of none.
-        let lines = lines.next_multiple_of(GROUP).min(u32::MAX as usize / GROUP * GROUP);
+    /// Creates an empty vector with room for at least `capacity` bits.
+    pub(super) fn new(capacity: usize) -> Self {
+        // Keep all indices below `u32::MAX`, which callers use as a marker.
+        let capacity = capacity.next_multiple_of(GROUP).min(u32::MAX as usize / GROUP * GROUP);
         Self {
-            words: vec![0; lines / WORD],
-            blocks: vec![Parts([0; 4]); lines / BLOCK],
-            groups: vec![Parts([0; 4]); lines / GROUP],
-            sections: vec![Parts([0; 8]); lines.div_ceil(SECTION)],
-            whole: vec![0; lines.div_ceil(SECTION)],
+            words: vec![0; capacity / WORD],
+            blocks: vec![PrefixCounts([0; 4]); capacity / BLOCK],
+            groups: vec![PrefixCounts([0; 4]); capacity / GROUP],
+            sections: vec![PrefixCounts([0; 8]); capacity.div_ceil(SECTION)],
+            whole: vec![0; capacity.div_ceil(SECTION)],
             end: 0,
             ones: 0,
         }
     }
 
-    /// Whether there is no room for another bit.
+    /// Returns `true` if no more bits can be pushed.
     #[inline]
     pub(super) fn is_full(&self) -> bool {
         self.end == self.words.len() * WORD
     }
 
-    /// How many bits are set.
+    /// Returns the number of set bits.
     pub(super) fn ones(&self) -> u32 {
         self.ones
     }
 
-    /// Has what [`take`](Self::take) will look at on its way from memory.
+    /// Prefetches the data that [`take`](Self::take) reads for `index`.
     #[inline]
-    pub(super) fn prefetch(&self, line: u32) {
-        prefetch_index(&self.words, line as usize / WORD);
-        prefetch_index(&self.blocks, line as usize / BLOCK);
+    pub(super) fn prefetch(&self, index: u32) {
+        prefetch_index(&self.words, index as usize / WORD);
+        prefetch_index(&self.blocks, index as usize / BLOCK);
     }
 
-    /// How many bits are set before a line.
-    pub(super) fn before(&self, line: u32) -> u32 {
-        let line = line as usize;
-        let within = self.words[line / WORD] & ((1 << (line % WORD)) - 1);
-        self.whole[line / SECTION]
-            + self.sections[line / SECTION].get(line / GROUP % PARTS)
-            + self.groups[line / GROUP].get(line / BLOCK % PARTS)
-            + self.blocks[line / BLOCK].get(line / WORD % PARTS)
+    /// Returns the number of set bits before `index`.
+    pub(super) fn before(&self, index: u32) -> u32 {
+        let index = index as usize;
+        let within = self.words[index / WORD] & ((1 << (index % WORD)) - 1);
+        self.whole[index / SECTION]
+            + self.sections[index / SECTION].get(index / GROUP % PARTS)
+            + self.groups[index / GROUP].get(index / BLOCK % PARTS)
+            + self.blocks[index / BLOCK].get(index / WORD % PARTS)
             + within.count_ones()
     }
 
-    /// Clears a bit that is set: how many there were from it on.
+    /// Clears a set bit. Returns the number of bits that were set at or after `index`.
     #[inline(always)]
-    pub(super) fn take(&mut self, line: u32) -> u32 {
-        let line = line as usize;
-        let word = &mut self.words[line / WORD];
-        let bit = 1 << (line % WORD);
-        debug_assert!(*word & bit != 0, "it is set");
+    pub(super) fn take(&mut self, index: u32) -> u32 {
+        let index = index as usize;
+        let word = &mut self.words[index / WORD];
+        let bit = 1 << (index % WORD);
+        debug_assert!(*word & bit != 0, "the bit must be set");
         let mut before = (*word & (bit - 1)).count_ones();
         *word &= !bit;
-        before += self.blocks[line / BLOCK].take(line / WORD % PARTS, &BEHIND_4);
-        before += self.groups[line / GROUP].take(line / BLOCK % PARTS, &BEHIND_4);
-        before += self.sections[line / SECTION].take(line / GROUP % PARTS, &BEHIND_8);
-        before += self.whole[line / SECTION];
-        for count in &mut self.whole[line / SECTION + 1..=(self.end - 1) / SECTION] {
+        before += self.blocks[index / BLOCK].take(index / WORD % PARTS, &LATER_4);
+        before += self.groups[index / GROUP].take(index / BLOCK % PARTS, &LATER_4);
+        before += self.sections[index / SECTION].take(index / GROUP % PARTS, &LATER_8);
+        before += self.whole[index / SECTION];
+        for count in &mut self.whole[index / SECTION + 1..=(self.end - 1) / SECTION] {
             *count -= 1;
         }
         self.ones -= 1;
         self.ones + 1 - before
     }
 
-    /// Sets a bit behind all others: its line.
+    /// Appends a set bit and returns its index.
     #[inline]
     pub(super) fn push(&mut self) -> u32 {
-        let line = self.end;
-        if line.is_multiple_of(WORD) {
-            self.begin_word(line);
+        let index = self.end;
+        if index.is_multiple_of(WORD) {
+            self.begin_word(index);
         }
-        self.words[line / WORD] |= 1 << (line % WORD);
+        self.words[index / WORD] |= 1 << (index % WORD);
         self.end += 1;
         self.ones += 1;
-        line as u32
+        index as u32
     }
 
-    /// Counts what is before a word behind all others.
+    /// Initializes the prefix counts for the word that starts at `index`.
     #[inline(never)]
-    fn begin_word(&mut self, line: usize) {
+    fn begin_word(&mut self, index: usize) {
         let mut before = self.ones;
-        if line.is_multiple_of(SECTION) {
-            self.whole[line / SECTION] = before;
+        if index.is_multiple_of(SECTION) {
+            self.whole[index / SECTION] = before;
         }
-        before -= self.whole[line / SECTION];
-        let (part, section) = (line / GROUP % PARTS, &mut self.sections[line / SECTION]);
-        if line.is_multiple_of(GROUP) {
+        before -= self.whole[index / SECTION];
+        let (part, section) = (index / GROUP % PARTS, &mut self.sections[index / SECTION]);
+        if index.is_multiple_of(GROUP) {
             section.set(part, before);
         }
         before -= section.get(part);
-        let (part, group) = (line / BLOCK % PARTS, &mut self.groups[line / GROUP]);
-        if line.is_multiple_of(BLOCK) {
+        let (part, group) = (index / BLOCK % PARTS, &mut self.groups[index / GROUP]);
+        if index.is_multiple_of(BLOCK) {
             group.set(part, before);
         }
         before -= group.get(part);
-        self.blocks[line / BLOCK].set(line / WORD % PARTS, before);
+        self.blocks[index / BLOCK].set(index / WORD % PARTS, before);
     }
 }
 
@@ -182,9 +186,10 @@ mod tests {
 
     use super::*;
 
-    /// Enough bits for several sections. Most that go are near the end, where some numbers are not known yet.
+    /// Uses enough bits for several sections. Most cleared bits are near the end, where some counts are
+    /// uninitialized.
     #[test]
-    fn bits_are_counted_as_they_are_one_by_one() {
+    fn ranks_match_a_naive_count() {
         for seed in 0..12 {
             let mut rng = Rng::stream(seed, Purpose::Memory, 9, 0);
             let length = [1, 40_000, 700_000][seed as usize % 3];
@@ -199,20 +204,24 @@ mod tests {
                 }
                 for _ in 0..rng.below(20) {
                     let reach = if rng.below(4) == 0 { set.len() } else { set.len().min(100) };
-                    let line = set.len() - 1 - rng.below(reach as u64) as usize;
-                    if set[line] {
-                        let behind = ones(&set[line..]);
-                        assert_eq!(bits.before(line as u32), ones(&set[..line]), "seed {seed}, line {line}");
-                        assert_eq!(bits.take(line as u32), behind, "seed {seed}, line {line}");
-                        set[line] = false;
+                    let index = set.len() - 1 - rng.below(reach as u64) as usize;
+                    if set[index] {
+                        let later = ones(&set[index..]);
+                        assert_eq!(
+                            bits.before(index as u32),
+                            ones(&set[..index]),
+                            "seed {seed}, index {index}"
+                        );
+                        assert_eq!(bits.take(index as u32), later, "seed {seed}, index {index}");
+                        set[index] = false;
                         assert_eq!(bits.ones(), ones(&set), "seed {seed}");
                     }
                 }
             }
-            // What is before lines whose bits are gone is known, too.
+            // Rank queries must also work at cleared bits.
             let mut before = 0;
-            for (line, bit) in set.iter().enumerate() {
-                assert_eq!(bits.before(line as u32), before, "seed {seed}, line {line}");
+            for (index, bit) in set.iter().enumerate() {
+                assert_eq!(bits.before(index as u32), before, "seed {seed}, index {index}");
                 before += u32::from(*bit);
             }
         }

@@ -1,10 +1,11 @@
-//! Least frequently used, in constant time: pages that were used equally often stand in one list, and the lists in
-//! the order of their counts (Shah, Mitra and Matani 2010).
+//! Least frequently used (LFU) in O(1) time. Pages with the same use count share a list, and the lists are
+//! linked in order of their counts (Shah, Mitra and Matani 2010).
 use super::index::{Index, Slots};
-use super::places::NONE;
+use super::page_map::NONE;
 use super::replacement::{Access, Repeat, Replacement};
 
-/// Least frequently used since it came; of equals, who became so first.
+/// Evicts the page with the fewest uses since it was loaded. Among those, the page that reached this count
+/// first is evicted.
 #[derive(Clone, Debug)]
 pub struct Lfu<I: Index> {
     frames: usize,
@@ -12,7 +13,7 @@ pub struct Lfu<I: Index> {
     entries: Vec<Entry>,
     lists: Vec<List>,
     free_lists: Vec<u32>,
-    /// The list of the smallest count.
+    /// The list with the smallest count, or [`NONE`].
     least: u32,
     resident: usize,
 }
@@ -24,7 +25,7 @@ struct Entry {
     list: u32,
 }
 
-/// The pages that were used `count` times, who became so first in front.
+/// The pages that were used `count` times, in the order in which they reached that count.
 #[derive(Clone, Copy, Debug)]
 struct List {
     count: u64,
@@ -40,8 +41,9 @@ impl<I: Index> Lfu<I> {
         Self { frames, slots: Slots::new(), entries, lists, free_lists, least: NONE, resident: 0 }
     }
 
-    /// The list of `count`, which is that of `less` or stands behind it; a new one if it is not there.
-    fn list_behind(&mut self, less: u32, count: u64) -> u32 {
+    /// Returns the list for `count` that directly follows the list `less`, creating it if necessary. `less`
+    /// is [`NONE`] for the first list.
+    fn list_after(&mut self, less: u32, count: u64) -> u32 {
         let more = if less == NONE { self.least } else { self.lists[less as usize].more };
         if more != NONE && self.lists[more as usize].count == count {
             return more;
@@ -73,7 +75,7 @@ impl<I: Index> Lfu<I> {
         self.entries[slot as usize] = Entry { before, after: NONE, list };
     }
 
-    /// Takes a slot out of its list, and the list away if nothing is left in it.
+    /// Unlinks a slot from its list, and frees the list if it becomes empty.
     fn detach(&mut self, slot: u32) {
         let Entry { before, after, list } = self.entries[slot as usize];
         match before {
@@ -110,16 +112,16 @@ impl<I: Index> Replacement for Lfu<I> {
             let List { count, first, last, more, .. } = self.lists[list as usize];
             let next_is_taken = more != NONE && self.lists[more as usize].count == count + 1;
             if first == last && !next_is_taken {
-                // Alone in its list: the list goes up with it.
+                // The page is alone in its list, so increment the list's count in place.
                 self.lists[list as usize].count += 1;
             } else {
-                let next = self.list_behind(list, count + 1);
+                let next = self.list_after(list, count + 1);
                 self.detach(slot);
                 self.append(next, slot);
             }
             return Access::Hit;
         }
-        let (slot, met) = if self.resident < self.frames {
+        let (slot, result) = if self.resident < self.frames {
             self.resident += 1;
             let slot = self.slots.take(page);
             self.entries.resize(self.slots.width(), Entry { before: NONE, after: NONE, list: NONE });
@@ -129,9 +131,9 @@ impl<I: Index> Replacement for Lfu<I> {
             self.detach(slot);
             (slot, Access::Evicted(self.slots.replace(slot, page)))
         };
-        let once = self.list_behind(NONE, 1);
+        let once = self.list_after(NONE, 1);
         self.append(once, slot);
-        met
+        result
     }
 
     fn remove(&mut self, page: I::Page) -> bool {

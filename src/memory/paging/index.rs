@@ -1,44 +1,46 @@
-//! The pages that are known, each with a slot: a small number under which things are kept about it.
+//! Maps from pages to slots. A slot is a small integer that indexes a policy's data about one page.
 
-use super::places::{NONE, Numbered, Places, Table};
+use super::page_map::{DenseMap, NONE, PageMap, ProbingMap};
 
-/// From pages to slots and back, with one number of the owner's for each slot beside its page, where it costs nothing
-/// to look at once the page was found.
+/// A two-way map between pages and slots. Each slot also has a *note*: a `u32` for the policy's own use,
+/// stored next to the page so that reading it after a lookup causes no further cache miss.
 pub trait Index: Clone {
-    /// How pages are numbered.
+    /// The type of page numbers.
     type Page: Copy + Eq + Ord + std::fmt::Debug;
 
-    /// Where the uses of such pages are kept by policies that know nothing else of them.
-    type Places: Places<Page = Self::Page> + std::fmt::Debug;
+    /// The map from pages to timestamps for policies such as LRU, which need no slots.
+    type Places: PageMap<Page = Self::Page> + std::fmt::Debug;
 
-    /// Without any page.
+    /// Creates an empty index.
     fn new() -> Self;
 
-    /// The slot of a page.
+    /// Returns the slot of `page`, if it has one.
     fn find(&self, page: Self::Page) -> Option<u32>;
 
-    /// The page of a slot.
+    /// Returns the page in `slot`.
     fn page(&self, slot: u32) -> Self::Page;
 
-    /// Gives a page without a slot one that is free, or the next one that there has never been.
+    /// Binds a page that has no slot to `slot`, which must be free or the lowest slot never used.
     fn bind(&mut self, page: Self::Page, slot: u32);
 
-    /// Frees a slot.
+    /// Removes the page from `slot`.
     fn unbind(&mut self, slot: u32);
 
-    /// The owner's number of a slot.
+    /// Returns the note of `slot`.
     fn note(&self, slot: u32) -> u32;
 
-    /// The owner's number of a slot, to be changed.
+    /// Returns the note of `slot`, mutably.
     fn note_mut(&mut self, slot: u32) -> &mut u32;
 }
 
-/// For page numbers of any size: a table of those that have a slot and of no others, so that it stays in the
-/// processor's cache however many pages there are. Chains in an array: a page, its chain and the owner's number lie
-/// side by side, and a page leaves without moving another.
+/// An index for arbitrary 64-bit page numbers: a hash table with chaining.
+///
+/// It holds only the pages that have a slot, so it stays in the CPU cache however many pages the trace has.
+/// The chains are linked through the array of slots, so removing a page moves no other page.
 #[derive(Clone, Debug)]
 pub struct Hashed {
-    /// The first slot of each chain; a power of two of them, and so many that most are empty or have one.
+    /// The first slot of each chain. The length is a power of two, and large enough that most chains have at
+    /// most one entry.
     chains: Vec<u32>,
     shift: u32,
     entries: Vec<Entry>,
@@ -52,7 +54,7 @@ struct Entry {
 }
 
 impl Hashed {
-    /// Spreads every bit of a page number over all (the two halves of a wide product, as wyhash does it).
+    /// Returns the chain of `page`. As in wyhash, the hash folds the two halves of a 128-bit product.
     #[inline]
     fn chain(&self, page: u64) -> usize {
         let wide = u128::from(page ^ 0x9e37_79b9_7f4a_7c15) * 0xd6e8_feb8_6659_fd93;
@@ -78,7 +80,7 @@ impl Hashed {
 
 impl Index for Hashed {
     type Page = u64;
-    type Places = Table;
+    type Places = ProbingMap;
 
     fn new() -> Self {
         Self { chains: vec![NONE; 64], shift: 64 - 6, entries: Vec::new() }
@@ -142,7 +144,7 @@ impl Index for Hashed {
     }
 }
 
-/// For pages that are numbered from 0 without large gaps: arrays.
+/// An index for small, dense page numbers, which index an array directly.
 #[derive(Clone, Debug)]
 pub struct Direct {
     slots: Vec<u32>,
@@ -151,7 +153,7 @@ pub struct Direct {
 
 impl Index for Direct {
     type Page = u32;
-    type Places = Numbered;
+    type Places = DenseMap;
 
     fn new() -> Self {
         Self { slots: Vec::new(), pages: Vec::new() }
@@ -195,7 +197,7 @@ impl Index for Direct {
     }
 }
 
-/// An index that finds free slots itself.
+/// An [`Index`] together with a slot allocator.
 #[derive(Clone, Debug)]
 pub(super) struct Slots<I: Index> {
     index: I,
@@ -228,7 +230,7 @@ impl<I: Index> Slots<I> {
         self.index.note_mut(slot)
     }
 
-    /// A slot for a page that has none.
+    /// Allocates a slot for a page that has none.
     #[inline]
     pub(super) fn take(&mut self, page: I::Page) -> u32 {
         let slot = self.free.pop().unwrap_or(self.width);
@@ -237,7 +239,7 @@ impl<I: Index> Slots<I> {
         slot
     }
 
-    /// Frees the slot of a page; the page.
+    /// Frees a slot and returns its page.
     #[inline]
     pub(super) fn release(&mut self, slot: u32) -> I::Page {
         let page = self.page(slot);
@@ -246,7 +248,7 @@ impl<I: Index> Slots<I> {
         page
     }
 
-    /// Gives the slot of one page to another; the first page.
+    /// Rebinds a slot to `page`, and returns its previous page.
     #[inline]
     pub(super) fn replace(&mut self, slot: u32, page: I::Page) -> I::Page {
         let old = self.page(slot);
@@ -255,7 +257,7 @@ impl<I: Index> Slots<I> {
         old
     }
 
-    /// How many slots there have ever been.
+    /// Returns the number of slots allocated so far, including freed ones.
     pub(super) fn width(&self) -> usize {
         self.width as usize
     }
@@ -270,11 +272,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_agree_with_a_map() {
+    fn hashed_and_direct_agree_with_a_map() {
         for seed in 0..200 {
             let mut rng = Rng::stream(seed, Purpose::Memory, 1, 0);
             let pages = 1 + rng.below(300);
-            // Pages that share all but a few bits, high or low ones.
+            // Page numbers that differ in only a few bits, at a random position.
             let shift = rng.below(54);
             let (mut hashed, mut direct) = (Slots::<Hashed>::new(), Slots::<Direct>::new());
             let mut known = BTreeMap::new();
@@ -286,8 +288,9 @@ mod tests {
                         assert_eq!(direct.release(slot), page as u32);
                     }
                     Some((slot, note)) => {
-                        let other =
-                            (0..).find(|it| *it != page && !known.contains_key(it)).expect("there are more");
+                        let other = (0..)
+                            .find(|it| *it != page && !known.contains_key(it))
+                            .expect("an unused page exists");
                         assert_eq!(hashed.replace(slot, other << shift), page << shift, "seed {seed}");
                         assert_eq!(direct.replace(slot, other as u32), page as u32);
                         known.insert(other, (slot, note));

@@ -1,62 +1,67 @@
-//! The names of the policies, and what can be set on them.
+//! The names and options of the page replacement policies.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
-/// Who leaves when a frame is needed.
+/// A page replacement policy, which chooses the page to evict when a frame is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Kind {
-    /// Who came first.
+    /// First in, first out: evicts the page that was loaded first.
     #[serde(rename = "fifo")]
     Fifo,
-    /// Who was not used for longest.
+    /// Evicts the least recently used page.
     #[serde(rename = "lru")]
     Lru,
-    /// Who was used last.
+    /// Evicts the most recently used page.
     #[serde(rename = "mru")]
     Mru,
-    /// Who came first, but anybody who was used since the hand last passed stays once more (Corbato 1968).
+    /// Like FIFO, but a page that was referenced since the hand last passed it gets a second chance (Corbato
+    /// 1968).
     #[serde(rename = "clock")]
     Clock,
-    /// Who was used least often since it came; of equals, who became so first.
+    /// Evicts the page with the fewest uses since it was loaded. Ties go to the page that reached that count
+    /// first.
     #[serde(rename = "lfu")]
     Lfu,
-    /// Anybody.
+    /// Evicts a random page.
     #[serde(rename = "random")]
     Random,
-    /// Who is used again last (Belady 1966); only where the future is known.
+    /// Evicts the page whose next use is furthest in the future (Belady 1966). Needs the whole reference
+    /// string in advance.
     #[serde(rename = "opt")]
     Opt,
-    /// Adaptive replacement: pages used once and more often, balanced by what has just left (Megiddo and Modha 2003).
+    /// Adaptive replacement cache: balances recency and frequency, using ghost lists of evicted pages
+    /// (Megiddo and Modha 2003).
     #[serde(rename = "arc")]
     Arc,
-    /// New pages queue apart; those that come back go to an LRU list (Johnson and Shasha 1994, full version).
+    /// New pages enter a FIFO queue, and pages that return after eviction from it enter an LRU list (Johnson
+    /// and Shasha 1994, full version).
     #[serde(rename = "2q")]
     TwoQ,
-    /// Three queues without promotion on a hit (Yang et al. 2023).
+    /// A small, a main and a ghost FIFO queue, with no reordering on a hit (Yang et al. 2023).
     #[serde(rename = "s3-fifo")]
     S3Fifo,
-    /// One queue and a hand that leaves what it spares in place (Zhang et al. 2024).
+    /// One FIFO queue with a hand; referenced pages keep their position (Zhang et al. 2024).
     #[serde(rename = "sieve")]
     Sieve,
-    /// Not recently used: who was not used since the last clock interrupt, before who was not written to; of equals, who
-    /// came first (Tanenbaum).
+    /// Not recently used: prefers pages not referenced since the last clock interrupt, then clean pages, then
+    /// the oldest (Tanenbaum).
     #[serde(rename = "nru")]
     Nru,
-    /// CLOCK with a second bit: who was neither used nor written to, else who was not used, else who was not written to;
-    /// of equals, who is next under the hand (Silberschatz et al.).
+    /// CLOCK with a dirty bit: prefers unreferenced clean pages, then unreferenced dirty ones, then
+    /// referenced clean ones. Ties go to the next page under the hand (Silberschatz et al.).
     #[serde(rename = "enhanced-second-chance")]
     EnhancedSecondChance,
-    /// Who has the smallest counter, into which each clock interrupt shifts whether a page was used; of equals, who came
-    /// first (Tanenbaum).
+    /// Evicts the page with the smallest counter; each clock interrupt shifts a page's referenced bit into
+    /// its counter. Ties go to the oldest page (Tanenbaum).
     #[serde(rename = "aging")]
     Aging,
 }
 
-/// What a machine that sees one access at a time says of [`Kind::Opt`].
+/// The allowed values in the error for [`Kind::Opt`], where pages are accessed one at a time.
 pub const NEEDS_THE_FUTURE: &str = "a policy that does not need to know the future";
 
 impl Kind {
-    /// All of them.
+    /// All policies.
     pub const ALL: [Self; 14] = [
         Self::Fifo,
         Self::Lru,
@@ -74,7 +79,7 @@ impl Kind {
         Self::Aging,
     ];
 
-    /// What it is called.
+    /// Returns the name of the policy.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Fifo => "fifo",
@@ -94,41 +99,44 @@ impl Kind {
         }
     }
 
-    /// The policy of that name.
+    /// Returns the policy called `name`.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
     }
 }
 
-/// References between two clock interrupts, unless something else is set: an exercise on paper is over before NRU's
-/// first one, and aging sees each reference.
+/// Default number of references per clock interrupt. For NRU it is longer than a typical textbook exercise;
+/// aging ticks after every reference.
 pub(super) const NRU_TICK: u64 = 100;
 pub(super) const AGING_TICK: u64 = 1;
 
-/// What can be set; each concerns one policy and has the value that its paper, textbooks or libCacheSim give it.
+/// Options of individual policies. The defaults come from each policy's paper, from textbooks or from
+/// libCacheSim.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
-    /// CLOCK: whether a page counts as used when it comes in, as textbooks have it. libCacheSim does not.
+    /// CLOCK: whether a newly loaded page has its referenced bit set. Textbooks set it, and libCacheSim does
+    /// not.
     pub insert_referenced: bool,
-    /// 2Q: the share of frames of the queue of new pages.
+    /// 2Q: the size of the queue of new pages, as a fraction of the frames.
     pub in_ratio: f64,
-    /// 2Q: how many pages that left that queue are remembered, as a share of frames.
+    /// 2Q: the size of the ghost queue, as a multiple of the number of frames.
     pub out_ratio: f64,
-    /// S3-FIFO: the share of frames of the small queue, at least one.
+    /// S3-FIFO: the size of the small queue, as a fraction of the frames. The queue has at least one frame.
     pub small_ratio: f64,
-    /// S3-FIFO: how many pages that left the small queue are remembered, as a share of frames.
+    /// S3-FIFO: the size of the ghost queue, as a multiple of the number of frames.
     pub ghost_ratio: f64,
-    /// S3-FIFO: how often a page must have been used in the small queue to move on to the main one.
+    /// S3-FIFO: the number of hits in the small queue that promotes a page to the main queue.
     pub move_to_main: u8,
-    /// S3-FIFO: whether pages that the small queue has no room for fill the main one until somebody has to leave, as in
-    /// libCacheSim since December 2024; the paper lets them fill the small one.
+    /// S3-FIFO: whether, until the first eviction, new pages go to the main queue when the small queue is
+    /// full. libCacheSim has done so since December 2024; in the paper they all go to the small queue.
     pub fill_main: bool,
-    /// Random: the seed of its lots.
+    /// Random: the seed for choosing victims.
     pub seed: u64,
-    /// NRU, aging, enhanced second chance: after how many references a clock interrupt comes; `None`: 100, 1, and never.
+    /// NRU, aging and enhanced second chance: the number of references per clock interrupt. `None` means 100,
+    /// 1 and no interrupts, respectively.
     pub tick: Option<u64>,
-    /// Aging: how many bits a counter has.
+    /// Aging: the width of each counter, from 1 to 32 bits.
     pub counter_bits: u8,
 }
 
@@ -150,7 +158,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The first that is not what it may be.
+    /// Checks all options, and returns an error for the first that is out of range.
     pub fn check(&self) -> Result<(), Invalid> {
         let ratios = [
             ("in_ratio", self.in_ratio, 1.0),
@@ -158,9 +166,9 @@ impl Options {
             ("small_ratio", self.small_ratio, 1.0),
             ("ghost_ratio", self.ghost_ratio, 16.0),
         ];
-        for (name, ratio, most) in ratios {
-            if !(0.0..=most).contains(&ratio) {
-                let allowed = if most == 1.0 { "a share from 0 to 1" } else { "a ratio from 0 to 16" };
+        for (name, ratio, max) in ratios {
+            if !(0.0..=max).contains(&ratio) {
+                let allowed = if max == 1.0 { "a share from 0 to 1" } else { "a ratio from 0 to 16" };
                 return Err(Invalid::new(name, ratio, allowed));
             }
         }

@@ -1,185 +1,183 @@
-//! Least recently used.
+//! Exact least recently used (LRU) replacement, implemented with an append-only log.
 //!
-//! Each use of a page is written to the end of a log, and the line of its last use is kept with the page. A page has a
-//! frame as long as that line counts, which a bit tells: to take the frame of the page not used for longest is to clear
-//! the first bit. So a reference looks once for its page and then at what is near: nobody's neighbours in a list are
-//! changed, and a page that lost its frame stays known until the log is written out anew.
+//! Each access is appended to the log, and each page stores the log index of its last access as its
+//! timestamp. A bitmap marks the live entries: a page is resident if and only if its last entry is live.
+//! Evicting the least recently used page clears the first set bit. An access therefore needs one page lookup
+//! and otherwise touches only cached memory, unlike a linked list, which must update the page's neighbours.
+//! An evicted page stays in the page map until the log is compacted.
 //!
 //! Fast path: large tables are searched for a group of references at once. Without it, `paging.simulate` takes 1.2 times as long
 //! on a Zipf trace of 1 M pages.
-use super::places::{NONE, Places};
+use super::page_map::{NONE, PageMap};
 use super::replacement::{Access, Counts, Repeat, Replacement, one_by_one};
 
-/// The shortest that a log is made.
-const SHORTEST: usize = 1024;
+/// Minimum length of the log.
+const MIN_LOG_LEN: usize = 1024;
 
-/// References that are looked up together: their ways to memory overlap.
+/// Number of references that are looked up together, so that their cache misses overlap.
 const GROUP: usize = 16;
 
-/// So many places are far: they do not fit into the first cache of a processor.
-const FAR: usize = 1 << 12;
+/// A page map with at least this many buckets exceeds the L1 cache, so prefetching pays off.
+const PREFETCH_THRESHOLD: usize = 1 << 12;
 
-/// How many lines, and how many places in a table, there are for each page with a frame. Many, while that keeps
-/// everything in a processor's own cache; then few.
-fn room(resident: usize) -> (usize, usize) {
+/// Returns the number of log entries and of map buckets to allocate per resident page. The factors are larger
+/// while everything still fits in the CPU's private caches.
+fn size_factors(resident: usize) -> (usize, usize) {
     if resident <= 1 << 15 { (16, 8) } else { (4, 2) }
 }
 
-/// Least recently used.
+/// The LRU policy.
 #[derive(Clone, Debug)]
-pub struct Lru<P: Places> {
+pub struct Lru<P: PageMap> {
     frames: usize,
     resident: usize,
-    places: P,
-    /// The place of the page of each use.
+    map: P,
+    /// For each access, the bucket of its page.
     log: Vec<u32>,
-    /// Which lines of the log count: those of the last uses of the pages with a frame.
+    /// A bitmap of the live log entries, which are the last accesses of the resident pages.
     bits: Vec<u64>,
-    /// No line before this word of bits counts.
+    /// All words of `bits` before this index are zero.
     first: usize,
-    /// So many lines are written.
+    /// Number of log entries written.
     end: usize,
 }
 
-impl<P: Places> Lru<P> {
+impl<P: PageMap> Lru<P> {
     pub(super) fn new(frames: usize) -> Self {
-        let mut new = Self {
-            frames,
-            resident: 0,
-            places: P::new(),
-            log: Vec::new(),
-            bits: Vec::new(),
-            first: 0,
-            end: 0,
-        };
-        new.write_out();
+        let mut new =
+            Self { frames, resident: 0, map: P::new(), log: Vec::new(), bits: Vec::new(), first: 0, end: 0 };
+        new.compact();
         new
     }
 
     #[inline]
-    fn counts(&self, line: u32) -> bool {
-        line != NONE && self.bits[line as usize / 64] >> (line % 64) & 1 == 1
+    fn is_live(&self, stamp: u32) -> bool {
+        stamp != NONE && self.bits[stamp as usize / 64] >> (stamp % 64) & 1 == 1
     }
 
-    /// Sees to it that there is room for so many uses, of so many pages.
+    /// Compacts if necessary, so that the log and the page map have room for `uses` more accesses.
     #[inline]
     fn prepare(&mut self, uses: usize) {
-        if self.end + uses > self.log.len() || !self.places.has_room(uses) {
-            self.write_out();
+        if self.end + uses > self.log.len() || !self.map.has_room(uses) {
+            self.compact();
         }
     }
 
-    /// The place of a page, searched from a place on, and the line that it had.
+    /// Finds or inserts `page`, probing from bucket `from`. Returns its bucket and its timestamp.
     #[inline]
     fn look_up(&mut self, page: P::Page, from: u32) -> (u32, u32) {
-        let place = self.places.place(page, from).expect("room was made");
-        (place, self.places.line(place))
+        let bucket = self.map.find_or_insert(page, from).expect("capacity was reserved");
+        (bucket, self.map.stamp(bucket))
     }
 
     #[inline]
-    fn write(&mut self, place: u32) {
-        let line = self.end;
-        self.log[line] = place;
-        self.bits[line / 64] |= 1 << (line % 64);
-        self.places.set_line(place, line as u32);
+    fn write(&mut self, bucket: u32) {
+        let stamp = self.end;
+        self.log[stamp] = bucket;
+        self.bits[stamp / 64] |= 1 << (stamp % 64);
+        self.map.set_stamp(bucket, stamp as u32);
         self.end += 1;
     }
 
-    /// A page is used: 1 or 0 for whether it had a frame, and for whether it took that of another. Without a branch:
-    /// which of the pages that are known have a frame is anybody's guess.
+    /// Accesses a page, and returns `(hit, evicted)` as 0 or 1 each. It avoids branching on whether a known
+    /// page is resident, which is unpredictable.
     #[inline]
     fn use_page(&mut self, page: P::Page, from: u32) -> (u64, u64) {
-        let (place, line) = self.look_up(page, from);
-        let hit = if line == NONE { 0 } else { self.take(line) };
+        let (bucket, stamp) = self.look_up(page, from);
+        let hit = if stamp == NONE { 0 } else { self.take(stamp) };
         let full = u64::from(self.resident == self.frames);
         self.resident += usize::from(hit | full == 0);
         let evicts = full & !hit;
         self.clear_first(evicts);
-        self.write(place);
+        self.write(bucket);
         (hit, evicts)
     }
 
-    /// A line counts no more: 1 if it did.
+    /// Marks a log entry as dead. Returns 1 if it was live, and 0 otherwise.
     #[inline]
-    fn take(&mut self, line: u32) -> u64 {
-        let bits = &mut self.bits[line as usize / 64];
-        let bit = *bits >> (line % 64) & 1;
-        *bits &= !(1 << (line % 64));
+    fn take(&mut self, stamp: u32) -> u64 {
+        let bits = &mut self.bits[stamp as usize / 64];
+        let bit = *bits >> (stamp % 64) & 1;
+        *bits &= !(1 << (stamp % 64));
         bit
     }
 
-    /// The first line that counts, which then counts no more, if so many lines are wanted: 1 or 0.
+    /// Returns the index of the first live log entry, and marks it as dead if `count` is 1. `count` must be 0
+    /// or 1.
     #[inline]
-    fn clear_first(&mut self, wanted: u64) -> usize {
+    fn clear_first(&mut self, count: u64) -> usize {
         while self.bits[self.first] == 0 && (self.first + 1) * 64 <= self.end {
             self.first += 1;
         }
         let bits = &mut self.bits[self.first];
-        let line = self.first * 64 + bits.trailing_zeros() as usize;
-        *bits &= bits.wrapping_sub(wanted);
-        line
+        let stamp = self.first * 64 + bits.trailing_zeros() as usize;
+        *bits &= bits.wrapping_sub(count);
+        stamp
     }
 
-    /// The log anew, with the pages that have a frame, and no others known.
+    /// Rebuilds the log and the page map with only the resident pages.
     #[cold]
     #[inline(never)]
-    fn write_out(&mut self) {
+    fn compact(&mut self) {
         let mut pages = Vec::with_capacity(self.resident);
         for (word, bits) in self.bits.iter().enumerate().skip(self.first) {
             let mut bits = *bits;
             while bits != 0 {
-                pages.push(self.places.page(self.log[word * 64 + bits.trailing_zeros() as usize]));
+                pages.push(self.map.page(self.log[word * 64 + bits.trailing_zeros() as usize]));
                 bits &= bits - 1;
             }
         }
-        self.places.clear(room(pages.len()).1 * pages.len());
-        // As long as an array of places takes to be cleared, at least.
-        let length = (room(pages.len()).0 * pages.len()).max(self.places.len() / 4).max(SHORTEST);
+        self.map.clear(size_factors(pages.len()).1 * pages.len());
+        // Make the log long enough to amortize the cost of clearing the page map.
+        let length = (size_factors(pages.len()).0 * pages.len()).max(self.map.len() / 4).max(MIN_LOG_LEN);
         self.log.resize(length.next_multiple_of(64), 0);
         self.bits.clear();
         self.bits.resize(self.log.len() / 64, 0);
         (self.first, self.end) = (0, pages.len());
-        for (line, page) in pages.into_iter().enumerate() {
-            let place = self.places.place(page, self.places.start(page)).expect("there is room for all");
-            self.places.set_line(place, line as u32);
-            self.log[line] = place;
-            self.bits[line / 64] |= 1 << (line % 64);
+        for (stamp, page) in pages.into_iter().enumerate() {
+            let bucket = self
+                .map
+                .find_or_insert(page, self.map.start(page))
+                .expect("the map was sized for all resident pages");
+            self.map.set_stamp(bucket, stamp as u32);
+            self.log[stamp] = bucket;
+            self.bits[stamp / 64] |= 1 << (stamp % 64);
         }
     }
 }
 
-impl<P: Places> Replacement for Lru<P> {
+impl<P: PageMap> Replacement for Lru<P> {
     type Page = P::Page;
     const REPEAT: Repeat = Repeat::Idle;
 
     #[inline]
     fn access(&mut self, page: P::Page) -> Access<P::Page> {
         self.prepare(1);
-        let (place, line) = self.look_up(page, self.places.start(page));
-        let access = if line != NONE && self.take(line) == 1 {
+        let (bucket, stamp) = self.look_up(page, self.map.start(page));
+        let access = if stamp != NONE && self.take(stamp) == 1 {
             Access::Hit
         } else if self.resident < self.frames {
             self.resident += 1;
             Access::Filled
         } else {
             let victim = self.clear_first(1);
-            Access::Evicted(self.places.page(self.log[victim]))
+            Access::Evicted(self.map.page(self.log[victim]))
         };
-        self.write(place);
+        self.write(bucket);
         access
     }
 
     fn access_all(&mut self, pages: &[u64], number: impl Fn(u64) -> P::Page) -> Counts {
-        if self.places.len() < FAR {
+        if self.map.len() < PREFETCH_THRESHOLD {
             return one_by_one(self, pages, number);
         }
         let mut counts = Counts::default();
         for group in pages.chunks(GROUP) {
             self.prepare(GROUP);
-            let mut places = [0; GROUP];
-            self.places.starts(group.iter().map(|page| number(*page)), &mut places);
-            for (place, page) in places.iter().zip(group) {
-                let (hit, evicts) = self.use_page(number(*page), *place);
+            let mut starts = [0; GROUP];
+            self.map.starts(group.iter().map(|page| number(*page)), &mut starts);
+            for (bucket, page) in starts.iter().zip(group) {
+                let (hit, evicts) = self.use_page(number(*page), *bucket);
                 counts.hits += hit;
                 counts.evictions += evicts;
             }
@@ -189,17 +187,17 @@ impl<P: Places> Replacement for Lru<P> {
     }
 
     fn remove(&mut self, page: P::Page) -> bool {
-        let line = self.places.find(page).map_or(NONE, |place| self.places.line(place));
-        let had = self.counts(line);
-        if had {
-            self.bits[line as usize / 64] &= !(1 << (line % 64));
+        let stamp = self.map.find(page).map_or(NONE, |bucket| self.map.stamp(bucket));
+        let was_resident = self.is_live(stamp);
+        if was_resident {
+            self.bits[stamp as usize / 64] &= !(1 << (stamp % 64));
             self.resident -= 1;
         }
-        had
+        was_resident
     }
 
     fn contains(&self, page: P::Page) -> bool {
-        self.places.find(page).is_some_and(|place| self.counts(self.places.line(place)))
+        self.map.find(page).is_some_and(|bucket| self.is_live(self.map.stamp(bucket)))
     }
 
     fn resident(&self) -> usize {

@@ -1,11 +1,12 @@
-//! Frames and the policies that choose who leaves them.
+//! Page replacement (cache eviction) policies, and their simulation on reference strings.
 //!
-//! [`Policy`] is one set of frames, asked page by page; [`simulate`] replays a whole string of references through it,
-//! [`optimal`] does that with knowledge of the future (Belady 1966), and [`distances`] gives the misses of LRU for every
-//! number of frames from one pass (Mattson et al. 1970).
+//! [`Policy`] is a set of frames that is accessed one page at a time. [`simulate`] replays a whole reference
+//! string through a policy, [`optimal`] implements Belady's optimal policy (Belady 1966), and [`distances`]
+//! computes the misses of LRU for every number of frames in one pass (Mattson et al. 1970).
 //!
-//! A policy is a machine behind the trait `Replacement`, generic over how a page is found, so that the loop over a trace is
-//! compiled for each. Queues are logs: moving a page to the end is one write, and nobody's neighbours are looked at.
+//! Each policy implements [`Replacement`] and is generic over the page [`Index`], so that the loop over a
+//! trace is monomorphized for each. Most queues are append-only logs and not linked lists: moving a page to
+//! the end is one append, which touches no neighbouring nodes.
 mod adaptive;
 mod aging;
 mod clock;
@@ -16,7 +17,7 @@ mod index;
 mod kind;
 mod lru;
 pub mod optimal;
-mod places;
+mod page_map;
 mod plain;
 mod queues;
 mod replacement;

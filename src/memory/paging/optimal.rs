@@ -1,111 +1,119 @@
-//! The optimal policy: who is used again last leaves first (Belady 1966; Mattson et al. 1970 for the proof).
+//! The optimal policy (OPT, or MIN), which evicts the page whose next use is furthest in the future (Belady
+//! 1966; proof in Mattson et al. 1970).
 //!
-//! The future is worked out beforehand, from behind: of each reference, where its page comes next. Then no page needs
-//! to be looked up again: a set holds, for each page with a frame, where it comes next; a reference hits if its own
-//! place is in the set, and the victim is the largest member.
+//! A backward pass first computes, for each reference, the index of the next reference to the same page. The
+//! simulation then needs no page lookups. It keeps the set of next-use indices of the resident pages: a
+//! reference hits if its own index is in the set, and the victim is the set's largest member.
 
-use super::places::{NONE, Numbered, Places, Table};
+use super::page_map::{DenseMap, NONE, PageMap, ProbingMap};
 use super::simulate::{CHUNK, Error};
 
-/// References that are looked up together: their ways to memory overlap.
+/// Number of references that are looked up together, so that their cache misses overlap.
 const GROUP: usize = 32;
 
-/// Of each reference, the place of the next one to its page; `u32::MAX`: there is none. `go_on` is asked now and then.
-pub fn next_uses(pages: &[u64], page_bits: u32, go_on: &mut dyn FnMut() -> bool) -> Result<Vec<u32>, Error> {
-    assert!(pages.len() < NONE as usize, "references are counted by 32 bits");
-    match Numbered::for_all(pages, page_bits) {
-        Some(places) => look_back(pages, places, |page| (page >> page_bits) as u32, go_on),
-        None => look_back(pages, Table::new(), |page| page >> page_bits, go_on),
+/// Returns, for each reference, the index of the next reference to the same page, or `u32::MAX` if there is
+/// none. `keep_going` is polled periodically, and cancels the run by returning `false`.
+pub fn next_uses(
+    pages: &[u64],
+    page_bits: u32,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Result<Vec<u32>, Error> {
+    assert!(pages.len() < NONE as usize, "reference indices must fit in 32 bits");
+    match DenseMap::for_all(pages, page_bits) {
+        Some(map) => scan_backwards(pages, map, |page| (page >> page_bits) as u32, keep_going),
+        None => scan_backwards(pages, ProbingMap::new(), |page| page >> page_bits, keep_going),
     }
 }
 
-/// The same, with the last reference seen to each page, which is the next one of those before it.
-fn look_back<P: Places>(
+/// Implements [`next_uses`] by scanning backwards. `map` holds the most recently scanned reference to each
+/// page.
+fn scan_backwards<P: PageMap>(
     pages: &[u64],
-    mut places: P,
+    mut map: P,
     number: impl Fn(u64) -> P::Page,
-    go_on: &mut dyn FnMut() -> bool,
+    keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Vec<u32>, Error> {
     let mut next = vec![NONE; pages.len()];
     let mut at = pages.len() as u32;
     for (group, next) in pages.rchunks(GROUP).zip(next.rchunks_mut(GROUP)) {
-        if at as usize % CHUNK < GROUP && !go_on() {
+        if at as usize % CHUNK < GROUP && !keep_going() {
             return Err(Error::Interrupted);
         }
-        while !places.has_room(GROUP) {
-            places.grow();
+        while !map.has_room(GROUP) {
+            map.grow();
         }
         let mut starts = [0; GROUP];
-        places.starts(group.iter().map(|page| number(*page)), &mut starts);
+        map.starts(group.iter().map(|page| number(*page)), &mut starts);
         for ((page, next), start) in group.iter().zip(next).zip(&starts).rev() {
             at -= 1;
-            let place = places.place(number(*page), *start).expect("room was made");
-            *next = places.line(place);
-            places.set_line(place, at);
+            let bucket = map.find_or_insert(number(*page), *start).expect("capacity was reserved");
+            *next = map.stamp(bucket);
+            map.set_stamp(bucket, at);
         }
     }
     Ok(next)
 }
 
-/// What a reference met.
+/// The result of one reference under OPT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Met {
-    /// Its page had a frame.
+pub enum OptAccess {
+    /// The page was resident.
     Hit,
-    /// It got a free one.
+    /// The page was loaded into a free frame.
     Filled,
-    /// It got that of the page of the reference at this place.
+    /// The page replaced the page of the reference at this index.
     Evicted(u32),
 }
 
-/// A set of frames that knows the future.
+/// A set of frames under the optimal policy.
 #[derive(Clone, Debug)]
 pub struct Optimal<'a> {
     next: &'a [u32],
     frames: usize,
     resident: usize,
-    /// Where each page with a frame comes next.
-    awaited: PlaceSet,
-    /// The last references to pages with a frame that do not come again.
-    done: Vec<u32>,
+    /// The next-use indices of the resident pages that are used again.
+    upcoming: IndexSet,
+    /// The indices of the last references to resident pages that are never used again.
+    unused: Vec<u32>,
 }
 
 impl<'a> Optimal<'a> {
-    /// Free frames, for references whose next uses these are.
+    /// Creates `frames` empty frames. `next` is the result of [`next_uses`].
     pub fn new(next: &'a [u32], frames: usize) -> Self {
-        Self { next, frames, resident: 0, awaited: PlaceSet::below(next.len()), done: Vec::new() }
+        Self { next, frames, resident: 0, upcoming: IndexSet::below(next.len()), unused: Vec::new() }
     }
 
-    /// The reference at `at`; they come in order.
+    /// Simulates the reference at index `at`. References must be simulated in order.
     #[inline]
-    pub fn access(&mut self, at: usize) -> Met {
-        let met = if self.awaited.take(at) {
-            Met::Hit
+    pub fn access(&mut self, at: usize) -> OptAccess {
+        let result = if self.upcoming.take(at) {
+            OptAccess::Hit
         } else if self.resident < self.frames {
             self.resident += 1;
-            Met::Filled
+            OptAccess::Filled
         } else {
-            // Who never comes again leaves before anybody else.
-            Met::Evicted(self.done.pop().unwrap_or_else(|| self.awaited.take_last()))
+            // Evict pages that are never used again first.
+            OptAccess::Evicted(self.unused.pop().unwrap_or_else(|| self.upcoming.take_last()))
         };
         match self.next[at] {
-            NONE => self.done.push(at as u32),
-            next => self.awaited.insert(next as usize),
+            NONE => self.unused.push(at as u32),
+            next => self.upcoming.insert(next as usize),
         }
-        met
+        result
     }
 }
 
-/// A set of places, with its largest member at hand: bits, and bits that say where bits are, level by level.
+/// A set of indices that finds its maximum quickly. It is a hierarchy of bitmaps, in which each bit says
+/// whether a word of the level below is nonzero.
 #[derive(Clone, Debug)]
-struct PlaceSet {
+struct IndexSet {
     levels: Vec<Vec<u64>>,
 }
 
-impl PlaceSet {
-    fn below(places: usize) -> Self {
+impl IndexSet {
+    fn below(len: usize) -> Self {
         let mut levels = Vec::new();
-        let mut words = places.div_ceil(64).max(1);
+        let mut words = len.div_ceil(64).max(1);
         loop {
             levels.push(vec![0; words]);
             if words == 1 {
@@ -116,8 +124,8 @@ impl PlaceSet {
     }
 
     #[inline]
-    fn insert(&mut self, place: usize) {
-        let mut at = place;
+    fn insert(&mut self, index: usize) {
+        let mut at = index;
         for level in &mut self.levels {
             let word = &mut level[at / 64];
             let before = *word;
@@ -129,13 +137,13 @@ impl PlaceSet {
         }
     }
 
-    /// Takes a place out: whether it was in.
+    /// Removes an index, and returns whether it was present.
     #[inline]
-    fn take(&mut self, place: usize) -> bool {
-        if self.levels[0][place / 64] >> (place % 64) & 1 == 0 {
+    fn take(&mut self, index: usize) -> bool {
+        if self.levels[0][index / 64] >> (index % 64) & 1 == 0 {
             return false;
         }
-        let mut at = place;
+        let mut at = index;
         for level in &mut self.levels {
             let word = &mut level[at / 64];
             *word &= !(1 << (at % 64));
@@ -147,7 +155,7 @@ impl PlaceSet {
         true
     }
 
-    /// Takes the last place out.
+    /// Removes and returns the largest index.
     #[inline]
     fn take_last(&mut self) -> u32 {
         let mut at = 0;
@@ -155,7 +163,10 @@ impl PlaceSet {
             at = at * 64 + 63 - level[at].leading_zeros() as usize;
         }
         let found = self.take(at);
-        debug_assert!(found, "somebody has a frame");
+        debug_assert!(found, "the set must not be empty");
         at as u32
     }
 }
+
+#[doc(hidden)]
+pub use self::OptAccess as Met;

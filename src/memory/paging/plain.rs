@@ -1,4 +1,4 @@
-//! The policies of the textbooks that need a queue or nothing: FIFO, MRU, random.
+//! The simplest textbook policies: FIFO, most recently used (MRU) and random.
 use distlab_sim::{Purpose, Rng};
 
 use super::index::{Index, Slots};
@@ -27,12 +27,12 @@ impl<I: Index> Replacement for Fifo<I> {
     fn access(&mut self, page: I::Page) -> Access<I::Page> {
         match self.slots.find(page) {
             Some(_) => Access::Hit,
-            None => enter(self.frames, &mut self.slots, &mut self.queue, page, Logs::first),
+            None => load(self.frames, &mut self.slots, &mut self.queue, page, Logs::first),
         }
     }
 
     fn remove(&mut self, page: I::Page) -> bool {
-        leave(&mut self.slots, &mut self.queue, page)
+        remove_page(&mut self.slots, &mut self.queue, page)
     }
 
     fn contains(&self, page: I::Page) -> bool {
@@ -44,9 +44,10 @@ impl<I: Index> Replacement for Fifo<I> {
     }
 }
 
-/// Gives a page a free frame, or that of the page that `victim` names, and puts it at the end of the queue.
+/// Loads `page` into a free frame, or into the frame of the slot that `victim` selects, and appends it to the
+/// queue.
 #[inline]
-fn enter<I: Index>(
+fn load<I: Index>(
     frames: usize,
     slots: &mut Slots<I>,
     queue: &mut Logs<1>,
@@ -58,25 +59,25 @@ fn enter<I: Index>(
         queue.push(0, slots, slot);
         return Access::Filled;
     }
-    let slot = victim(queue, 0).expect("all frames are taken, and there is at least one");
+    let slot = victim(queue, 0).expect("memory is full and has at least one frame");
     let old = slots.replace(slot, page);
-    queue.renew(0, slots, slot);
+    queue.move_to_end(0, slots, slot);
     Access::Evicted(old)
 }
 
-fn leave<I: Index>(slots: &mut Slots<I>, queue: &mut Logs<1>, page: I::Page) -> bool {
+fn remove_page<I: Index>(slots: &mut Slots<I>, queue: &mut Logs<1>, page: I::Page) -> bool {
     let Some(slot) = slots.find(page) else { return false };
     queue.remove(0, slots, slot);
     slots.release(slot);
     true
 }
 
-/// Most recently used.
+/// Evicts the most recently used page.
 #[derive(Clone, Debug)]
 pub struct Mru<I: Index> {
     frames: usize,
     slots: Slots<I>,
-    /// The most recently used last.
+    /// The resident pages, with the most recently used at the end.
     queue: Logs<1>,
 }
 
@@ -94,15 +95,15 @@ impl<I: Index> Replacement for Mru<I> {
     fn access(&mut self, page: I::Page) -> Access<I::Page> {
         match self.slots.find(page) {
             Some(slot) => {
-                self.queue.renew(0, &mut self.slots, slot);
+                self.queue.move_to_end(0, &mut self.slots, slot);
                 Access::Hit
             }
-            None => enter(self.frames, &mut self.slots, &mut self.queue, page, Logs::last),
+            None => load(self.frames, &mut self.slots, &mut self.queue, page, Logs::last),
         }
     }
 
     fn remove(&mut self, page: I::Page) -> bool {
-        leave(&mut self.slots, &mut self.queue, page)
+        remove_page(&mut self.slots, &mut self.queue, page)
     }
 
     fn contains(&self, page: I::Page) -> bool {
@@ -114,21 +115,21 @@ impl<I: Index> Replacement for Mru<I> {
     }
 }
 
-/// Any, by lot.
+/// Evicts a page chosen uniformly at random.
 #[derive(Clone, Debug)]
 pub struct Random<I: Index> {
     frames: usize,
     slots: Slots<I>,
-    /// The slots in use, without gaps, and where each is among them.
+    /// The slots in use, in no particular order. `position` maps each slot to its index in this vector.
     used: Vec<u32>,
-    place: Vec<u32>,
+    position: Vec<u32>,
     rng: Rng,
 }
 
 impl<I: Index> Random<I> {
     pub(super) fn new(frames: usize, seed: u64) -> Self {
         let rng = Rng::stream(seed, Purpose::Memory, 0, 0);
-        Self { frames, slots: Slots::new(), used: Vec::new(), place: Vec::new(), rng }
+        Self { frames, slots: Slots::new(), used: Vec::new(), position: Vec::new(), rng }
     }
 }
 
@@ -143,8 +144,8 @@ impl<I: Index> Replacement for Random<I> {
         }
         if self.used.len() < self.frames {
             let slot = self.slots.take(page);
-            self.place.resize(self.slots.width(), 0);
-            self.place[slot as usize] = self.used.len() as u32;
+            self.position.resize(self.slots.width(), 0);
+            self.position[slot as usize] = self.used.len() as u32;
             self.used.push(slot);
             return Access::Filled;
         }
@@ -154,10 +155,10 @@ impl<I: Index> Replacement for Random<I> {
 
     fn remove(&mut self, page: I::Page) -> bool {
         let Some(slot) = self.slots.find(page) else { return false };
-        let place = self.place[slot as usize] as usize;
-        self.used.swap_remove(place);
-        if let Some(moved) = self.used.get(place) {
-            self.place[*moved as usize] = place as u32;
+        let position = self.position[slot as usize] as usize;
+        self.used.swap_remove(position);
+        if let Some(moved) = self.used.get(position) {
+            self.position[*moved as usize] = position as u32;
         }
         self.slots.release(slot);
         true

@@ -1,19 +1,20 @@
-//! Queues of slots.
+//! Queues of slots, as append-only logs and as a linked list.
 use super::index::{Index, Slots};
-use super::places::NONE;
+use super::page_map::NONE;
 
-/// The shortest that a log is made.
-const SHORTEST: usize = 1024;
+/// Minimum length of a log.
+const MIN_LOG_LEN: usize = 1024;
 
-/// How many lines a log may have for each slot that is in its queue when it is written out: the more, the less often
-/// that is, and the more memory is gone through.
-const LINES_PER_SLOT: usize = 4;
+/// Log capacity per queued slot after a compaction. A larger value makes compactions rarer, but touches more
+/// memory.
+const ENTRIES_PER_SLOT: usize = 4;
 
-/// `N` queues as logs. To come to the end of a queue, a slot is written to the end of its log, and what was written of
-/// it before counts no more: a bit for each line says which do, and a slot's note which line is its own. So the middle
-/// of a queue is left, or a slot moved to the end, by one write to the slot, one to the end of the log and two to bits,
-/// of which there are so few that they stay near; nobody's neighbours are looked at. A log is written out anew once it
-/// is full.
+/// `N` queues, each stored as an append-only log.
+///
+/// Moving a slot to the end of a queue appends it to the log and makes its previous entry dead. A bitmap
+/// marks the live entries, and each slot's note holds its queue and log position. Removing or moving a slot
+/// therefore writes only to the slot, the end of the log and the bitmap, which is small enough to stay
+/// cached. A full log is compacted.
 #[derive(Clone, Debug)]
 pub(super) struct Logs<const N: usize> {
     logs: [Log; N],
@@ -21,25 +22,25 @@ pub(super) struct Logs<const N: usize> {
 
 #[derive(Clone, Debug, Default)]
 struct Log {
-    lines: Vec<u32>,
-    /// Which of the lines count.
+    entries: Vec<u32>,
+    /// A bitmap of the live entries.
     bits: Vec<u64>,
-    /// No line before this word of bits counts.
+    /// All words of `bits` before this index are zero.
     first: usize,
-    /// So many lines are written.
+    /// Number of entries written.
     end: usize,
     length: usize,
 }
 
 impl Log {
     #[inline]
-    fn mark(&mut self, line: usize) {
-        self.bits[line / 64] |= 1 << (line % 64);
+    fn mark(&mut self, position: usize) {
+        self.bits[position / 64] |= 1 << (position % 64);
     }
 
     #[inline]
-    fn clear(&mut self, line: usize) {
-        self.bits[line / 64] &= !(1 << (line % 64));
+    fn clear(&mut self, position: usize) {
+        self.bits[position / 64] &= !(1 << (position % 64));
     }
 }
 
@@ -53,13 +54,13 @@ impl<const N: usize> Logs<N> {
         self.logs[queue].length
     }
 
-    /// The queue of a slot that is in one.
+    /// Returns the queue that contains `slot`, which must be queued.
     #[inline]
     pub(super) fn queue_of<I: Index>(slots: &Slots<I>, slot: u32) -> usize {
         slots.note(slot) as usize % N
     }
 
-    /// Puts a slot that is in no queue at the end.
+    /// Appends a slot that is not in any queue.
     #[inline]
     pub(super) fn push<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>, slot: u32) {
         self.logs[queue].length += 1;
@@ -68,73 +69,73 @@ impl<const N: usize> Logs<N> {
 
     /// Moves a slot to the end of its queue.
     #[inline]
-    pub(super) fn renew<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>, slot: u32) {
+    pub(super) fn move_to_end<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>, slot: u32) {
         self.logs[queue].clear(slots.note(slot) as usize / N);
         self.write(queue, slots, slot);
     }
 
-    /// Writes a slot, no line of which counts.
+    /// Appends an entry for a slot that has no live entry.
     #[inline]
     fn write<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>, slot: u32) {
-        if self.logs[queue].end == self.logs[queue].lines.len() {
-            self.write_out(queue, slots);
+        if self.logs[queue].end == self.logs[queue].entries.len() {
+            self.compact(queue, slots);
         }
         let log = &mut self.logs[queue];
-        let line = log.end;
+        let position = log.end;
         log.end += 1;
-        log.lines[line] = slot;
-        log.mark(line);
-        *slots.note_mut(slot) = (line * N + queue) as u32;
+        log.entries[position] = slot;
+        log.mark(position);
+        *slots.note_mut(slot) = (position * N + queue) as u32;
     }
 
     #[cold]
     #[inline(never)]
-    fn write_out<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>) {
+    fn compact<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>) {
         let log = &mut self.logs[queue];
         let mut kept = 0;
         for word in log.first..log.bits.len() {
             let mut bits = log.bits[word];
             while bits != 0 {
-                let slot = log.lines[word * 64 + bits.trailing_zeros() as usize];
-                log.lines[kept] = slot;
+                let slot = log.entries[word * 64 + bits.trailing_zeros() as usize];
+                log.entries[kept] = slot;
                 *slots.note_mut(slot) = (kept * N + queue) as u32;
                 kept += 1;
                 bits &= bits - 1;
             }
         }
-        let limit = (LINES_PER_SLOT * kept).max(SHORTEST).next_multiple_of(64);
-        log.lines.resize(limit, 0);
+        let limit = (ENTRIES_PER_SLOT * kept).max(MIN_LOG_LEN).next_multiple_of(64);
+        log.entries.resize(limit, 0);
         log.bits.clear();
         log.bits.resize(limit / 64, 0);
-        (0..kept).for_each(|line| log.mark(line));
+        (0..kept).for_each(|position| log.mark(position));
         (log.first, log.end) = (0, kept);
     }
 
-    /// Takes a slot out of its queue, wherever it is.
+    /// Removes a slot from any position in its queue.
     #[inline]
     pub(super) fn remove<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>, slot: u32) {
         self.logs[queue].clear(slots.note(slot) as usize / N);
         self.logs[queue].length -= 1;
     }
 
-    /// The first of a queue; it stays.
+    /// Returns the first slot of a queue without removing it.
     #[inline]
     pub(super) fn first(&mut self, queue: usize) -> Option<u32> {
         let log = &mut self.logs[queue];
         while log.first * 64 < log.end {
             let bits = log.bits[log.first];
             if bits != 0 {
-                return Some(log.lines[log.first * 64 + bits.trailing_zeros() as usize]);
+                return Some(log.entries[log.first * 64 + bits.trailing_zeros() as usize]);
             }
             if (log.first + 1) * 64 > log.end {
-                break; // more lines will come into this word
+                break; // This word can still receive entries.
             }
             log.first += 1;
         }
         None
     }
 
-    /// The last of a queue; it stays.
+    /// Returns the last slot of a queue without removing it.
     #[inline]
     pub(super) fn last(&mut self, queue: usize) -> Option<u32> {
         let log = &mut self.logs[queue];
@@ -142,14 +143,14 @@ impl<const N: usize> Logs<N> {
             let word = (log.end - 1) / 64;
             if log.bits[word] != 0 {
                 log.end = word * 64 + 64 - log.bits[word].leading_zeros() as usize;
-                return Some(log.lines[log.end - 1]);
+                return Some(log.entries[log.end - 1]);
             }
             log.end = word * 64;
         }
         None
     }
 
-    /// Takes the first of a queue out of it.
+    /// Removes and returns the first slot of a queue.
     #[inline]
     pub(super) fn pop<I: Index>(&mut self, queue: usize, slots: &mut Slots<I>) -> Option<u32> {
         let slot = self.first(queue)?;
@@ -164,7 +165,7 @@ struct Link {
     newer: u32,
 }
 
-/// One queue as a list, for hands that go from slot to slot.
+/// A queue as a doubly linked list, for policies whose hand moves from slot to slot.
 #[derive(Clone, Debug)]
 pub(super) struct List {
     links: Vec<Link>,
@@ -192,7 +193,7 @@ impl List {
         (newer != NONE).then_some(newer)
     }
 
-    /// Puts a slot that is not in it at its end.
+    /// Appends a slot that is not in the list.
     #[inline]
     pub(super) fn push(&mut self, slot: u32) {
         if self.links.len() <= slot as usize {

@@ -1,11 +1,12 @@
-//! Every policy once more, straight from its description and as slow as that: lists of pages that are searched.
+//! Slow reference implementations of all policies, for tests. They follow the descriptions literally, with
+//! linear searches over lists.
 use distlab_sim::{Purpose, Rng};
 
 use super::kind::{Kind, Options};
 use super::replacement::Access;
 
-/// A page with what hardware and the system note of it. They stand in the order in which they came, but for enhanced
-/// second chance, where each is in its frame.
+/// A page with its referenced bit, dirty bit and aging counter. These are kept in arrival order, except that
+/// enhanced second chance keeps them in frame order.
 struct Marked {
     page: u64,
     used: bool,
@@ -13,26 +14,26 @@ struct Marked {
     counter: u64,
 }
 
-/// A set of frames. Lists have the next to go in front, unless said otherwise.
+/// A set of frames under any policy. Unless noted otherwise, the next victim is at the front of a list.
 pub struct Slow {
     kind: Kind,
     frames: usize,
     options: Options,
-    /// Pages with how often they were used; in what order depends on the policy.
+    /// Pages with their use counts. The order depends on the policy.
     main: Vec<(u64, u64)>,
     small: Vec<(u64, u64)>,
     ghosts: [Vec<u64>; 2],
-    /// CLOCK: a circle of frames, and its hand; SIEVE: the page under the hand.
+    /// CLOCK: the circle of frames, with their referenced bits.
     circle: Vec<(u64, bool)>,
-    /// The policies with a bit for writes, and aging.
+    /// The pages of NRU, enhanced second chance and aging.
     marked: Vec<Marked>,
     hand: usize,
     under_hand: Option<u64>,
     target: f64,
-    /// S3-FIFO: whether anybody had to leave.
+    /// S3-FIFO: whether any page has been evicted yet.
     evicted: bool,
     rng: Rng,
-    /// OPT: all references, and where we are.
+    /// OPT: the whole reference string. `now` is the index of the current reference.
     pub future: Vec<u64>,
     now: usize,
 }
@@ -85,12 +86,12 @@ impl Slow {
             return Access::Hit;
         }
         let after = self.resident();
-        let gone: Vec<u64> = before.iter().copied().filter(|it| !after.contains(it)).collect();
-        assert!(after.contains(&page) && gone.len() <= 1 && after.len() <= self.frames);
-        gone.first().map_or(Access::Filled, |page| Access::Evicted(*page))
+        let evicted_pages: Vec<u64> = before.iter().copied().filter(|it| !after.contains(it)).collect();
+        assert!(after.contains(&page) && evicted_pages.len() <= 1 && after.len() <= self.frames);
+        evicted_pages.first().map_or(Access::Filled, |page| Access::Evicted(*page))
     }
 
-    /// One list: who comes goes to its end, and the policy says who leaves.
+    /// Implements the policies that need one list: new pages are appended, and the policy selects the victim.
     fn listed(&mut self, page: u64) {
         if let Some(at) = self.main.iter().position(|(other, _)| *other == page) {
             self.main[at].1 += 1;
@@ -112,7 +113,7 @@ impl Slow {
             }
             Kind::Random => {
                 let at = self.rng.below(self.main.len() as u64) as usize;
-                self.main[at] = entry; // the frame of one is that of the other
+                self.main[at] = entry; // The new page takes the victim's position.
                 return;
             }
             Kind::Opt => (0..self.main.len()).max_by_key(|at| self.next_use(self.main[*at].0)).unwrap(),
@@ -144,8 +145,9 @@ impl Slow {
         self.hand = (self.hand + 1) % self.frames;
     }
 
-    /// Puts a page where one leaves, or behind all others.
-    fn mark(&mut self, page: u64, writes: bool, victim: impl Fn(&mut Self) -> usize, stays: bool) {
+    /// Marks a resident page as used, or loads the page. It takes the victim's position if `in_place` is set,
+    /// and is appended otherwise.
+    fn mark(&mut self, page: u64, writes: bool, victim: impl Fn(&mut Self) -> usize, in_place: bool) {
         let fresh = Marked { page, used: true, written: writes, counter: 0 };
         if let Some(it) = self.marked.iter_mut().find(|it| it.page == page) {
             it.used = true;
@@ -154,7 +156,7 @@ impl Slow {
             self.marked.push(fresh);
         } else {
             let at = victim(self);
-            if stays {
+            if in_place {
                 self.marked[at] = fresh;
             } else {
                 self.marked.remove(at);
@@ -170,7 +172,7 @@ impl Slow {
                 let Marked { used, written, counter, .. } = it.marked[*at];
                 if aging { (used, counter) } else { (used, written.into()) }
             };
-            (0..it.frames).min_by_key(class).unwrap() // the first of equals
+            (0..it.frames).min_by_key(class).unwrap() // Ties go to the first page.
         };
         self.mark(page, writes, victim, false);
         let tick = self.options.tick.unwrap_or(if aging { 1 } else { 100 }) as usize;
@@ -185,15 +187,15 @@ impl Slow {
     fn enhanced(&mut self, page: u64, writes: bool) {
         let victim = |it: &mut Self| {
             loop {
-                for wanted in [false, true] {
+                for dirty in [false, true] {
                     for _ in 0..it.frames {
                         let at = it.hand;
                         it.hand = (at + 1) % it.frames;
                         let found = &mut it.marked[at];
-                        if !found.used && found.written == wanted {
+                        if !found.used && found.written == dirty {
                             return at;
                         }
-                        if wanted {
+                        if dirty {
                             found.used = false;
                         }
                     }
@@ -206,7 +208,7 @@ impl Slow {
         }
     }
 
-    /// The oldest in front; the hand goes to newer ones.
+    /// The oldest page is at the front, and the hand moves towards newer pages.
     fn sieve(&mut self, page: u64) {
         if let Some(entry) = self.main.iter_mut().find(|(other, _)| *other == page) {
             entry.1 = 1;
@@ -238,8 +240,8 @@ impl Slow {
         let known = self.forget(0, page);
         if self.main.len() + self.small.len() == self.frames {
             if self.small.len() > small || self.main.is_empty() {
-                let (gone, _) = self.small.remove(0);
-                self.remember(0, gone, remembered);
+                let (victim, _) = self.small.remove(0);
+                self.remember(0, victim, remembered);
             } else {
                 self.main.remove(0);
             }
@@ -264,7 +266,7 @@ impl Slow {
                 }
                 continue;
             }
-            // It goes on with the small queue until somebody has left, or nobody is in it.
+            // Keep processing the small queue until a page is evicted or the queue is empty.
             while !self.small.is_empty() {
                 let (oldest, uses) = self.small.remove(0);
                 if uses < u64::from(self.options.move_to_main) {
@@ -278,15 +280,15 @@ impl Slow {
         if known || fills { self.main.push((page, 0)) } else { self.small.push((page, 0)) }
     }
 
-    /// The letters of the paper: T1, T2, B1, B2, p, c.
+    /// Uses the paper's notation: `small` is T1, `main` is T2, `ghosts` are B1 and B2, and `target` is p.
     fn arc(&mut self, page: u64) {
         let c = self.frames;
-        let place = |list: &[(u64, u64)]| list.iter().position(|(other, _)| *other == page);
-        if let Some(at) = place(&self.small) {
+        let position = |list: &[(u64, u64)]| list.iter().position(|(other, _)| *other == page);
+        if let Some(at) = position(&self.small) {
             self.small.remove(at);
             return self.main.push((page, 0));
         }
-        if let Some(at) = place(&self.main) {
+        if let Some(at) = position(&self.main) {
             self.main.remove(at);
             return self.main.push((page, 0));
         }
@@ -344,9 +346,9 @@ impl Slow {
         self.ghosts[ghosts].len() < before
     }
 
-    fn remember(&mut self, ghosts: usize, page: u64, most: usize) {
+    fn remember(&mut self, ghosts: usize, page: u64, capacity: usize) {
         self.ghosts[ghosts].push(page);
-        if self.ghosts[ghosts].len() > most {
+        if self.ghosts[ghosts].len() > capacity {
             self.ghosts[ghosts].remove(0);
         }
     }

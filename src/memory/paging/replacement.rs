@@ -1,4 +1,4 @@
-//! One set of frames under one policy, asked page by page.
+//! The interface of page replacement policies, and an enum that dispatches to each of them.
 use distlab_sim::Invalid;
 
 use super::adaptive::Arc;
@@ -11,27 +11,27 @@ use super::lru::Lru;
 use super::plain::{Fifo, Mru, Random};
 use super::scan::{S3Fifo, TwoQ};
 
-/// What an access met.
+/// The result of accessing a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<P> {
-    /// The page had a frame.
+    /// The page was resident.
     Hit,
-    /// It got a free frame.
+    /// The page was loaded into a free frame.
     Filled,
-    /// It got the frame of another page.
+    /// The page was loaded after this page was evicted.
     Evicted(P),
 }
 
-/// What references in a row met.
+/// The totals of a sequence of references.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// References whose page had a frame.
+    /// Number of references to resident pages.
     pub hits: u64,
-    /// References whose page had none.
+    /// Number of references to non-resident pages.
     pub faults: u64,
-    /// Faults that took the frame of another page.
+    /// Number of faults that evicted a page.
     pub evictions: u64,
-    /// Evictions of pages that had been written to.
+    /// Number of evictions of dirty pages.
     pub write_backs: u64,
 }
 
@@ -44,33 +44,33 @@ impl std::ops::AddAssign for Counts {
     }
 }
 
-/// What a second access to a page does, right behind one to the same page.
+/// The effect on a policy's state of accessing the same page twice in a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Repeat {
-    /// Nothing.
+    /// The second access has no effect.
     Idle,
-    /// Nothing, if the first was a hit.
+    /// The second access has no effect if the first was a hit.
     IdleAfterHit,
-    /// It counts.
+    /// The second access can change the state.
     Counts,
 }
 
-/// A set of frames.
+/// A set of frames managed by a page replacement policy.
 pub trait Replacement {
-    /// How pages are numbered.
+    /// The type of page numbers.
     type Page: Copy + Eq;
 
-    /// What a repeated access does; [`Repeat::Counts`] is always true.
+    /// The effect of a repeated access. [`Repeat::Counts`] is always a safe choice.
     const REPEAT: Repeat;
 
-    /// A page is used. Afterwards it has a frame.
+    /// Accesses a page, and loads it if it is not resident.
     fn access(&mut self, page: Self::Page) -> Access<Self::Page>;
 
-    /// The page of the last access was written to by it. Most policies do not ask.
+    /// Records that the most recent access wrote to its page. Most policies ignore this.
     #[inline]
     fn write(&mut self, _page: Self::Page) {}
 
-    /// Pages are used in a row: what they met. Their numbers are made of what is in the string.
+    /// Accesses `pages` in order and returns the totals. `number` converts each element to a page number.
     fn access_all(&mut self, pages: &[u64], number: impl Fn(u64) -> Self::Page) -> Counts
     where
         Self: Sized,
@@ -78,20 +78,20 @@ pub trait Replacement {
         one_by_one(self, pages, number)
     }
 
-    /// A page gives its frame back, if it has one, and is forgotten: whether it had.
+    /// Removes all state about a page and frees its frame. Returns `true` if the page was resident.
     fn remove(&mut self, page: Self::Page) -> bool;
 
-    /// Whether a page has a frame.
+    /// Returns `true` if the page is resident.
     fn contains(&self, page: Self::Page) -> bool;
 
-    /// How many pages have one.
+    /// Returns the number of resident pages.
     fn resident(&self) -> usize;
 }
 
 /// Implements [`Replacement::access_all`] without prefetching. Skips repeated references where the policy allows it; otherwise
 /// `paging.simulate` would take 1.8 times as long on the sample trace.
 pub(super) fn one_by_one<M: Replacement>(
-    machine: &mut M,
+    concrete: &mut M,
     pages: &[u64],
     number: impl Fn(u64) -> M::Page,
 ) -> Counts {
@@ -102,7 +102,7 @@ pub(super) fn one_by_one<M: Replacement>(
             counts.hits += 1;
             continue;
         }
-        let access = machine.access(page);
+        let access = concrete.access(page);
         let hit = matches!(access, Access::Hit);
         counts.hits += u64::from(hit);
         counts.evictions += u64::from(matches!(access, Access::Evicted(_)));
@@ -113,13 +113,13 @@ pub(super) fn one_by_one<M: Replacement>(
     counts
 }
 
-/// A set of frames under any of the policies that do not need to know the future.
+/// A set of frames under any online policy, which is any policy but [`Kind::Opt`].
 ///
 /// ```
 /// use distlab_memory::paging::{Access, Direct, Kind, Options, Policy, Replacement};
 /// let mut frames = Policy::<Direct>::new(Kind::Lru, 2, &Options::default()).unwrap();
-/// let met = [0, 2, 1].map(|page| frames.access(page)); // notes, Figure 2.42
-/// assert_eq!(met, [Access::Filled, Access::Filled, Access::Evicted(0)]);
+/// let results = [0, 2, 1].map(|page| frames.access(page)); // notes, Figure 2.42
+/// assert_eq!(results, [Access::Filled, Access::Filled, Access::Evicted(0)]);
 /// ```
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "the variants are those of `Kind`")]
@@ -140,7 +140,7 @@ pub enum Policy<I: Index> {
 }
 
 impl<I: Index> Policy<I> {
-    /// `frames` free frames.
+    /// Creates `frames` empty frames under the policy `kind`.
     pub fn new(kind: Kind, frames: usize, options: &Options) -> Result<Self, Invalid> {
         options.check()?;
         if frames == 0 {
@@ -169,27 +169,28 @@ impl<I: Index> Policy<I> {
     }
 }
 
-/// Runs `$body` with the machine of whichever policy it is: a loop in it is compiled for each.
-macro_rules! with_machine {
-    ($policy:expr, $machine:ident => $body:expr) => {
+/// Evaluates `$body` with `$concrete` bound to the concrete policy, so that a loop in the body is
+/// monomorphized for each policy.
+macro_rules! with_concrete {
+    ($policy:expr, $concrete:ident => $body:expr) => {
         match $policy {
-            $crate::paging::Policy::Fifo($machine) => $body,
-            $crate::paging::Policy::Lru($machine) => $body,
-            $crate::paging::Policy::Mru($machine) => $body,
-            $crate::paging::Policy::Clock($machine) => $body,
-            $crate::paging::Policy::Lfu($machine) => $body,
-            $crate::paging::Policy::Random($machine) => $body,
-            $crate::paging::Policy::Arc($machine) => $body,
-            $crate::paging::Policy::TwoQ($machine) => $body,
-            $crate::paging::Policy::S3Fifo($machine) => $body,
-            $crate::paging::Policy::Sieve($machine) => $body,
-            $crate::paging::Policy::Nru($machine) => $body,
-            $crate::paging::Policy::EnhancedSecondChance($machine) => $body,
-            $crate::paging::Policy::Aging($machine) => $body,
+            $crate::paging::Policy::Fifo($concrete) => $body,
+            $crate::paging::Policy::Lru($concrete) => $body,
+            $crate::paging::Policy::Mru($concrete) => $body,
+            $crate::paging::Policy::Clock($concrete) => $body,
+            $crate::paging::Policy::Lfu($concrete) => $body,
+            $crate::paging::Policy::Random($concrete) => $body,
+            $crate::paging::Policy::Arc($concrete) => $body,
+            $crate::paging::Policy::TwoQ($concrete) => $body,
+            $crate::paging::Policy::S3Fifo($concrete) => $body,
+            $crate::paging::Policy::Sieve($concrete) => $body,
+            $crate::paging::Policy::Nru($concrete) => $body,
+            $crate::paging::Policy::EnhancedSecondChance($concrete) => $body,
+            $crate::paging::Policy::Aging($concrete) => $body,
         }
     };
 }
-pub(super) use with_machine;
+pub(super) use with_concrete;
 
 impl<I: Index> Replacement for Policy<I> {
     type Page = I::Page;
@@ -197,23 +198,23 @@ impl<I: Index> Replacement for Policy<I> {
 
     #[inline]
     fn access(&mut self, page: I::Page) -> Access<I::Page> {
-        with_machine!(self, machine => machine.access(page))
+        with_concrete!(self, concrete => concrete.access(page))
     }
 
     #[inline]
     fn write(&mut self, page: I::Page) {
-        with_machine!(self, machine => machine.write(page));
+        with_concrete!(self, concrete => concrete.write(page));
     }
 
     fn remove(&mut self, page: I::Page) -> bool {
-        with_machine!(self, machine => machine.remove(page))
+        with_concrete!(self, concrete => concrete.remove(page))
     }
 
     fn contains(&self, page: I::Page) -> bool {
-        with_machine!(self, machine => machine.contains(page))
+        with_concrete!(self, concrete => concrete.contains(page))
     }
 
     fn resident(&self) -> usize {
-        with_machine!(self, machine => machine.resident())
+        with_concrete!(self, concrete => concrete.resident())
     }
 }

@@ -1,24 +1,25 @@
-//! The policies that let new pages pass by in a queue of their own, so that a scan does not push out what is used
-//! again: 2Q and S3-FIFO. Both remember, without a frame, who has just left that queue.
+//! The scan-resistant policies 2Q and S3-FIFO. New pages go through a separate queue, so that a scan does not
+//! evict frequently used pages. Both keep a ghost queue with the numbers of pages recently evicted from that
+//! queue.
 use super::index::{Index, Slots};
 use super::kind::Options;
 use super::queues::Logs;
 use super::replacement::{Access, Repeat, Replacement};
 
-/// The queue of new pages, the main one, and that of pages that are only remembered.
+/// The queue of new pages, the main queue and the ghost queue.
 const NEW: usize = 0;
 const MAIN: usize = 1;
 const GHOST: usize = 2;
 
-/// Pages with their queues; of those in [`GHOST`] only the numbers are left. (There are three queues; the logs are four
-/// so that which one a line is of is two of its note's bits.)
+/// The three queues of a policy. Pages in [`GHOST`] are not resident. `Logs<4>` is used so that the queue
+/// index is exactly two bits of a slot's note.
 #[derive(Clone, Debug)]
 struct Pages<I: Index> {
     frames: usize,
     ghosts: usize,
     slots: Slots<I>,
     queues: Logs<4>,
-    /// How often a page was used since it came into its queue.
+    /// For each slot, the number of hits since its page entered its queue.
     uses: Vec<u8>,
 }
 
@@ -37,8 +38,8 @@ impl<I: Index> Pages<I> {
         self.queues.len(NEW) + self.queues.len(MAIN)
     }
 
-    /// A page without a slot comes into a queue.
-    fn come(&mut self, page: I::Page, queue: usize) {
+    /// Allocates a slot for a page and appends it to `queue`.
+    fn insert(&mut self, page: I::Page, queue: usize) {
         let slot = self.slots.take(page);
         self.uses.resize(self.slots.width(), 0);
         self.enter(slot, queue);
@@ -49,33 +50,33 @@ impl<I: Index> Pages<I> {
         self.queues.push(queue, &mut self.slots, slot);
     }
 
-    /// A page that is only remembered keeps its slot, but leaves the queue of such pages.
+    /// Removes a page from the ghost queue, if it is there, and keeps its slot.
     #[inline]
-    fn revive(&mut self, ghost: Option<u32>) {
+    fn unlink_ghost(&mut self, ghost: Option<u32>) {
         if let Some(slot) = ghost {
             self.queues.remove(GHOST, &mut self.slots, slot);
         }
     }
 
-    /// The oldest page of a queue leaves for good.
-    fn leave(&mut self, queue: usize) -> Option<I::Page> {
+    /// Removes the oldest page of `queue` completely, and returns it.
+    fn drop_oldest(&mut self, queue: usize) -> Option<I::Page> {
         self.queues.pop(queue, &mut self.slots).map(|slot| self.slots.release(slot))
     }
 
-    /// The oldest page of the queue of new pages gives up its frame and is remembered.
-    fn leave_remembered(&mut self) -> Option<I::Page> {
+    /// Evicts the oldest page of the queue of new pages, and moves it to the ghost queue.
+    fn evict_to_ghost(&mut self) -> Option<I::Page> {
         let slot = self.queues.pop(NEW, &mut self.slots)?;
         if self.ghosts == 0 {
             return Some(self.slots.release(slot));
         }
         if self.queues.len(GHOST) == self.ghosts {
-            self.leave(GHOST);
+            self.drop_oldest(GHOST);
         }
         self.enter(slot, GHOST);
         Some(self.slots.page(slot))
     }
 
-    /// Forgets a page, in whichever queue it is: whether it had a frame.
+    /// Removes a page from whichever queue it is in. Returns `true` if it was resident.
     fn remove(&mut self, page: I::Page) -> bool {
         let Some((slot, queue)) = self.find(page) else { return false };
         self.queues.remove(queue, &mut self.slots, slot);
@@ -88,12 +89,13 @@ impl<I: Index> Pages<I> {
     }
 }
 
-/// So many of `frames`, rounded down.
+/// Returns `frames * ratio`, rounded down.
 fn share(frames: usize, ratio: f64) -> usize {
     (frames as f64 * ratio) as usize
 }
 
-/// 2Q: a queue of new pages, and an LRU list of those that came back after they had left it.
+/// 2Q: a FIFO queue of new pages, and an LRU list of pages that were referenced again after their eviction
+/// from that queue.
 #[derive(Clone, Debug)]
 pub struct TwoQ<I: Index> {
     pages: Pages<I>,
@@ -109,9 +111,9 @@ impl<I: Index> TwoQ<I> {
     fn evict(&mut self) -> Option<I::Page> {
         let pages = &mut self.pages;
         if pages.queues.len(NEW) > self.new || pages.queues.len(MAIN) == 0 {
-            return pages.leave_remembered();
+            return pages.evict_to_ghost();
         }
-        pages.leave(MAIN)
+        pages.drop_oldest(MAIN)
     }
 }
 
@@ -124,18 +126,18 @@ impl<I: Index> Replacement for TwoQ<I> {
         let ghost = match self.pages.find(page) {
             Some((_, NEW)) => return Access::Hit,
             Some((slot, MAIN)) => {
-                self.pages.queues.renew(MAIN, &mut self.pages.slots, slot);
+                self.pages.queues.move_to_end(MAIN, &mut self.pages.slots, slot);
                 return Access::Hit;
             }
             Some((slot, _)) => Some(slot),
             None => None,
         };
-        self.pages.revive(ghost);
+        self.pages.unlink_ghost(ghost);
         let full = self.pages.resident() == self.pages.frames;
         let victim = if full { self.evict() } else { None };
         match ghost {
             Some(slot) => self.pages.enter(slot, MAIN),
-            None => self.pages.come(page, NEW),
+            None => self.pages.insert(page, NEW),
         }
         victim.map_or(Access::Filled, Access::Evicted)
     }
@@ -153,10 +155,11 @@ impl<I: Index> Replacement for TwoQ<I> {
     }
 }
 
-/// S3-FIFO: a small queue of new pages, a main queue with a count of uses as in CLOCK, and ghosts of the small one.
+/// S3-FIFO: a small queue of new pages, a main queue with CLOCK-like use counts, and a ghost queue for the
+/// small one.
 ///
-/// While nobody has had to leave, pages that the small queue has no room for come into the main one at once
-/// ([`Options::fill_main`]); the paper fills the small queue with all frames.
+/// With [`Options::fill_main`], new pages go straight to the main queue while the small queue is full and
+/// nothing has been evicted yet. In the paper, the small queue initially takes all frames.
 #[derive(Clone, Debug)]
 pub struct S3Fifo<I: Index> {
     pages: Pages<I>,
@@ -167,8 +170,8 @@ pub struct S3Fifo<I: Index> {
     evicted: bool,
 }
 
-/// How often a page can be spared in the main queue.
-const MOST_USES: u8 = 3;
+/// Maximum number of times that a page is reinserted into the main queue without a new hit.
+const MAX_USES: u8 = 3;
 
 impl<I: Index> S3Fifo<I> {
     pub(super) fn new(frames: usize, options: &Options) -> Self {
@@ -184,8 +187,8 @@ impl<I: Index> S3Fifo<I> {
         }
     }
 
-    /// Where a page comes in of which nothing is remembered.
-    fn entrance(&self) -> usize {
+    /// Returns the queue for a new page that is not in the ghost queue.
+    fn queue_for_new_page(&self) -> usize {
         let fills = self.fill_main && !self.evicted && self.pages.queues.len(NEW) >= self.small;
         if fills { MAIN } else { NEW }
     }
@@ -204,12 +207,12 @@ impl<I: Index> S3Fifo<I> {
         }
     }
 
-    /// Pages that were used often enough move on to the main queue; the first that was not, leaves.
+    /// Promotes pages with enough hits from the small queue to the main queue, until it finds one to evict.
     fn evict_small(&mut self) -> Option<I::Page> {
         let pages = &mut self.pages;
         while let Some(slot) = pages.queues.first(NEW) {
             if pages.uses[slot as usize] < self.move_to_main {
-                return pages.leave_remembered();
+                return pages.evict_to_ghost();
             }
             pages.queues.remove(NEW, &mut pages.slots, slot);
             pages.enter(slot, MAIN);
@@ -217,16 +220,16 @@ impl<I: Index> S3Fifo<I> {
         None
     }
 
-    /// Pages that were used go round once more; the first that was not, leaves.
+    /// Reinserts pages with hits at the end of the main queue, until it finds one to evict.
     fn evict_main(&mut self) -> Option<I::Page> {
         let pages = &mut self.pages;
         while let Some(slot) = pages.queues.first(MAIN) {
             let uses = &mut pages.uses[slot as usize];
             if *uses == 0 {
-                return pages.leave(MAIN);
+                return pages.drop_oldest(MAIN);
             }
-            *uses = (*uses).min(MOST_USES) - 1;
-            pages.queues.renew(MAIN, &mut pages.slots, slot);
+            *uses = (*uses).min(MAX_USES) - 1;
+            pages.queues.move_to_end(MAIN, &mut pages.slots, slot);
         }
         None
     }
@@ -247,13 +250,13 @@ impl<I: Index> Replacement for S3Fifo<I> {
             }
             None => None,
         };
-        self.pages.revive(ghost);
+        self.pages.unlink_ghost(ghost);
         let full = self.pages.resident() == self.pages.frames;
         let victim = full.then(|| self.evict());
         self.evicted |= full;
         match ghost {
             Some(slot) => self.pages.enter(slot, MAIN),
-            None => self.pages.come(page, self.entrance()),
+            None => self.pages.insert(page, self.queue_for_new_page()),
         }
         victim.map_or(Access::Filled, Access::Evicted)
     }

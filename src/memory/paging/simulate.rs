@@ -1,67 +1,67 @@
-//! Whole strings of references at once.
+//! Simulation of replacement policies on whole reference strings.
 use distlab_sim::Invalid;
 use rayon::prelude::*;
 
 use super::distances;
 use super::index::{Direct, Hashed, Slots};
 use super::kind::{Kind, Options};
-use super::optimal::{Met, Optimal, next_uses};
-use super::places::NONE;
-use super::replacement::{Access, Counts, Policy, Replacement, with_machine};
+use super::optimal::{OptAccess, Optimal, next_uses};
+use super::page_map::NONE;
+use super::replacement::{Access, Counts, Policy, Replacement, with_concrete};
 
-/// What became of a reference.
+/// The outcome of one reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Outcome {
-    /// Its page had a frame.
+    /// The page was resident.
     Hit = 0,
-    /// A fault that took a free frame.
+    /// A fault that used a free frame.
     Filled = 1,
-    /// A fault that took the frame of a page that was not written to.
+    /// A fault that evicted a clean page.
     Replaced = 2,
-    /// A fault that took the frame of a page that had to be written back first.
+    /// A fault that evicted a dirty page, which had to be written back.
     WroteBack = 3,
 }
 
-/// A string of references.
+/// A reference string.
 #[derive(Clone, Copy, Debug)]
 pub struct References<'a> {
-    /// Pages, or addresses.
+    /// The page number or address of each reference.
     pub pages: &'a [u64],
-    /// How many low bits to drop: 0 where they are pages.
+    /// Number of low bits to drop from each element of `pages`. It is 0 for page numbers.
     pub page_bits: u32,
-    /// Which of them write; none: nothing is ever dirty.
+    /// For each reference, whether it is a write. With `None`, no page is ever dirty.
     pub writes: Option<&'a [bool]>,
 }
 
-/// What each of them met.
+/// The result of each reference of a simulation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {
-    /// Codes of [`Outcome`].
+    /// The [`Outcome`] of each reference, as its discriminant.
     pub outcomes: Vec<u8>,
-    /// Whose frame was taken; 0 where none was, which the outcome tells.
+    /// The page that each reference evicted, or 0 if its outcome has no eviction.
     pub victims: Vec<u64>,
 }
 
-/// Why a simulation ended early.
+/// The reason why a simulation failed or ended early.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// A parameter makes no sense.
+    /// A parameter is invalid.
     #[error(transparent)]
     Parameter(#[from] Invalid),
-    /// The caller wanted no more.
+    /// The caller cancelled the simulation.
     #[error("interrupted")]
     Interrupted,
 }
 
-/// The most frames, or pages that are only remembered: queues number their lines by 32 bits.
-const MOST_FRAMES: u64 = 1 << 27;
+/// Maximum number of frames or ghost entries. It keeps the positions in the queues' logs within 32 bits.
+const MAX_FRAMES: u64 = 1 << 27;
 
 /// Page numbers below this index an array. With a hash table instead, `paging.simulate` takes 1.2 times as long with CLOCK on a
 /// Zipf trace of 64 k pages.
 const DENSE: u64 = 1 << 16;
 
-/// References between two looks at whether to go on.
+/// Number of references between two checks for cancellation.
 pub(super) const CHUNK: usize = 1 << 17;
 
 impl References<'_> {
@@ -77,26 +77,26 @@ impl References<'_> {
         if self.writes.is_some_and(|writes| writes.len() != self.pages.len()) {
             return Err(Invalid::new("writes", self.pages.len(), "a value for each reference"));
         }
-        // More frames than references are never used.
+        // A string cannot use more frames than it has references.
         let frames = frames.min(self.pages.len().max(1) as u64);
-        let remembered = frames as f64 * options.out_ratio.max(options.ghost_ratio).max(1.0);
-        if remembered.min(self.pages.len() as f64) > MOST_FRAMES as f64 {
+        let tracked = frames as f64 * options.out_ratio.max(options.ghost_ratio).max(1.0);
+        if tracked.min(self.pages.len() as f64) > MAX_FRAMES as f64 {
             return Err(Invalid::new(
                 "frames",
                 frames,
-                "at most 2^27 frames, and pages remembered beside them",
+                "at most 2^27 frames, and at most 2^27 ghost entries",
             ));
         }
         Ok(frames as usize)
     }
 
-    /// Whether an array of all page numbers is smaller than a table of those with a frame is likely to be.
+    /// Returns `true` if all page numbers are small enough to index an array instead of a hash table.
     fn are_dense(&self) -> bool {
-        let most = |chunk: &[u64]| chunk.iter().copied().fold(0, u64::max) >> self.page_bits;
-        self.pages.chunks(1024).all(|chunk| most(chunk) < DENSE)
+        let max = |chunk: &[u64]| chunk.iter().copied().fold(0, u64::max) >> self.page_bits;
+        self.pages.chunks(1024).all(|chunk| max(chunk) < DENSE)
     }
 
-    /// What LRU meets with so many frames, by its misses for all numbers of frames.
+    /// Derives the totals of LRU with `frames` frames from its miss counts for all sizes.
     fn of_lru(&self, misses: &[u64], frames: usize) -> Counts {
         let filled = frames.min(misses.len());
         let faults = filled.checked_sub(1).map_or(0, |at| misses[at]);
@@ -110,7 +110,7 @@ impl References<'_> {
     }
 }
 
-/// Complains of more references than are counted by 32 bits.
+/// Checks that the indices of the references fit in 32 bits.
 pub fn check_length(pages: &[u64]) -> Result<(), Invalid> {
     if pages.len() >= NONE as usize {
         return Err(Invalid::new("refs", pages.len(), "fewer than 2^32 - 1 references"));
@@ -118,56 +118,57 @@ pub fn check_length(pages: &[u64]) -> Result<(), Invalid> {
     Ok(())
 }
 
-/// Replays references through `frames` free frames. `go_on` is asked now and then.
+/// Simulates a policy with `frames` initially empty frames, and returns the totals. `keep_going` is polled
+/// periodically, and cancels the run by returning `false`.
 pub fn simulate(
     references: &References<'_>,
     kind: Kind,
     frames: u64,
     options: &Options,
-    go_on: &mut dyn FnMut() -> bool,
+    keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Counts, Error> {
     let frames = references.check(frames, options)?;
     if references.writes.is_some() {
-        return detailed(references, kind, frames as u64, options, go_on, None);
+        return detailed(references, kind, frames as u64, options, keep_going, None);
     }
     if kind == Kind::Opt {
-        let next = next_uses(references.pages, references.page_bits, go_on)?;
-        return optimal(&next, frames, go_on);
+        let next = next_uses(references.pages, references.page_bits, keep_going)?;
+        return optimal(&next, frames, keep_going);
     }
     if references.are_dense() {
         let mut policy = Policy::<Direct>::new(kind, frames, options)?;
-        return with_machine!(&mut policy, machine => count(references, machine, |page| page as u32, go_on));
+        return with_concrete!(&mut policy, concrete => count(references, concrete, |page| page as u32, keep_going));
     }
     let mut policy = Policy::<Hashed>::new(kind, frames, options)?;
-    with_machine!(&mut policy, machine => count(references, machine, |page| page, go_on))
+    with_concrete!(&mut policy, concrete => count(references, concrete, |page| page, keep_going))
 }
 
 fn count<M: Replacement>(
     references: &References<'_>,
-    machine: &mut M,
+    concrete: &mut M,
     number: impl Fn(u64) -> M::Page,
-    go_on: &mut dyn FnMut() -> bool,
+    keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Counts, Error> {
     let mut counts = Counts::default();
     for chunk in references.pages.chunks(CHUNK) {
-        counts += machine.access_all(chunk, |page| number(page >> references.page_bits));
-        if !go_on() {
+        counts += concrete.access_all(chunk, |page| number(page >> references.page_bits));
+        if !keep_going() {
             return Err(Error::Interrupted);
         }
     }
     Ok(counts)
 }
 
-fn optimal(next: &[u32], frames: usize, go_on: &mut dyn FnMut() -> bool) -> Result<Counts, Error> {
-    let mut machine = Optimal::new(next, frames);
+fn optimal(next: &[u32], frames: usize, keep_going: &mut dyn FnMut() -> bool) -> Result<Counts, Error> {
+    let mut concrete = Optimal::new(next, frames);
     let mut counts = Counts::default();
     for start in (0..next.len()).step_by(CHUNK) {
         for at in start..next.len().min(start + CHUNK) {
-            let met = machine.access(at);
-            counts.hits += u64::from(met == Met::Hit);
-            counts.evictions += u64::from(matches!(met, Met::Evicted(_)));
+            let result = concrete.access(at);
+            counts.hits += u64::from(result == OptAccess::Hit);
+            counts.evictions += u64::from(matches!(result, OptAccess::Evicted(_)));
         }
-        if !go_on() {
+        if !keep_going() {
             return Err(Error::Interrupted);
         }
     }
@@ -175,25 +176,25 @@ fn optimal(next: &[u32], frames: usize, go_on: &mut dyn FnMut() -> bool) -> Resu
     Ok(counts)
 }
 
-/// The same with what each reference met, and with pages that are written to.
+/// Like [`simulate`], but also records the result of each reference in `details`, if given.
 pub fn detailed(
     references: &References<'_>,
     kind: Kind,
     frames: u64,
     options: &Options,
-    go_on: &mut dyn FnMut() -> bool,
+    keep_going: &mut dyn FnMut() -> bool,
     details: Option<&mut Details>,
 ) -> Result<Counts, Error> {
     let frames = references.check(frames, options)?;
-    let mut record = Record::new(references, details);
+    let mut record = Recorder::new(references, details);
     if kind == Kind::Opt {
-        let next = next_uses(references.pages, references.page_bits, go_on)?;
-        return record.run_optimal(&next, frames, go_on);
+        let next = next_uses(references.pages, references.page_bits, keep_going)?;
+        return record.run_optimal(&next, frames, keep_going);
     }
     if references.are_dense() {
         let mut policy = Policy::<Direct>::new(kind, frames, options)?;
-        return with_machine!(&mut policy, machine => record.run(go_on, |_, page, writes| {
-            match access(machine, page as u32, writes) {
+        return with_concrete!(&mut policy, concrete => record.run(keep_going, |_, page, writes| {
+            match access(concrete, page as u32, writes) {
                 Access::Hit => Access::Hit,
                 Access::Filled => Access::Filled,
                 Access::Evicted(victim) => Access::Evicted(victim.into()),
@@ -201,28 +202,28 @@ pub fn detailed(
         }));
     }
     let mut policy = Policy::<Hashed>::new(kind, frames, options)?;
-    with_machine!(&mut policy, machine => record.run(go_on, |_, page, writes| access(machine, page, writes)))
+    with_concrete!(&mut policy, concrete => record.run(keep_going, |_, page, writes| access(concrete, page, writes)))
 }
 
 #[inline]
-fn access<M: Replacement>(machine: &mut M, page: M::Page, writes: bool) -> Access<M::Page> {
-    let met = machine.access(page);
+fn access<M: Replacement>(concrete: &mut M, page: M::Page, writes: bool) -> Access<M::Page> {
+    let result = concrete.access(page);
     if writes {
-        machine.write(page);
+        concrete.write(page);
     }
-    met
+    result
 }
 
-/// What each reference met, as it is found out.
-struct Record<'a> {
+/// Accumulates the totals and the per-reference results of a simulation.
+struct Recorder<'a> {
     references: &'a References<'a>,
     details: Option<&'a mut Details>,
-    /// The pages with a frame that were written to since they came.
+    /// The resident pages that were written since they were loaded.
     dirty: Slots<Hashed>,
     counts: Counts,
 }
 
-impl<'a> Record<'a> {
+impl<'a> Recorder<'a> {
     fn new(references: &'a References<'a>, mut details: Option<&'a mut Details>) -> Self {
         if let Some(details) = &mut details {
             details.outcomes.reserve(references.pages.len());
@@ -233,29 +234,29 @@ impl<'a> Record<'a> {
 
     fn run(
         &mut self,
-        go_on: &mut dyn FnMut() -> bool,
+        keep_going: &mut dyn FnMut() -> bool,
         mut access: impl FnMut(usize, u64, bool) -> Access<u64>,
     ) -> Result<Counts, Error> {
         let length = self.references.pages.len();
         for start in (0..length).step_by(CHUNK) {
             let chunk = start..length.min(start + CHUNK);
             match self.references.writes {
-                None => chunk.for_each(|at| self.meet(access(at, self.references.page(at), false))),
+                None => chunk.for_each(|at| self.record(access(at, self.references.page(at), false))),
                 Some(writes) => chunk.for_each(|at| {
                     let page = self.references.page(at);
-                    self.meet_written(page, writes[at], access(at, page, writes[at]));
+                    self.record_with_writes(page, writes[at], access(at, page, writes[at]));
                 }),
             }
-            if !go_on() {
+            if !keep_going() {
                 return Err(Error::Interrupted);
             }
         }
         Ok(self.counts)
     }
 
-    /// Where nothing is ever written.
+    /// Records an access that did not evict a dirty page.
     #[inline]
-    fn meet(&mut self, access: Access<u64>) {
+    fn record(&mut self, access: Access<u64>) {
         match access {
             Access::Hit => self.note(Outcome::Hit, 0),
             Access::Filled => self.note(Outcome::Filled, 0),
@@ -264,7 +265,7 @@ impl<'a> Record<'a> {
     }
 
     #[inline]
-    fn meet_written(&mut self, page: u64, writes: bool, access: Access<u64>) {
+    fn record_with_writes(&mut self, page: u64, writes: bool, access: Access<u64>) {
         let dirty = match access {
             Access::Evicted(victim) => self.dirty.find(victim),
             _ => None,
@@ -274,7 +275,7 @@ impl<'a> Record<'a> {
                 let victim = self.dirty.release(slot);
                 self.note(Outcome::WroteBack, victim);
             }
-            None => self.meet(access),
+            None => self.record(access),
         }
         if writes && self.dirty.find(page).is_none() {
             self.dirty.take(page);
@@ -285,14 +286,14 @@ impl<'a> Record<'a> {
         &mut self,
         next: &[u32],
         frames: usize,
-        go_on: &mut dyn FnMut() -> bool,
+        keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<Counts, Error> {
-        let mut machine = Optimal::new(next, frames);
+        let mut concrete = Optimal::new(next, frames);
         let references = self.references;
-        self.run(go_on, |at, _, _| match machine.access(at) {
-            Met::Hit => Access::Hit,
-            Met::Filled => Access::Filled,
-            Met::Evicted(place) => Access::Evicted(references.page(place as usize)),
+        self.run(keep_going, |at, _, _| match concrete.access(at) {
+            OptAccess::Hit => Access::Hit,
+            OptAccess::Filled => Access::Filled,
+            OptAccess::Evicted(index) => Access::Evicted(references.page(index as usize)),
         })
     }
 
@@ -310,39 +311,44 @@ impl<'a> Record<'a> {
     }
 }
 
-/// What every policy meets with every number of frames, policy by policy. All threads of the pool work on it; where
-/// nothing is written LRU needs one pass for all numbers of frames, and the future is worked out once.
+/// Simulates every policy with every number of frames, in parallel. The results are grouped by policy.
+///
+/// Without writes, LRU needs only one pass for all sizes. The next uses for OPT are computed once.
 pub fn compare(
     references: &References<'_>,
     kinds: &[Kind],
     frames: &[u64],
     options: &Options,
-    go_on: &(dyn Fn() -> bool + Sync),
+    keep_going: &(dyn Fn() -> bool + Sync),
 ) -> Result<Vec<Counts>, Error> {
     let sizes =
         frames.iter().map(|count| references.check(*count, options)).collect::<Result<Vec<_>, _>>()?;
     let next = match kinds.contains(&Kind::Opt) {
-        true => Some(next_uses(references.pages, references.page_bits, &mut || go_on())?),
+        true => Some(next_uses(references.pages, references.page_bits, &mut || keep_going())?),
         false => None,
     };
     let lru = match kinds.contains(&Kind::Lru) && references.writes.is_none() && frames.len() > 1 {
-        true => Some(distances::histogram(references.pages, references.page_bits, &mut || go_on())?),
+        true => Some(distances::histogram(references.pages, references.page_bits, &mut || keep_going())?),
         false => None,
     };
     let lru = lru.map(|histogram| distances::misses(&histogram));
     let cells: Vec<(Kind, usize)> =
         kinds.iter().flat_map(|kind| sizes.iter().map(move |size| (*kind, *size))).collect();
-    let met = |(kind, size): &(Kind, usize)| match (kind, &next, &lru) {
+    let run = |(kind, size): &(Kind, usize)| match (kind, &next, &lru) {
         (Kind::Lru, _, Some(misses)) => Ok(references.of_lru(misses, *size)),
-        (Kind::Opt, Some(next), _) if references.writes.is_none() => optimal(next, *size, &mut || go_on()),
-        (Kind::Opt, Some(next), _) => Record::new(references, None).run_optimal(next, *size, &mut || go_on()),
-        _ => simulate(references, *kind, *size as u64, options, &mut || go_on()),
+        (Kind::Opt, Some(next), _) if references.writes.is_none() => {
+            optimal(next, *size, &mut || keep_going())
+        }
+        (Kind::Opt, Some(next), _) => {
+            Recorder::new(references, None).run_optimal(next, *size, &mut || keep_going())
+        }
+        _ => simulate(references, *kind, *size as u64, options, &mut || keep_going()),
     };
-    cells.par_iter().map(met).collect()
+    cells.par_iter().map(run).collect()
 }
 
-/// How many different pages there are.
-pub fn distinct(pages: &[u64], page_bits: u32, go_on: &mut dyn FnMut() -> bool) -> Result<u64, Error> {
+/// Returns the number of distinct pages.
+pub fn distinct(pages: &[u64], page_bits: u32, keep_going: &mut dyn FnMut() -> bool) -> Result<u64, Error> {
     let mut seen = Slots::<Hashed>::new();
     let mut before = None;
     for chunk in pages.chunks(CHUNK) {
@@ -352,7 +358,7 @@ pub fn distinct(pages: &[u64], page_bits: u32, go_on: &mut dyn FnMut() -> bool) 
             }
             before = Some(page);
         }
-        if !go_on() {
+        if !keep_going() {
             return Err(Error::Interrupted);
         }
     }

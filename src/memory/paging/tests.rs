@@ -1,4 +1,4 @@
-//! The policies against their slow doubles, worked numbers, and laws.
+//! Tests of the policies against the reference implementations, worked examples and known properties.
 use distlab_sim::{Purpose, Rng};
 
 use super::reference::Slow;
@@ -40,7 +40,8 @@ fn figure_2_42_swaps_page_0_out_for_page_1() {
     assert_eq!((details.outcomes, details.victims), (vec![1, 1, 2], vec![0, 0, 0]));
 }
 
-/// References with some locality: of few pages, in runs, with repeats.
+/// Returns a random reference string with some locality: sequential runs, repeats and a bias towards low
+/// pages.
 fn random_pages(rng: &mut Rng, length: usize, pages: u64) -> Vec<u64> {
     let mut found = Vec::with_capacity(length);
     while found.len() < length {
@@ -74,14 +75,14 @@ fn random_options(rng: &mut Rng) -> Options {
 }
 
 #[test]
-fn every_access_meets_what_it_meets_in_the_slow_double() {
+fn every_access_matches_the_reference() {
     for seed in 0..1500 {
         let mut rng = Rng::stream(seed, Purpose::Memory, 2, 0);
         let (frames, pages) = (1 + rng.below(12), 1 + rng.below(24));
         let length = rng.below(150) as usize;
         let string = random_pages(&mut rng, length, pages);
         let options = random_options(&mut rng);
-        // The same numbers far apart, for the table.
+        // Spread the page numbers out, to exercise the hash table.
         let far: Vec<u64> = string.iter().map(|page| page.wrapping_mul(0x9e37_79b9_7f4a_7c15)).collect();
         for kind in Kind::ALL {
             let mut slow = Slow::new(kind, frames as usize, options);
@@ -96,13 +97,13 @@ fn every_access_meets_what_it_meets_in_the_slow_double() {
                     (1, _) => Access::Filled,
                     (_, victim) => Access::Evicted(victim),
                 };
-                // Which of the pages that never come again leaves first is left open.
-                let same =
-                    found == *expected || kind == Kind::Opt && leaves_unused(found, *expected, &far[at..]);
+                // OPT may evict the pages that are never used again in any order.
+                let same = found == *expected
+                    || kind == Kind::Opt && both_victims_unused(found, *expected, &far[at..]);
                 assert!(same, "{} seed {seed}, reference {at}: {found:?}, not {expected:?}", kind.name());
             }
             assert_eq!(simulate(run, kind, frames, &options, &mut || true), Ok(counts), "{}", kind.name());
-            // Near ones are kept in an array.
+            // Small page numbers exercise the array index.
             let (near, mut found) = (references(&string), Details::default());
             let same = detailed(&near, kind, frames, &options, &mut || true, Some(&mut found)).unwrap();
             assert_eq!((same, &found.outcomes), (counts, &details.outcomes), "{} seed {seed}", kind.name());
@@ -115,9 +116,9 @@ fn every_access_meets_what_it_meets_in_the_slow_double() {
     }
 }
 
-/// With writes, which some policies spare, and strings long enough for counters to run out.
+/// Adds writes, which some policies take into account, and strings long enough for aging counters to reach 0.
 #[test]
-fn policies_that_ask_for_writes_meet_what_their_slow_doubles_meet() {
+fn policies_with_dirty_bits_match_the_reference() {
     for seed in 0..3000 {
         let mut rng = Rng::stream(seed, Purpose::Memory, 11, 0);
         let (frames, pages) = (1 + rng.below(10), 1 + rng.below(20));
@@ -144,13 +145,13 @@ fn policies_that_ask_for_writes_meet_what_their_slow_doubles_meet() {
     }
 }
 
-fn leaves_unused(found: Access<u64>, expected: Access<u64>, rest: &[u64]) -> bool {
+fn both_victims_unused(found: Access<u64>, expected: Access<u64>, rest: &[u64]) -> bool {
     matches!((found, expected), (Access::Evicted(a), Access::Evicted(b)) if !rest.contains(&a) && !rest.contains(&b))
         || found == expected
 }
 
 #[test]
-fn arrays_and_tables_are_the_same_machine_also_when_pages_are_removed() {
+fn direct_and_hashed_indexes_agree_with_removals() {
     for seed in 0..600 {
         let mut rng = Rng::stream(seed, Purpose::Memory, 3, 0);
         let (frames, pages) = (1 + rng.below(8) as usize, 1 + rng.below(20));
@@ -170,15 +171,15 @@ fn arrays_and_tables_are_the_same_machine_also_when_pages_are_removed() {
                     assert_eq!(removed, resident.remove(&page), "{} seed {seed}", kind.name());
                     assert_eq!(removed, hashed.remove(page));
                 } else {
-                    let met = direct.access(page as u32);
+                    let result = direct.access(page as u32);
                     let wide = match hashed.access(page) {
                         Access::Hit => Access::Hit,
                         Access::Filled => Access::Filled,
                         Access::Evicted(page) => Access::Evicted(page as u32),
                     };
-                    assert_eq!(met, wide, "{} seed {seed}", kind.name());
-                    assert_eq!(met == Access::Hit, !resident.insert(page), "{} seed {seed}", kind.name());
-                    if let Access::Evicted(victim) = met {
+                    assert_eq!(result, wide, "{} seed {seed}", kind.name());
+                    assert_eq!(result == Access::Hit, !resident.insert(page), "{} seed {seed}", kind.name());
+                    if let Access::Evicted(victim) = result {
                         assert!(resident.remove(&u64::from(victim)), "{} seed {seed}", kind.name());
                     }
                 }
@@ -219,8 +220,8 @@ fn one_pass_gives_the_misses_of_lru_for_every_number_of_frames() {
     }
 }
 
-/// Enough references to number lines anew and to write logs out, many times, with tables small and large, and where
-/// references are looked up in groups.
+/// Uses enough references to renumber timestamps and compact logs many times, with small and large page maps,
+/// so that the prefetching paths run too.
 #[test]
 fn distances_and_runs_agree_on_long_strings() {
     for (pages, bits) in [(3000, 20), (3000, 0), (60_000, 0), (150_000, 12)] {
@@ -237,12 +238,12 @@ fn distances_and_runs_agree_on_long_strings() {
             let counts = simulate(&run, Kind::Lru, frames, &Options::default(), &mut || true).unwrap();
             assert_eq!(counts.faults, misses[(frames as usize).min(misses.len()) - 1]);
         }
-        arrays_and_tables_look_up_the_same(&string, bits);
+        check_dense_and_sparse_agree(&string, bits);
     }
 }
 
-/// The distances and the next uses of a long string, and of one with the same pages numbered far apart.
-fn arrays_and_tables_look_up_the_same(string: &[u64], bits: u32) {
+/// Checks that stack distances and next uses are the same when the page numbers are spread out.
+fn check_dense_and_sparse_agree(string: &[u64], bits: u32) {
     let far: Vec<u64> =
         string.iter().map(|page| (page >> bits).wrapping_mul(0x9e37_79b9_7f4a_7c15)).collect();
     let all = |pages: &[u64], bits: u32| {
@@ -268,7 +269,7 @@ fn arrays_and_tables_look_up_the_same(string: &[u64], bits: u32) {
 }
 
 #[test]
-fn nobody_beats_the_optimum_and_it_has_the_stack_property() {
+fn opt_is_minimal_and_has_the_stack_property() {
     for seed in 0..200 {
         let mut rng = Rng::stream(seed, Purpose::Memory, 6, 0);
         let pages = 2 + rng.below(20);
@@ -284,7 +285,7 @@ fn nobody_beats_the_optimum_and_it_has_the_stack_property() {
 }
 
 #[test]
-fn comparing_is_simulating_each() {
+fn compare_matches_separate_simulations() {
     let mut rng = Rng::stream(2, Purpose::Memory, 7, 0);
     let string = random_pages(&mut rng, 4000, 300);
     let written: Vec<bool> = string.iter().map(|_| rng.below(5) == 0).collect();
@@ -304,7 +305,7 @@ fn comparing_is_simulating_each() {
 }
 
 #[test]
-fn everything_long_can_be_interrupted() {
+fn long_operations_can_be_cancelled() {
     let (run, options) = (references(&BELADY), Options::default());
     for kind in Kind::ALL {
         let stopped = Err(simulate::Error::Interrupted);
@@ -313,20 +314,20 @@ fn everything_long_can_be_interrupted() {
             compare(&run, &[kind], &[3, 4], &options, &|| false).unwrap_err(),
             simulate::Error::Interrupted
         );
-        // Later than in the preparations, too.
-        let mut looks = 1;
-        let mut go_on = || {
-            looks -= 1;
-            looks >= 0
+        // Cancel at the second check, which for OPT comes after the pass that computes next uses.
+        let mut checks_left = 1;
+        let mut keep_going = || {
+            checks_left -= 1;
+            checks_left >= 0
         };
-        assert_eq!(simulate(&run, kind, 3, &options, &mut go_on).is_err(), kind == Kind::Opt);
+        assert_eq!(simulate(&run, kind, 3, &options, &mut keep_going).is_err(), kind == Kind::Opt);
     }
     assert!(distances::histogram(&BELADY, 0, &mut || false).is_err());
     assert!(distinct(&BELADY, 0, &mut || false).is_err());
 }
 
 #[test]
-fn a_page_is_written_back_once_for_every_stay_in_which_it_was_written() {
+fn only_dirty_victims_are_written_back() {
     for seed in 0..300 {
         let mut rng = Rng::stream(seed, Purpose::Memory, 8, 0);
         let string = random_pages(&mut rng, 200, 12);
@@ -359,7 +360,7 @@ fn a_page_is_written_back_once_for_every_stay_in_which_it_was_written() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused() {
+fn invalid_parameters_are_rejected() {
     let run = |frames, kind, options| simulate(&references(&BELADY), kind, frames, &options, &mut || true);
     let named = |result: Result<Counts, simulate::Error>| match result {
         Err(simulate::Error::Parameter(it)) => it.parameter,

@@ -1,27 +1,28 @@
-//! Tables: a row for each reference, fields between delimiters, quoted or not. What is not told of a table is found out
-//! from its first rows, in `csv_head.rs`.
+//! A reader for traces in CSV and similar formats, with one reference per row and optionally quoted fields.
+//! `csv_head.rs` infers all unspecified options from the first rows.
 use distlab_sim::Invalid;
 
 use super::csv_head::{self, Layout};
 use super::error::{Place, TraceError};
 use super::hexadecimal::slow_value;
 use super::reader::{Format, line_length, trimmed};
-use super::stream::{LONGEST_LINE, Unit};
+use super::stream::{MAX_LINE_LEN, Unit};
 use super::{FETCH, Pieces, READ, References, WRITE};
 
-/// Which column.
+/// Selects a column of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Column {
-    /// The one of this number, from 0 on.
+    /// The column with this zero-based index.
     Number(usize),
-    /// The one under this name.
+    /// The column with this name in the header.
     Name(String),
 }
 
-/// How addresses are written.
+/// The number base of the addresses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Base {
-    /// Hexadecimal where `0x` comes before, and all of a column of which some can be nothing else; else decimal.
+    /// Detected automatically: hexadecimal with a `0x` prefix, or if any of the column's first values can
+    /// only be hexadecimal. Otherwise decimal.
     #[default]
     Told,
     /// Decimal.
@@ -30,36 +31,38 @@ pub enum Base {
     Sixteen,
 }
 
-/// What stands where.
+/// The options for reading a table.
 #[derive(Clone, Debug)]
 pub struct Table {
-    /// Between the fields; None: what cuts the first rows into equally many.
+    /// The field delimiter. With `None`, the reader picks the one that splits the first rows most
+    /// consistently.
     pub delimiter: Option<u8>,
-    /// Whether a row names the columns; None: if there is no value where one should be.
+    /// Whether the table has a header row. With `None`, a first row that holds no numbers is taken as the
+    /// header.
     pub header: Option<bool>,
-    /// The addresses; None: the column that is called so, or the only one that can be it.
+    /// The column of addresses. With `None`, it is found by a typical name, or as the only plausible column.
     pub address: Option<Column>,
-    /// The kinds of access; without, all read.
+    /// The column of access kinds. With `None`, all references are reads.
     pub kind: Option<Column>,
-    /// The sizes in bytes; without, all are 1.
+    /// The column of sizes in bytes. With `None`, all sizes are 1.
     pub size: Option<Column>,
-    /// How addresses are written.
+    /// The number base of the addresses.
     pub base: Base,
-    /// How references are cut.
+    /// The page size at which references are split.
     pub pieces: Pieces,
 }
 
-/// A reader of tables.
+/// The parser for CSV traces.
 #[derive(Clone, Debug)]
 pub struct Csv {
     table: Table,
-    /// Known once the first rows are read.
+    /// The inferred layout. `None` until the first non-empty row has been read.
     layout: Option<Layout>,
     line: u64,
     fields: Fields,
 }
 
-/// Where the fields of a row are, kept for their memory.
+/// The field boundaries of one row. The buffers are reused for every row.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fields {
     ends: Vec<(usize, usize)>,
@@ -67,7 +70,8 @@ pub(super) struct Fields {
 }
 
 impl Fields {
-    /// Finds the fields of `row`. What is quoted is kept, without quotes, in a buffer behind the row itself.
+    /// Splits `row` into fields. Quoted fields are unescaped into a separate buffer, whose offsets continue
+    /// after the end of the row.
     #[inline]
     pub fn split(&mut self, row: &[u8], delimiter: u8) -> Result<(), &'static str> {
         self.ends.clear();
@@ -90,7 +94,7 @@ impl Fields {
                 at += 1;
                 self.ends.push((start, row.len() + self.unquoted.len()));
                 if row.get(at).is_some_and(|it| *it != delimiter) {
-                    return Err("a delimiter behind the closing quote");
+                    return Err("a delimiter after the closing quote");
                 }
             } else {
                 let rest = &row[at..];
@@ -105,12 +109,12 @@ impl Fields {
         }
     }
 
-    /// How many there are.
+    /// Returns the number of fields.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// A field of the row that was split last.
+    /// Returns field `number` without surrounding whitespace. `row` must be the row that was split last.
     #[inline]
     pub fn get<'a>(&'a self, row: &'a [u8], number: usize) -> Option<&'a [u8]> {
         let (start, end) = *self.ends.get(number)?;
@@ -125,10 +129,11 @@ impl Fields {
 
 const ADDRESS: &str =
     "an address: a decimal integer, or hexadecimal after 0x (or with base=16), up to 64 bits";
-const NO_WORD: &str = "an address: hexadecimal ones need 0x before them, or base=16";
-const NO_BASE: &str = "an address: one that begins with 0 may be hexadecimal, so say base=16, or base=10";
-const NO_FIELD: &str = "an address alone in its field: is it another `delimiter`?";
-const GROUPED: &str = "an address without a mark that may be one of thousands or of decimals";
+const NEEDS_PREFIX: &str = "an address: hexadecimal ones need 0x before them, or base=16";
+const AMBIGUOUS_BASE: &str =
+    "an address: one that begins with 0 may be hexadecimal, so pass base=16 or base=10";
+const WRONG_DELIMITER: &str = "an address alone in its field: does the file use another `delimiter`?";
+const GROUPED: &str = "an address without a separator that could mark either thousands or decimals";
 const KIND: &str = "a kind of access: r, w, f, read, write, fetch, load, store, l, s, i, or 0, 1, 2";
 const SIZE: &str = "a size in bytes: an integer from 0 to 4294967295, within the 64-bit address space";
 
@@ -140,7 +145,7 @@ impl Csv {
             return Err(Invalid::new(
                 "delimiter",
                 given,
-                "one ASCII character, no quote and no end of a line",
+                "one ASCII character other than a quote or a line break",
             ));
         }
         Ok(Self { table, layout: None, line: 0, fields: Fields::default() })
@@ -150,17 +155,17 @@ impl Csv {
         TraceError::malformed(Place::Line(self.line), found, allowed)
     }
 
-    /// Why a field is no address.
+    /// Returns the most helpful error for a field that is not a valid address.
     #[cold]
-    fn no_address(&self, text: &[u8], layout: &Layout) -> TraceError {
+    fn address_error(&self, text: &[u8], layout: &Layout) -> TraceError {
         let digits = text.iter().all(u8::is_ascii_digit);
         let mut groups = text.split(|it| b".,".contains(it));
         let grouped = groups.next().is_some_and(|it| it.len() <= 3) && groups.all(|it| it.len() == 3);
         let allowed = match text {
-            [b'0', _, ..] if digits && layout.base == Base::Told => NO_BASE,
-            _ if looks_hexadecimal(text) && layout.base == Base::Told => NO_WORD,
+            [b'0', _, ..] if digits && layout.base == Base::Told => AMBIGUOUS_BASE,
+            _ if looks_hexadecimal(text) && layout.base == Base::Told => NEEDS_PREFIX,
             [b'0'..=b'9', ..] if grouped && !digits => GROUPED,
-            [b'0'..=b'9', ..] if text.iter().any(|it| b" ,;\t|:".contains(it)) => NO_FIELD,
+            [b'0'..=b'9', ..] if text.iter().any(|it| b" ,;\t|:".contains(it)) => WRONG_DELIMITER,
             _ => ADDRESS,
         };
         self.error(text, allowed)
@@ -168,35 +173,36 @@ impl Csv {
 
     fn row(&mut self, line: &[u8], layout: &Layout, out: &mut References) -> Result<(), TraceError> {
         let row = trimmed(line);
-        if row.len() > LONGEST_LINE {
+        if row.len() > MAX_LINE_LEN {
             return Err(self.error(row, "a shorter line"));
         }
         if row.trim_ascii().is_empty() {
             return Ok(());
         }
         self.fields.split(row, layout.delimiter).map_err(|allowed| self.error(row, allowed))?;
-        let (places, delimiter) = (layout.places, layout.delimiter);
-        let wanted =
+        let (columns, delimiter) = (layout.columns, layout.delimiter);
+        let field =
             |number| self.fields.get(row, number).ok_or_else(|| self.error(row, "more fields in a row"));
-        let text = wanted(places.address)?;
+        let text = field(columns.address)?;
         if text.is_empty() && row.iter().all(|it| *it == delimiter || it.is_ascii_whitespace()) {
-            return Ok(()); // spreadsheets save an empty row so
+            return Ok(()); // Spreadsheets save an empty row as delimiters only.
         }
-        let address = address(text, layout.base, delimiter).ok_or_else(|| self.no_address(text, layout))?;
-        let kind = places.kind.map_or(Ok(READ), |it| {
-            wanted(it).and_then(|text| kind(text).ok_or_else(|| self.error(text, KIND)))
+        let address =
+            address(text, layout.base, delimiter).ok_or_else(|| self.address_error(text, layout))?;
+        let kind = columns.kind.map_or(Ok(READ), |it| {
+            field(it).and_then(|text| kind(text).ok_or_else(|| self.error(text, KIND)))
         })?;
-        let size = places.size.map_or(Ok(1), |it| {
-            wanted(it).and_then(|text| decimal(text, delimiter).ok_or_else(|| self.error(text, SIZE)))
+        let size = columns.size.map_or(Ok(1), |it| {
+            field(it).and_then(|text| decimal(text, delimiter).ok_or_else(|| self.error(text, SIZE)))
         })?;
         let size = u32::try_from(size).map_err(|_| self.error(row, SIZE))?;
-        if self.table.pieces.count(address, size) > MOST_PIECES {
+        if self.table.pieces.count(address, size) > MAX_PIECES {
             return Err(self.error(row, "a reference of at most 1048576 pages"));
         }
         if self.table.pieces.push(out, address, kind, size) { Ok(()) } else { Err(self.error(row, SIZE)) }
     }
 
-    /// Finds out the layout, and passes over what comes before the references; how many bytes that is.
+    /// Infers the layout, and skips the title and header lines. Returns the number of bytes skipped.
     #[cold]
     fn begin(&mut self, block: &[u8]) -> Result<usize, TraceError> {
         self.layout = csv_head::find(&self.table, block, self.line)?;
@@ -208,7 +214,7 @@ impl Csv {
             }
             let length = line_length(&block[at..]);
             self.line += 1;
-            if length > LONGEST_LINE {
+            if length > MAX_LINE_LEN {
                 return Err(self.error(&block[at..], "a shorter line"));
             }
             at += length;
@@ -217,8 +223,8 @@ impl Csv {
     }
 }
 
-/// More pages than these are not touched at once.
-const MOST_PIECES: u64 = 1 << 20;
+/// Maximum number of pages that one reference may span.
+const MAX_PIECES: u64 = 1 << 20;
 
 impl Format for Csv {
     type Columns = References;
@@ -248,7 +254,7 @@ impl Format for Csv {
     }
 }
 
-/// The value of an address in a table with that delimiter.
+/// Parses an address. The table's `delimiter` decides whether a comma can be a thousands separator.
 #[inline]
 pub(super) fn address(text: &[u8], base: Base, delimiter: u8) -> Option<u64> {
     let marked = text.strip_prefix(b"0x").or_else(|| text.strip_prefix(b"0X"));
@@ -261,8 +267,8 @@ pub(super) fn address(text: &[u8], base: Base, delimiter: u8) -> Option<u64> {
     }
 }
 
-/// Whether a field without `0x` can only be a hexadecimal number: it has letters up to f, and digits or the usual width.
-/// (`12e4` may be a decimal one.)
+/// Returns `true` if a field without `0x` can only be hexadecimal: it has letters from a to f, and either
+/// some digits or at least 8 characters. `12e4` does not count, because it could be scientific notation.
 pub(super) fn looks_hexadecimal(text: &[u8]) -> bool {
     let digits = text.iter().filter(|it| it.is_ascii_digit()).count();
     let letters = text.len() - digits;
@@ -284,7 +290,8 @@ fn decimal(text: &[u8], delimiter: u8) -> Option<u64> {
     if text.is_empty() { None } else { value.or_else(|| grouped(text, delimiter)) }
 }
 
-/// A decimal number with marks between thousands, or with `.0` behind it, as tools write that keep columns as floats.
+/// Parses a decimal number with thousands separators, or with the `.0` suffix of tools that store integers as
+/// floats.
 #[cold]
 fn grouped(text: &[u8], delimiter: u8) -> Option<u64> {
     let text = std::str::from_utf8(text).ok()?;
@@ -304,14 +311,15 @@ fn grouped(text: &[u8], delimiter: u8) -> Option<u64> {
         digits += group;
         count += 1;
     }
-    // One comma or point may as well begin decimals, but not the comma where commas stand between fields.
-    let plain = match mark {
+    // A single comma or point could be a decimal separator. A comma cannot be one if commas also delimit the
+    // fields.
+    let unambiguous = match mark {
         ',' => delimiter == b',' || count > 1,
         '.' => count > 1,
         ' ' | '_' | '\'' | '\u{2019}' | '\u{a0}' | '\u{2009}' | '\u{202f}' => true,
         _ => false,
     };
-    if plain { digits.parse().ok() } else { None }
+    if unambiguous { digits.parse().ok() } else { None }
 }
 
 fn kind(text: &[u8]) -> Option<u8> {

@@ -1,18 +1,19 @@
-//! What the first rows of a table tell about all of it: what stands between fields, where the references begin, which
-//! column is which, and how addresses are written. Nothing is guessed that could as well be something else.
+//! Infers the layout of a CSV trace from its first rows: the delimiter, the header, the columns and the
+//! number base. An ambiguous layout is reported as an error and never guessed.
 use super::csv::{Base, Column, Fields, Table, address, looks_hexadecimal};
 use super::error::{Place, TraceError};
 use super::reader::{line_length, trimmed};
-use super::stream::LONGEST_LINE;
+use super::stream::MAX_LINE_LEN;
 
-/// So many rows are looked at, and so many of them may stand above the header.
-const SAMPLE: usize = 200;
-const MOST_TITLES: usize = 20;
+/// Number of rows that are sampled. At most `MAX_TITLE_ROWS` of them may precede the header.
+const SAMPLE_ROWS: usize = 200;
+const MAX_TITLE_ROWS: usize = 20;
 
-/// What may stand between fields.
+/// The delimiters that are detected automatically.
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
-/// Names of columns of addresses, without what is no letter; any name with `addr` or `adres` in it is one, too.
+/// Typical names of address columns, in lowercase and with only their letters. Any name that contains `addr`
+/// or `adres` also counts.
 const NAMES: [&str; 20] = [
     "va",
     "ea",
@@ -36,31 +37,32 @@ const NAMES: [&str; 20] = [
     "objid",
 ];
 
-/// Numbers of the columns that matter.
+/// The indices of the columns to read.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Places {
+pub(super) struct ColumnIndices {
     pub address: usize,
     pub kind: Option<usize>,
     pub size: Option<usize>,
 }
 
-/// How a table is laid out.
+/// The inferred layout of a table.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Layout {
     pub delimiter: u8,
-    pub places: Places,
+    pub columns: ColumnIndices,
     pub base: Base,
-    /// How many lines come before the references.
+    /// Number of lines before the first reference.
     pub skipped_lines: usize,
 }
 
-/// A row with the number of its line, from 0 on.
+/// A row with its zero-based line number.
 type Row<'a> = (usize, &'a [u8]);
 
 /// The fields of a row, without their quotes.
 type Cells = Vec<Vec<u8>>;
 
-/// The layout of the table that begins with `block`, behind so many lines; `None` if nothing stands there.
+/// Infers the layout from `block`, which follows `lines` earlier lines. Returns `None` if the block has only
+/// empty rows.
 pub(super) fn find(table: &Table, block: &[u8], lines: u64) -> Result<Option<Layout>, TraceError> {
     let rows = sample(block);
     let Some(&(number, row)) = rows.first() else { return Ok(None) };
@@ -69,29 +71,29 @@ pub(super) fn find(table: &Table, block: &[u8], lines: u64) -> Result<Option<Lay
     if let (true, Err(allowed)) = (cells.is_empty(), Fields::default().split(row, delimiter)) {
         return Err(TraceError::malformed(Place::Line(lines + number as u64 + 1), row, allowed));
     }
-    let head = Head { table, delimiter, width: usual(cells.iter().map(Vec::len)).1, cells: &cells };
+    let head = Head { table, delimiter, width: most_frequent(cells.iter().map(Vec::len)).1, cells: &cells };
     let (header, first) = head.header()?;
-    let places = head.places(header)?;
-    let marks = cells.iter().skip(first).filter_map(|row| row.get(places.address));
+    let columns = head.columns(header)?;
+    let marks = cells.iter().skip(first).filter_map(|row| row.get(columns.address));
     let hexadecimal = table.base == Base::Told && marks.into_iter().any(|it| looks_hexadecimal(it));
     let base = if hexadecimal { Base::Sixteen } else { table.base };
     let skipped_lines = first.checked_sub(1).map_or(0, |it| rows[it].0 + 1);
-    Ok(Some(Layout { delimiter, places, base, skipped_lines }))
+    Ok(Some(Layout { delimiter, columns, base, skipped_lines }))
 }
 
-/// The first rows with something in them.
+/// Returns the first non-empty rows.
 fn sample(block: &[u8]) -> Vec<Row<'_>> {
     let (mut rows, mut rest, mut number) = (Vec::new(), block, 0);
-    while !rest.is_empty() && rows.len() < SAMPLE {
-        let (line, behind) = rest.split_at(line_length(rest));
+    while !rest.is_empty() && rows.len() < SAMPLE_ROWS {
+        let (line, after) = rest.split_at(line_length(rest));
         let row = trimmed(line);
-        if row.len() > LONGEST_LINE {
+        if row.len() > MAX_LINE_LEN {
             break;
         }
         if row.iter().any(|it| !it.is_ascii_whitespace() && !DELIMITERS.contains(it)) {
             rows.push((number, row));
         }
-        (rest, number) = (behind, number + 1);
+        (rest, number) = (after, number + 1);
     }
     rows
 }
@@ -102,18 +104,18 @@ fn cells(row: &[u8], delimiter: u8) -> Option<Cells> {
     Some((0..fields.len()).filter_map(|it| fields.get(row, it)).map(<[u8]>::to_vec).collect())
 }
 
-/// How often the most usual number occurs, and that number; of equals the larger one.
-fn usual(numbers: impl Iterator<Item = usize> + Clone) -> (usize, usize) {
+/// Returns `(count, value)` for the most frequent value. Ties go to the larger value.
+fn most_frequent(numbers: impl Iterator<Item = usize> + Clone) -> (usize, usize) {
     let count = |number| (numbers.clone().filter(|it| *it == number).count(), number);
     numbers.clone().map(count).max().unwrap_or((0, 1))
 }
 
-/// What cuts the rows into equally many fields, more than one.
+/// Returns the delimiter that splits the most rows into the same number of fields, at least two.
 fn delimiter(rows: &[Row<'_>]) -> Result<u8, TraceError> {
     let cut = |delimiter: u8| {
         let widths = rows.iter().filter_map(|(_, row)| cells(row, delimiter)).map(|it| it.len());
         let widths: Vec<usize> = widths.filter(|it| *it > 1).collect();
-        (usual(widths.iter().copied()), delimiter)
+        (most_frequent(widths.iter().copied()), delimiter)
     };
     let mut found = DELIMITERS.map(cut);
     found.sort_unstable();
@@ -125,25 +127,25 @@ fn delimiter(rows: &[Row<'_>]) -> Result<u8, TraceError> {
             Err(TraceError::column(
                 "delimiter",
                 Some(&given),
-                "to be said: both could stand between the fields".into(),
+                "an explicit delimiter, because both of these fit the first rows".into(),
             ))
         }
         _ => Ok(delimiter),
     }
 }
 
-/// The first rows, cut up.
+/// The first rows of a table, split into fields.
 struct Head<'a> {
     table: &'a Table,
     delimiter: u8,
-    /// How many fields most rows have.
+    /// The most frequent number of fields per row.
     width: usize,
     cells: &'a [Cells],
 }
 
 impl Head<'_> {
-    /// How many rows come before the table, of those that hold no values: titles and remarks, which fill one field, or
-    /// fewer than there are and have a header behind them.
+    /// Returns the number of title rows among the `leading` rows that hold no values. A title row has only
+    /// one non-empty field, or has too few fields and is followed by a header.
     fn titles(&self, leading: usize) -> usize {
         let is_title = |at: &usize| {
             let row = &self.cells[*at];
@@ -153,17 +155,17 @@ impl Head<'_> {
         (0..leading).take_while(is_title).count()
     }
 
-    /// The row that names the columns, if one does, and the first row of references.
+    /// Returns the index of the header row, if there is one, and that of the first data row.
     fn header(&self) -> Result<(Option<usize>, usize), TraceError> {
         let named = self.named();
         if self.table.header == Some(false) {
-            let allowed = || "a number, where no header names columns".to_owned();
+            let allowed = || "a column number, because there is no header".to_owned();
             return match named.first() {
                 Some((parameter, name)) => Err(TraceError::column(parameter, Some(name), allowed())),
                 None => Ok((None, 0)),
             };
         }
-        let rows = self.cells.len().min(MOST_TITLES);
+        let rows = self.cells.len().min(MAX_TITLE_ROWS);
         let all = |row: &Cells| named.iter().all(|(_, name)| !matches(row, name).is_empty());
         if let (false, Some(at)) = (named.is_empty(), self.cells[..rows].iter().position(all)) {
             return Ok((Some(at), at + 1));
@@ -182,7 +184,7 @@ impl Head<'_> {
         Ok((names.then_some(first), first + usize::from(names)))
     }
 
-    /// The columns that are asked for by name.
+    /// Returns the columns that are selected by name, as `(parameter, name)`.
     fn named(&self) -> Vec<(&'static str, &str)> {
         let Table { address, kind, size, .. } = self.table;
         let name = |(parameter, column): (&'static str, _)| match column {
@@ -192,18 +194,19 @@ impl Head<'_> {
         [("address", address), ("kind", kind), ("size", size)].into_iter().filter_map(name).collect()
     }
 
-    /// Whether a field is a value rather than the name of a column.
+    /// Returns `true` if a field looks like a value and not like a column name.
     fn is_value(&self, row: usize, column: usize) -> bool {
         let field = |row: &Cells| row.get(column).cloned().unwrap_or_default();
         let others = || self.cells.iter().skip(row + 1).any(|it| looks_hexadecimal(&field(it)));
         let text = field(&self.cells[row]);
-        let told =
+        let is_hex =
             self.table.base == Base::Sixteen && address(&text, Base::Sixteen, self.delimiter).is_some();
-        told || text.first().is_some_and(u8::is_ascii_digit)
+        is_hex
+            || text.first().is_some_and(u8::is_ascii_digit)
             || looks_hexadecimal(&text) && (text.len() >= 4 || others())
     }
 
-    fn places(&self, header: Option<usize>) -> Result<Places, TraceError> {
+    fn columns(&self, header: Option<usize>) -> Result<ColumnIndices, TraceError> {
         let find = |column: &Option<Column>, parameter: &'static str| match (column, header) {
             (None, _) => Ok(None),
             (Some(Column::Number(number)), _) => Ok(Some(*number)),
@@ -214,7 +217,11 @@ impl Head<'_> {
             Some(number) => number,
             None => self.addresses(header)?,
         };
-        Ok(Places { address, kind: find(&self.table.kind, "kind")?, size: find(&self.table.size, "size")? })
+        Ok(ColumnIndices {
+            address,
+            kind: find(&self.table.kind, "kind")?,
+            size: find(&self.table.size, "size")?,
+        })
     }
 
     fn column(&self, header: usize, parameter: &'static str, name: &str) -> Result<usize, TraceError> {
@@ -231,29 +238,30 @@ impl Head<'_> {
         }
     }
 
-    /// The columns of a header, as they are shown.
+    /// Formats the column names of the header for an error message.
     fn names(&self, header: usize) -> String {
         let names: Vec<String> = self.cells[header].iter().take(30).map(|it| quoted(it)).collect();
         let others = DELIMITERS.iter().any(|it| *it != self.delimiter && self.cells[header][0].contains(it));
-        let doubt = if others && names.len() == 1 { " (or is it another `delimiter`?)" } else { "" };
-        names.join(", ") + doubt
+        let hint =
+            if others && names.len() == 1 { " (or does the file use another `delimiter`?)" } else { "" };
+        names.join(", ") + hint
     }
 
-    /// The column of addresses, which nobody named.
+    /// Finds the address column if the caller did not select one.
     fn addresses(&self, header: Option<usize>) -> Result<usize, TraceError> {
         if self.width == 1 {
             return Ok(0);
         }
         let Some(header) = header else { return self.addresses_by_values() };
         let names: Vec<String> = self.cells[header].iter().map(|it| letters(it)).collect();
-        let those = |wanted: &dyn Fn(&str) -> bool| -> Vec<usize> {
-            names.iter().enumerate().filter(|(_, it)| wanted(it)).map(|(at, _)| at).collect()
+        let matching = |predicate: &dyn Fn(&str) -> bool| -> Vec<usize> {
+            names.iter().enumerate().filter(|(_, it)| predicate(it)).map(|(at, _)| at).collect()
         };
-        let plain = those(&|it| ["address", "addr"].contains(&it));
-        let like = those(&|it| it.contains("addr") || it.contains("adres"));
-        let other = those(&|it| NAMES.contains(&it));
+        let plain = matching(&|it| ["address", "addr"].contains(&it));
+        let like = matching(&|it| it.contains("addr") || it.contains("adres"));
+        let other = matching(&|it| NAMES.contains(&it));
         if self.cells.len() == header + 1 {
-            return Ok(0); // nothing is in it
+            return Ok(0); // The table has no data rows.
         }
         let numbers: Vec<usize> = (0..names.len()).filter(|it| self.holds_numbers(header + 1, *it)).collect();
         for found in [&plain, &like, &other, &numbers] {
@@ -267,7 +275,8 @@ impl Head<'_> {
         Err(TraceError::column("address", None, allowed))
     }
 
-    /// Where no header names it: the first one, unless another one looks more like it.
+    /// Finds the address column of a table without a header: the first column, unless another looks more like
+    /// addresses.
     fn addresses_by_values(&self) -> Result<usize, TraceError> {
         let all = 0..self.width;
         let marked = |it: usize| {
@@ -278,32 +287,34 @@ impl Head<'_> {
         let numbers: Vec<usize> = all.filter(|it| self.holds_numbers(0, *it)).collect();
         let marks: Vec<usize> = numbers.iter().copied().filter(|it| marked(*it)).collect();
         match (&numbers[..], &marks[..]) {
-            ([], _) => Ok(0), // the rows themselves say what is wrong
+            ([], _) => Ok(0), // Parsing the rows will report the error.
             ([0, ..], []) | (_, [0, ..]) => Ok(0),
             ([one], _) => Ok(*one),
             ([first, ..], [one]) if *first > 0 => Ok(*one),
             _ => {
                 let row: Vec<String> = self.cells[0].iter().take(30).map(|it| quoted(it)).collect();
-                let allowed = format!("the number of the column of addresses, from 0 on: {}", row.join(", "));
+                let allowed =
+                    format!("the number of the column of addresses, counted from 0: {}", row.join(", "));
                 Err(TraceError::column("address", None, allowed))
             }
         }
     }
 
-    /// Whether numbers stand in a column, from a row on. A malformed one is one, too: another column is not better.
+    /// Returns `true` if `column` holds numbers, starting at row `from`. Malformed numbers count too, so that
+    /// they cause an error and not a switch to another column.
     fn holds_numbers(&self, from: usize, column: usize) -> bool {
         let mut cells = self.cells.iter().skip(from).filter_map(|row| row.get(column));
         cells.any(|it| it.first().is_some_and(u8::is_ascii_digit) || looks_hexadecimal(it))
     }
 }
 
-/// The columns of that name; of one that is written a little differently, if there is none.
+/// Returns the columns called `name`. If there is no exact match, ignores case and surrounding whitespace.
 fn matches(row: &Cells, name: &str) -> Vec<usize> {
-    let those = |same: &dyn Fn(&[u8]) -> bool| -> Vec<usize> {
+    let matching = |same: &dyn Fn(&[u8]) -> bool| -> Vec<usize> {
         row.iter().enumerate().filter(|(_, it)| same(it)).map(|(at, _)| at).collect()
     };
-    let exact = those(&|it| it == name.as_bytes());
-    if exact.is_empty() { those(&|it| it.eq_ignore_ascii_case(name.trim().as_bytes())) } else { exact }
+    let exact = matching(&|it| it == name.as_bytes());
+    if exact.is_empty() { matching(&|it| it.eq_ignore_ascii_case(name.trim().as_bytes())) } else { exact }
 }
 
 fn letters(name: &[u8]) -> String {

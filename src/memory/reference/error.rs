@@ -1,16 +1,16 @@
-//! What can be wrong with a trace, and where.
+//! Errors from reading a trace, with their location.
 use std::fmt;
 use std::io;
 
 use distlab_sim::Invalid;
 use thiserror::Error;
 
-/// Where in a trace.
+/// A location in a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// A line, from 1 on.
+    /// A line number, starting at 1.
     Line(u64),
-    /// A record, from 1 on.
+    /// A record number, starting at 1.
     Record(u64),
 }
 
@@ -23,80 +23,80 @@ impl fmt::Display for Place {
     }
 }
 
-/// Why a trace cannot be read.
+/// An error from reading a trace.
 #[derive(Debug, Error)]
 pub enum TraceError {
-    /// A line or a record that is none.
+    /// A line or record cannot be parsed.
     #[error("{place}: expected {allowed}, got {found:?}")]
     Malformed {
-        /// Which.
+        /// The location of the line or record.
         place: Place,
-        /// What it says, cut short if it is long.
+        /// The offending text, truncated if it is long.
         found: String,
-        /// What it should be.
+        /// A description of what was expected.
         allowed: &'static str,
     },
-    /// The trace ends in the middle: of a record, or of what is compressed.
+    /// The input ends in the middle of a record or of a compressed stream.
     #[error("the trace ends in the middle, after {place}")]
     Truncated {
-        /// The last one that is whole.
+        /// The last complete line or record.
         place: Place,
     },
-    /// The compressed bytes are damaged.
+    /// The compressed data is corrupt.
     #[error("after {place}: the compressed data is damaged: {why}")]
     Damaged {
-        /// The last one that is whole.
+        /// The last complete line or record.
         place: Place,
-        /// What the decompressor says.
+        /// The decompressor's error message.
         why: String,
     },
-    /// The bytes are no text.
+    /// The input is not valid text.
     #[error("after {place}: {why}")]
     NotText {
-        /// The last line that is whole.
+        /// The last complete line.
         place: Place,
-        /// What is wrong, and what to do.
+        /// A description of the problem and its remedy.
         why: String,
     },
     /// The file cannot be read.
     #[error(transparent)]
     Io(io::Error),
-    /// A column that is not there, or is not said which.
-    #[error("{parameter} is {}; allowed: {allowed}", value.as_deref().unwrap_or("not said"))]
+    /// A column or the delimiter does not fit the table, or cannot be inferred.
+    #[error("{parameter} is {}; allowed: {allowed}", value.as_deref().unwrap_or("not given"))]
     Column {
-        /// Which parameter says it.
+        /// The name of the parameter.
         parameter: &'static str,
-        /// What it says, if anything.
+        /// The value of the parameter, if there is one.
         value: Option<String>,
-        /// What it may be, with what was found in the table.
+        /// A description of the allowed values, including what the table contains.
         allowed: String,
     },
-    /// A parameter that is not allowed.
+    /// A parameter is invalid.
     #[error(transparent)]
     Invalid(#[from] Invalid),
 }
 
 impl TraceError {
-    /// A malformed line or record.
+    /// Creates a [`Malformed`](Self::Malformed) error, truncating `found` to 60 bytes.
     pub fn malformed(place: Place, found: &[u8], allowed: &'static str) -> Self {
-        const LONGEST: usize = 60;
-        let cut = &found[..found.len().min(LONGEST)];
+        const MAX_LEN: usize = 60;
+        let cut = &found[..found.len().min(MAX_LEN)];
         let mut found = String::from_utf8_lossy(cut).into_owned();
-        if cut.len() == LONGEST {
+        if cut.len() == MAX_LEN {
             found.push_str("...");
         }
         Self::Malformed { place, found, allowed }
     }
 
-    /// A parameter about columns that does not fit the table.
+    /// Creates a [`Column`](Self::Column) error.
     pub fn column(parameter: &'static str, value: Option<&str>, allowed: String) -> Self {
         Self::Column { parameter, value: value.map(str::to_owned), allowed }
     }
 
-    /// What reading failed with, after `place`.
+    /// Classifies an I/O error that occurred after `place`.
     pub fn reading(error: io::Error, place: Place, compressed: bool) -> Self {
         match error.kind() {
-            // From outside comes an error with a payload of its own: it is not the trace that is at fault.
+            // An error raised by the source itself does not mean that the trace is corrupt.
             _ if error.get_ref().is_some_and(|it| it.is::<Foreign>()) => Self::Io(error),
             io::ErrorKind::UnexpectedEof if compressed => Self::Truncated { place },
             _ if compressed && error.raw_os_error().is_none() => {
@@ -110,7 +110,8 @@ impl TraceError {
     }
 }
 
-/// An error of whoever supplies the bytes, kept as it is through the decompressor.
+/// Wraps an error of the byte source, such as a Python exception, so that it passes through the decompressor
+/// unchanged.
 #[derive(Debug)]
 pub struct Foreign(pub Box<dyn std::error::Error + Send + Sync>);
 

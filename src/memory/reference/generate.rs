@@ -1,85 +1,87 @@
-//! Reference strings that are made: each with one thing about it that a policy, a TLB or a cache sees.
+//! Generators of synthetic reference strings. Each has one access pattern that exercises a replacement
+//! policy, a TLB or a cache.
 use distlab_sim::{Invalid, Purpose, Rng};
 
 use super::zipf::Zipf;
 
-/// Streams of chance of this module begin with this number ("ref" and a version), one for each generator.
+/// The identifier of this module's random streams: "ref" and a version byte. Each generator has its own
+/// substream.
 const STREAMS: u32 = 0x7265_6600;
 
-/// Whoever has to store all places to shuffle them has no more of them than these.
-pub const MOST_SHUFFLED: u64 = 1 << 26;
+/// Maximum size of a working set or pointer chase, whose elements must all be stored in memory.
+pub const MAX_SHUFFLED: u64 = 1 << 26;
 
-/// A string, from where it stands on.
+/// An endless reference string, and the current position in it.
 #[derive(Clone, Debug)]
 pub enum Generator {
-    /// `start`, then on by `step` each time, back to the start after `period` of them.
+    /// A strided scan that returns to `start` after `period` references.
     Steps {
-        /// The first.
+        /// The first reference.
         start: u64,
-        /// From one to the next, modulo 2^64.
+        /// The stride, modulo 2^64.
         step: u64,
-        /// How many there are before it starts again.
+        /// Number of references per pass.
         period: u64,
-        /// How many there were since it started.
+        /// The position within the current pass.
         at: u64,
     },
-    /// Any of `pages`, all alike.
+    /// Uniformly random pages.
     Uniform {
-        /// How many there are.
+        /// Number of pages.
         pages: u64,
-        /// Who draws.
+        /// The random number generator.
         rng: Rng,
     },
-    /// A few often, most rarely.
+    /// Pages with Zipf-distributed popularity.
     Zipf {
         /// The distribution.
         zipf: Zipf,
-        /// Who draws.
+        /// The random number generator.
         rng: Rng,
     },
-    /// A working set for a while, then another.
+    /// A random working set that changes from phase to phase.
     Phases(Phases),
-    /// The elements of a matrix, by rows or by columns.
+    /// A traversal of a matrix by rows or by columns.
     Matrix(Matrix),
-    /// All places in one random order, again and again.
+    /// A pointer chase: one random cycle through all nodes, repeated.
     Chase {
-        /// The order, as multiples of what lies between two places.
+        /// The addresses of the nodes, in the order of the cycle.
         order: Vec<u64>,
-        /// Where in it.
+        /// Index of the next node in `order`.
         at: usize,
     },
-    /// A loop over a few pages, interrupted by one of the others.
+    /// A loop over a few pages, mixed with random references to the other pages.
     Mixed {
-        /// How many pages the loop has, from 0 on.
+        /// Number of pages in the loop, which covers `0..looped`.
         looped: u64,
-        /// How many there are in all.
+        /// Total number of pages.
         pages: u64,
-        /// With what probability, in steps of 2^-53, the loop is interrupted.
+        /// The probability of a random reference, in units of 2^-53.
         interrupted: u64,
         /// The next page of the loop.
         at: u64,
-        /// Who draws.
+        /// The random number generator.
         rng: Rng,
     },
 }
 
-/// A working set that changes (Denning 1968, as a model of phases).
+/// The state of a phase model, whose working set changes periodically (Denning 1968).
 #[derive(Clone, Debug)]
 pub struct Phases {
     pages: u64,
     set: Vec<u64>,
     length: u64,
     left: u64,
-    /// In steps of 2^-53.
+    /// The probability of drawing from all pages instead of the working set, in units of 2^-53.
     outside: u64,
     rng: Rng,
 }
 
-/// Where the elements of a matrix are, stored row by row.
+/// The state of a traversal of a row-major matrix.
 #[derive(Clone, Debug)]
 pub struct Matrix {
     base: u64,
-    /// How many steps there are along the inner and the outer loop, and how many bytes each takes.
+    /// The inner loop, as `(iterations, stride in bytes)`. `outer` is the same for the outer loop.
     inner: (u64, u64),
     outer: (u64, u64),
     at: (u64, u64),
@@ -93,8 +95,8 @@ fn at_least_one(parameter: &'static str, value: u64) -> Result<u64, Invalid> {
     if value == 0 { Err(Invalid::new(parameter, value, "a positive integer")) } else { Ok(value) }
 }
 
-/// A probability in steps of 2^-53.
-fn steps(parameter: &'static str, p: f64) -> Result<u64, Invalid> {
+/// Validates a probability and converts it to units of 2^-53.
+fn fixed_point(parameter: &'static str, p: f64) -> Result<u64, Invalid> {
     if !(0.0..=1.0).contains(&p) {
         return Err(Invalid::new(parameter, p, "a number from 0 to 1"));
     }
@@ -102,17 +104,18 @@ fn steps(parameter: &'static str, p: f64) -> Result<u64, Invalid> {
 }
 
 impl Generator {
-    /// From `start` on in steps of `step`, `period` of them before it starts again.
+    /// Creates a scan from `start` with stride `step`, which restarts after `period` references.
     pub fn steps(start: u64, step: u64, period: u64) -> Result<Self, Invalid> {
         Ok(Self::Steps { start, step, period: at_least_one("period", period)?, at: 0 })
     }
 
-    /// Any of `0..pages`.
+    /// Creates a generator of uniformly random pages in `0..pages`.
     pub fn uniform(pages: u64, seed: u64) -> Result<Self, Invalid> {
         Ok(Self::Uniform { pages: at_least_one("pages", pages)?, rng: stream(seed, 1) })
     }
 
-    /// Page k of `0..pages` with a probability proportional to `(k+1)^-alpha`; `permute` renames them at random.
+    /// Creates a generator that draws page k of `0..pages` with a probability proportional to `(k+1)^-alpha`.
+    /// With `permute`, the pages are renumbered at random.
     pub fn zipf(pages: u64, alpha: f64, permute: bool, seed: u64) -> Result<Self, Invalid> {
         at_least_one("pages", pages)?;
         if !(0.0..=100.0).contains(&alpha) {
@@ -123,21 +126,26 @@ impl Generator {
         Ok(Self::Zipf { zipf, rng: stream(seed, 2) })
     }
 
-    /// Of `0..pages`, `set` random ones for `length` references, all alike, then others; with probability
-    /// `outside` any of all pages instead.
+    /// Creates a phase model. Each phase draws `length` references uniformly from a new random subset of
+    /// `set` pages. With probability `outside`, a reference is drawn from all of `0..pages` instead.
     pub fn phases(pages: u64, set: u64, length: u64, outside: f64, seed: u64) -> Result<Self, Invalid> {
         at_least_one("pages", pages)?;
         at_least_one("working_set", set)?;
         at_least_one("phase_length", length)?;
-        if set > pages || set > MOST_SHUFFLED {
-            return Err(Invalid::new("working_set", set, "at most as many as there are pages, and 67108864"));
+        if set > pages || set > MAX_SHUFFLED {
+            return Err(Invalid::new(
+                "working_set",
+                set,
+                "at most the number of pages, and at most 67108864",
+            ));
         }
-        let outside = steps("outside", outside)?;
+        let outside = fixed_point("outside", outside)?;
         let set = vec![0; set as usize];
         Ok(Self::Phases(Phases { pages, set, length, left: 0, outside, rng: stream(seed, 4) }))
     }
 
-    /// The addresses of a matrix from `base` on, stored row by row; by columns if `by_columns`.
+    /// Creates a traversal of a row-major matrix at address `base`, whose elements have `element` bytes. It
+    /// goes by rows, or by columns if `by_columns` is set.
     pub fn matrix(
         rows: u64,
         columns: u64,
@@ -159,31 +167,37 @@ impl Generator {
         Ok(Self::Matrix(Matrix { base, inner, outer, at: (0, 0) }))
     }
 
-    /// `nodes` places from `base` on, `size` apart, in the order of a random cycle through all of them.
+    /// Creates a pointer chase through `nodes` nodes in a random cycle. The nodes start at address `base` and
+    /// are `size` bytes apart.
     pub fn chase(nodes: u64, size: u64, base: u64, seed: u64) -> Result<Self, Invalid> {
-        if nodes == 0 || nodes > MOST_SHUFFLED {
+        if nodes == 0 || nodes > MAX_SHUFFLED {
             return Err(Invalid::new("nodes", nodes, "an integer from 1 to 67108864"));
         }
         if (nodes - 1).checked_mul(size).and_then(|it| it.checked_add(base)).is_none() {
-            return Err(Invalid::new("node_size", size, "one with which all nodes lie in 64-bit addresses"));
+            return Err(Invalid::new(
+                "node_size",
+                size,
+                "a size for which all node addresses fit in 64 bits",
+            ));
         }
         let mut order: Vec<u64> = (0..nodes).map(|it| base + it * size).collect();
-        // Every cyclic permutation is one order of all but the first.
+        // Fixing the first node and shuffling the rest makes every cycle equally likely.
         shuffle(&mut order[1..], &mut stream(seed, 5));
         Ok(Self::Chase { order, at: 0 })
     }
 
-    /// A loop over pages `0..looped`; with probability `interrupted` one of `looped..pages` comes in between.
+    /// Creates a loop over the pages `0..looped`. With probability `interrupted`, a reference goes to a
+    /// random page in `looped..pages` instead.
     pub fn mixed(looped: u64, pages: u64, interrupted: f64, seed: u64) -> Result<Self, Invalid> {
         at_least_one("loop", looped)?;
-        let interrupted = steps("random_fraction", interrupted)?;
+        let interrupted = fixed_point("random_fraction", interrupted)?;
         if pages < looped || (pages == looped && interrupted > 0) {
-            return Err(Invalid::new("pages", pages, "more than the loop has"));
+            return Err(Invalid::new("pages", pages, "more pages than the loop has"));
         }
         Ok(Self::Mixed { looped, pages, interrupted, at: 0, rng: stream(seed, 6) })
     }
 
-    /// The next so many.
+    /// Fills `out` with the next references.
     pub fn fill(&mut self, out: &mut [u64]) {
         match self {
             Self::Steps { start, step, period, at } => {
@@ -227,8 +241,8 @@ impl Phases {
             let (part, rest) = out.split_at_mut(now);
             self.left -= now as u64;
             for to in part {
-                let strays = self.outside > 0 && self.rng.next_u64() >> 11 < self.outside;
-                *to = if strays {
+                let is_outside = self.outside > 0 && self.rng.next_u64() >> 11 < self.outside;
+                *to = if is_outside {
                     self.rng.below(self.pages)
                 } else {
                     self.set[self.rng.below(self.set.len() as u64) as usize]
@@ -242,7 +256,7 @@ impl Phases {
 impl Matrix {
     fn fill(&mut self, out: &mut [u64]) {
         for to in out {
-            // Not beyond the last byte, which was checked to have an address.
+            // Cannot overflow: the constructor checked the address of the last byte.
             *to = self.base + self.at.0 * self.inner.1 + self.at.1 * self.outer.1;
             self.at.0 += 1;
             if self.at.0 == self.inner.0 {
@@ -252,28 +266,28 @@ impl Matrix {
     }
 }
 
-/// Any order of all, all alike (Fisher and Yates).
+/// Shuffles `all` uniformly (Fisher-Yates).
 pub(super) fn shuffle<T>(all: &mut [T], rng: &mut Rng) {
     for at in (1..all.len()).rev() {
         all.swap(at, rng.below(at as u64 + 1) as usize);
     }
 }
 
-/// Different ones of `0..n`, any set alike, in ascending order (Vitter's method A in one sweep for dense sets,
-/// draws without repetition for sparse ones).
+/// Fills `set` with a uniformly random subset of `0..n`, in ascending order. Dense sets are selected in one
+/// sweep (Vitter's method A), and sparse sets by redrawing duplicates.
 fn sample(set: &mut [u64], n: u64, rng: &mut Rng) {
-    let wanted = set.len() as u64;
-    if wanted > n / 4 {
+    let size = set.len() as u64;
+    if size > n / 4 {
         let mut found = 0;
         for candidate in 0..n {
-            if found < wanted && rng.below(n - candidate) < wanted - found {
+            if found < size && rng.below(n - candidate) < size - found {
                 set[found as usize] = candidate;
                 found += 1;
             }
         }
         return;
     }
-    // At most a quarter is taken, so a draw is new with probability 3/4 or more.
+    // The set has at most a quarter of the values, so a draw is new with probability at least 3/4.
     let mut all: Vec<u64> = Vec::with_capacity(set.len());
     while all.len() < set.len() {
         all.extend((all.len()..set.len()).map(|_| rng.below(n)));
@@ -283,13 +297,16 @@ fn sample(set: &mut [u64], n: u64, rng: &mut Rng) {
     set.copy_from_slice(&all);
 }
 
+#[doc(hidden)]
+pub use self::MAX_SHUFFLED as MOST_SHUFFLED;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn first(mut generator: Generator, count: usize) -> Vec<u64> {
         let mut out = vec![0; count];
-        // In two parts: where a string stands is kept.
+        // Fill in two parts, to check that the generator keeps its position.
         let (early, late) = out.split_at_mut(count / 3);
         generator.fill(early);
         generator.fill(late);
@@ -339,7 +356,7 @@ mod tests {
             };
             seen[code] += 1;
         }
-        // 5 standard deviations of 6000 draws with probability 1/6.
+        // Allow 5 standard deviations for 6000 draws with probability 1/6.
         assert!(seen.iter().all(|it| (855..1145).contains(it)), "{seen:?}");
     }
 
@@ -365,24 +382,24 @@ mod tests {
     }
 
     #[test]
-    fn samples_are_different_and_any_is_as_likely() {
-        for (n, wanted) in [(10, 3), (40, 4)] {
+    fn samples_are_distinct_and_uniform() {
+        for (n, size) in [(10, 3), (40, 4)] {
             let mut seen = vec![0; n as usize];
             let mut rng = stream(1, 99);
             for _ in 0..20_000 {
-                let mut set = vec![0; wanted];
+                let mut set = vec![0; size];
                 sample(&mut set, n, &mut rng);
                 assert!(set.windows(2).all(|it| it[0] < it[1]));
                 set.iter().for_each(|it| seen[*it as usize] += 1);
             }
-            let p = wanted as f64 / n as f64;
+            let p = size as f64 / n as f64;
             let (mean, deviation) = (20_000.0 * p, (20_000.0 * p * (1.0 - p)).sqrt());
             assert!(seen.iter().all(|it| (f64::from(*it) - mean).abs() < 4.5 * deviation), "{seen:?}");
         }
     }
 
     #[test]
-    fn loop_goes_on_where_it_was_interrupted() {
+    fn loop_resumes_after_a_random_reference() {
         let refs = first(Generator::mixed(5, 100, 0.3, 2).unwrap(), 10_000);
         let looped: Vec<u64> = refs.iter().copied().filter(|it| *it < 5).collect();
         assert!(looped.iter().enumerate().all(|(at, page)| *page == at as u64 % 5));
@@ -399,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_allowed_is_named() {
+    fn errors_name_the_invalid_parameter() {
         let name = |it: Result<Generator, Invalid>| it.unwrap_err().parameter;
         assert_eq!(name(Generator::uniform(0, 1)), "pages");
         assert_eq!(name(Generator::zipf(5, f64::NAN, true, 1)), "alpha");

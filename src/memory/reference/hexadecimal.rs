@@ -1,25 +1,25 @@
-//! Eight hexadecimal digits at once, in the bytes of a word (SWAR).
+//! Parsing of eight hexadecimal digits at once, using SIMD within a register (SWAR).
 
-/// The same byte eight times.
+/// Returns a word with `byte` in all eight positions.
 const fn all(byte: u8) -> u64 {
     u64::from_ne_bytes([byte; 8])
 }
 
-/// At which byte of `word` the first `byte` stands, from the lowest on; 8: nowhere.
+/// Returns the position of the first `byte` in `word`, counting from the lowest byte, or 8 if there is none.
 #[inline]
 pub fn find(word: u64, byte: u8) -> u32 {
     let zeros = word ^ all(byte);
-    // Borrows only reach bytes above the first zero, so the lowest mark is always right.
+    // Borrows affect only the bytes above the first zero, so the lowest mark is always correct.
     let marks = zeros.wrapping_sub(all(1)) & !zeros & all(0x80);
     marks.trailing_zeros() / 8
 }
 
-/// The value of the first `count` characters (1 to 8) of `word`, whose first is in the lowest byte; None if one
-/// of them is no digit.
+/// Parses the first `count` (1 to 8) characters of `word`, starting at its lowest byte. Returns `None` if any
+/// of them is not a hexadecimal digit.
 #[inline]
 pub fn value(word: u64, count: u32) -> Option<u64> {
     let missing = 64 - 8 * count;
-    // What is not wanted is shifted out; zeros come before.
+    // Shift out the unused characters, and pad with leading '0' digits.
     let text = if missing == 0 { word } else { word << missing | all(b'0') >> (64 - missing) };
     let (low, high) = (text & all(0x7f), text & all(0x80));
     // A byte below 128 is at least `a` if adding 128 - a sets its top bit, and above `z` if adding 127 - z does.
@@ -35,7 +35,7 @@ pub fn value(word: u64, count: u32) -> Option<u64> {
     Some((halves << 16 | halves >> 32) & 0xffff_ffff)
 }
 
-/// The value of 1 to 16 digits, one by one.
+/// Parses 1 to 16 hexadecimal digits, one at a time.
 pub fn slow_value(digits: &[u8]) -> Option<u64> {
     if digits.is_empty() || digits.len() > 16 {
         return None;
@@ -52,11 +52,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_byte_at_every_place_is_judged_as_one_by_one() {
+    fn swar_matches_the_scalar_parser_for_every_byte() {
         for byte in 0..=255u8 {
-            for place in 0..8 {
+            for position in 0..8 {
                 let mut text = *b"09afAF5c";
-                text[place] = byte;
+                text[position] = byte;
                 for count in 1..=8u32 {
                     let one_by_one = slow_value(&text[..count as usize]);
                     assert_eq!(value(u64::from_le_bytes(text), count), one_by_one, "{text:?} {count}");
@@ -68,8 +68,8 @@ mod tests {
     proptest! {
         #[test]
         fn first_comma_is_found(bytes in prop::array::uniform8(prop_oneof![Just(b','), 0u8..=255])) {
-            let place = bytes.iter().position(|it| *it == b',').unwrap_or(8);
-            prop_assert_eq!(find(u64::from_le_bytes(bytes), b','), place as u32);
+            let position = bytes.iter().position(|it| *it == b',').unwrap_or(8);
+            prop_assert_eq!(find(u64::from_le_bytes(bytes), b','), position as u32);
         }
     }
 }

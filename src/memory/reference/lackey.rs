@@ -1,45 +1,45 @@
-//! The text that `valgrind --tool=lackey --trace-mem=yes` writes:
+//! Reader and writer for the output of `valgrind --tool=lackey --trace-mem=yes`:
 //!
 //! ```text
-//! ==4711== Lackey, an example Valgrind tool        what Valgrind has to say is passed over
-//! I  0401ab70,3                                    an instruction of 3 bytes is fetched
-//!  S 1fff000758,8                                  8 bytes are stored
-//!  L 0403ce80,8                                    8 bytes are loaded
-//!  M 0421c7f0,4                                    4 bytes are loaded, changed and stored
-//! SB 0401ab70                                      a superblock begins (`--trace-superblocks=yes`); passed over
+//! ==4711== Lackey, an example Valgrind tool        a Valgrind message; skipped
+//! I  0401ab70,3                                    a fetch of a 3-byte instruction
+//!  S 1fff000758,8                                  a store of 8 bytes
+//!  L 0403ce80,8                                    a load of 8 bytes
+//!  M 0421c7f0,4                                    a read-modify-write of 4 bytes
+//! SB 0401ab70                                      a superblock (`--trace-superblocks=yes`); skipped
 //! ```
 //!
-//! Addresses are hexadecimal, sizes decimal. A modification is a load and then a store, as Lackey itself counts
-//! it, unless [`Modify`] says otherwise.
+//! Addresses are hexadecimal, and sizes are decimal. By default, a read-modify-write counts as a load
+//! followed by a store, as in Lackey itself; see [`Modify`].
 use std::io::{self, Write};
 
 use super::error::{Place, TraceError};
 use super::hexadecimal::{find, slow_value, value};
 use super::reader::{Format, line_length, trimmed};
-use super::stream::{LONGEST_LINE, Unit};
+use super::stream::{MAX_LINE_LEN, Unit};
 use super::{FETCH, Pieces, READ, References, WRITE};
 
-/// What the line of a modification becomes.
+/// The references that a read-modify-write (`M`) line produces.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Modify {
-    /// A read, then a write.
+    /// A read followed by a write.
     #[default]
     Both,
-    /// A write alone.
+    /// Only a write.
     Write,
 }
 
-/// What to do with a line that is not Lackey's.
+/// The handling of lines that are not in Lackey's format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Malformed {
-    /// Complain.
+    /// Return an error.
     #[default]
     Refuse,
-    /// Count it: a program may write among the lines of the trace.
+    /// Skip and count the line. This allows the traced program's own output to be mixed into the trace.
     Skip,
 }
 
-/// A reader of Lackey's text.
+/// The parser for Lackey traces.
 #[derive(Clone, Debug)]
 pub struct Lackey {
     pieces: Pieces,
@@ -50,25 +50,27 @@ pub struct Lackey {
     skipped: u64,
 }
 
-/// What a letter stands for; the codes of the three plain ones are those of references.
+/// The internal kind code of an `M` line. The other letters use [`READ`], [`WRITE`] and [`FETCH`].
 const MODIFY: u8 = 3;
-/// An access of more bytes is none that a processor makes.
-const LARGEST: u32 = 1 << 16;
+/// Maximum size of an access in bytes. No processor makes a larger one.
+const MAX_SIZE: u32 = 1 << 16;
 const ALLOWED: &str = "'I', 'L', 'S' or 'M', a hexadecimal address, a comma, and a size from 1 to 65536 \
                        within the 64-bit address space, as in ' L 1fff000758,8'";
 
 impl Lackey {
-    /// References are cut into `pieces`; instruction fetches are passed over without `fetches`.
+    /// Creates a parser that splits references according to `pieces`. Instruction fetches are dropped unless
+    /// `fetches` is set.
     pub fn new(pieces: Pieces, modify: Modify, malformed: Malformed, fetches: bool) -> Self {
         Self { pieces, modify, malformed, fetches, line: 0, skipped: 0 }
     }
 
-    /// How many lines were skipped that are not Lackey's.
+    /// Returns the number of malformed lines that were skipped.
     pub fn skipped(&self) -> u64 {
         self.skipped
     }
 
-    /// False if the reference runs past the last address.
+    /// Appends the references of one line. Returns `false` if the access extends past the end of the address
+    /// space.
     #[inline(always)]
     fn record(&self, out: &mut References, kind: u8, address: u64, size: u32) -> bool {
         match (kind, self.modify) {
@@ -81,20 +83,20 @@ impl Lackey {
         }
     }
 
-    /// One line, whatever it is.
+    /// The slow path, which handles a line of any kind.
     #[cold]
-    fn any_line(&mut self, line: &[u8], out: &mut References) -> Result<(), TraceError> {
+    fn parse_slow(&mut self, line: &[u8], out: &mut References) -> Result<(), TraceError> {
         let text = trimmed(line);
         if text.trim_ascii().is_empty() || is_superblock(text) || from_valgrind(text) {
             return Ok(());
         }
-        let understood = parsed(text).is_some_and(|(kind, address, size)| {
-            // Checked before anything is recorded.
+        let valid = parse_record(text).is_some_and(|(kind, address, size)| {
+            // Check for overflow first, so that an invalid line records nothing.
             address.checked_add(u64::from(size) - 1).is_some() && self.record(out, kind, address, size)
         });
         match self.malformed {
-            _ if understood => Ok(()),
-            Malformed::Skip if line.len() <= LONGEST_LINE => {
+            _ if valid => Ok(()),
+            Malformed::Skip if line.len() <= MAX_LINE_LEN => {
                 self.skipped += 1;
                 Ok(())
             }
@@ -112,14 +114,14 @@ impl Format for Lackey {
         while at < block.len() && out.len() < limit {
             self.line += 1;
             let window = block[at..].first_chunk::<32>();
-            if let Some((kind, address, size, length)) = window.and_then(usual)
+            if let Some((kind, address, size, length)) = window.and_then(parse_fast)
                 && self.record(out, kind, address, size)
             {
                 at += length;
                 continue;
             }
             let length = line_length(&block[at..]);
-            self.any_line(&block[at..at + length], out)?;
+            self.parse_slow(&block[at..at + length], out)?;
             at += length;
         }
         Ok(at)
@@ -139,7 +141,7 @@ impl Format for Lackey {
 /// Fast path: without it, reading the sample trace takes 2.1 times as long. Forced inlining of this function and of
 /// `record` saves another 6 % of the instructions.
 #[inline(always)]
-fn usual(window: &[u8; 32]) -> Option<(u8, u64, u32, usize)> {
+fn parse_fast(window: &[u8; 32]) -> Option<(u8, u64, u32, usize)> {
     let word = |at: usize| window[at..].first_chunk::<8>().map_or(0, |it| u64::from_le_bytes(*it));
     let kind = match &window[..3] {
         b"I  " => FETCH,
@@ -170,8 +172,8 @@ fn usual(window: &[u8; 32]) -> Option<(u8, u64, u32, usize)> {
     (size > 0).then_some((kind, address, size, 3 + digits + length))
 }
 
-/// A record in any spacing: kind, address, size.
-fn parsed(text: &[u8]) -> Option<(u8, u64, u32)> {
+/// Parses a record with arbitrary spacing into `(kind, address, size)`.
+fn parse_record(text: &[u8]) -> Option<(u8, u64, u32)> {
     let (letter, rest) = text.trim_ascii().split_first()?;
     let kind = match letter {
         b'I' => FETCH,
@@ -187,19 +189,19 @@ fn parsed(text: &[u8]) -> Option<(u8, u64, u32)> {
         return None;
     }
     let size: u32 = std::str::from_utf8(size).ok()?.parse().ok()?;
-    if size == 0 || size > LARGEST {
+    if size == 0 || size > MAX_SIZE {
         return None;
     }
     Some((kind, slow_value(address)?, size))
 }
 
-/// Whether this says where a superblock begins.
+/// Returns `true` if the line marks the start of a superblock.
 fn is_superblock(text: &[u8]) -> bool {
     text.strip_prefix(b"SB ").is_some_and(|it| slow_value(it).is_some())
 }
 
-/// Whether this is a message of Valgrind: `==4711== …`, `--4711-- …` or `**4711** …`; with `--time-stamp=yes`
-/// `==00:00:00:00.000 4711== …`; with `-d` also `--4711:1:main …`.
+/// Returns `true` if the line is a Valgrind message: `==4711== …`, `--4711-- …` or `**4711** …`. With
+/// `--time-stamp=yes` it can be `==00:00:00:00.000 4711== …`, and with `-d` also `--4711:1:main …`.
 fn from_valgrind(text: &[u8]) -> bool {
     let Some((mark, mut rest)) = text.split_first_chunk::<2>() else { return false };
     if let Some(space) = rest.iter().position(|it| *it == b' ')
@@ -212,7 +214,7 @@ fn from_valgrind(text: &[u8]) -> bool {
     [b"==", b"--", b"**"].contains(&mark) && digits > 0 && (rest[digits..].starts_with(mark) || debugs())
 }
 
-/// Days, hours, minutes, seconds and milliseconds: `00:00:00:00.000`.
+/// Returns `true` for a timestamp of days, hours, minutes, seconds and milliseconds: `00:00:00:00.000`.
 fn is_time_stamp(text: &[u8]) -> bool {
     let digits = |it: &[u8]| !it.is_empty() && it.iter().all(u8::is_ascii_digit);
     let parts = text.split(|it| b":.".contains(it));
@@ -222,7 +224,7 @@ fn is_time_stamp(text: &[u8]) -> bool {
         && parts.into_iter().all(digits)
 }
 
-/// Writes references as Lackey does: an `I`, `L` or `S` line for each.
+/// Writes references in Lackey's format, with one `I`, `L` or `S` line each.
 pub fn write(addresses: &[u64], kinds: &[u8], sizes: &[u32], to: &mut dyn Write) -> io::Result<()> {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = Vec::with_capacity(addresses.len() * 18);

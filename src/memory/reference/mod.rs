@@ -1,13 +1,13 @@
-//! Reference strings: what programs touched, read from traces or generated.
+//! Memory reference traces: readers and writers for trace files, and synthetic generators.
 //!
-//! - [`lackey`]: the text of `valgrind --tool=lackey --trace-mem=yes`, both ways;
-//! - [`oracle_general`]: libCacheSim's binary records, both ways;
-//! - [`csv`]: tables with a column of addresses;
-//! - [`stream`]: where their bytes come from, plain or compressed, read ahead in bounded memory;
-//! - [`generate`]: sequences that are made, with [`zipf`] for the skewed ones.
+//! - [`lackey`]: reads and writes the output of `valgrind --tool=lackey --trace-mem=yes`;
+//! - [`oracle_general`]: reads and writes libCacheSim's binary records;
+//! - [`csv`]: reads tables with a column of addresses;
+//! - [`stream`]: reads plain or compressed input ahead, in bounded memory;
+//! - [`generate`]: synthetic reference strings, using [`zipf`] for skewed ones.
 //!
-//! A reference is an address, a kind and a size. References of more than one page are cut where they cross
-//! from one to the next ([`Pieces`]), so that whoever counts pages counts every page that is touched.
+//! A reference consists of an address, a kind and a size. A reference that spans several pages can be split
+//! at the page boundaries ([`Pieces`]), so that every page it touches is counted.
 pub mod csv;
 mod csv_head;
 pub mod error;
@@ -23,36 +23,36 @@ pub mod zipf;
 pub use error::{Place, TraceError};
 pub use pieces::Pieces;
 
-/// A reference reads what it touches. The codes of kinds are those of the MMU.
+/// The kind code of a data read. The MMU uses the same codes.
 pub const READ: u8 = 0;
-/// A reference writes what it touches.
+/// The kind code of a data write.
 pub const WRITE: u8 = 1;
-/// A reference fetches an instruction.
+/// The kind code of an instruction fetch.
 pub const FETCH: u8 = 2;
 
-/// A reference string, column by column.
+/// A reference string, stored as columns of equal length.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct References {
-    /// Where each begins.
+    /// The start address of each reference.
     pub addresses: Vec<u64>,
-    /// [`READ`], [`WRITE`] or [`FETCH`].
+    /// The kind of each reference: [`READ`], [`WRITE`] or [`FETCH`].
     pub kinds: Vec<u8>,
-    /// How many bytes each touches.
+    /// The size of each reference in bytes.
     pub sizes: Vec<u32>,
 }
 
 impl References {
-    /// How many there are.
+    /// Returns the number of references.
     pub fn len(&self) -> usize {
         self.addresses.len()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no references.
     pub fn is_empty(&self) -> bool {
         self.addresses.is_empty()
     }
 
-    /// One more.
+    /// Appends a reference.
     #[inline]
     pub fn push(&mut self, address: u64, kind: u8, size: u32) {
         self.addresses.push(address);
@@ -60,7 +60,7 @@ impl References {
         self.sizes.push(size);
     }
 
-    /// Only the first `length` stay; the others are handed back.
+    /// Keeps the first `length` references, and returns the rest.
     pub fn split_off(&mut self, length: usize) -> Self {
         Self {
             addresses: self.addresses.split_off(length),

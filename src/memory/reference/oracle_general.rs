@@ -1,13 +1,14 @@
-//! libCacheSim's `oracleGeneral` traces: records of 24 bytes, little-endian, one for each request.
+//! Reader and writer for libCacheSim's `oracleGeneral` traces, which have one 24-byte little-endian record
+//! per request.
 //!
-//! | bytes | what |
+//! | bytes | field |
 //! |---|---|
-//! | 0..4 | when, in seconds (`u32`) |
-//! | 4..12 | which object (`u64`) |
-//! | 12..16 | how large it is, in bytes (`u32`) |
-//! | 16..24 | the number of the next request for the same object (`i64`); -1 or the largest: there is none |
+//! | 0..4 | timestamp in seconds (`u32`) |
+//! | 4..12 | object identifier (`u64`) |
+//! | 12..16 | object size in bytes (`u32`) |
+//! | 16..24 | number of the next request for the same object (`i64`), or -1 or `i64::MAX` if there is none |
 //!
-//! Requests are numbered from 1 on; an offline policy learns from the last column what comes next.
+//! Requests are numbered from 1. Offline policies such as Belady's use the last field.
 use distlab_sim::Invalid;
 
 use super::error::{Place, TraceError};
@@ -15,29 +16,29 @@ use super::reader::Format;
 use super::stream::Unit;
 use crate::paging::optimal::next_uses;
 
-/// The size of a record.
+/// The size of a record in bytes.
 pub const RECORD: usize = 24;
-/// The next request of an object that is never asked for again.
+/// The next-request value for an object that is never requested again.
 pub const NEVER: i64 = -1;
-/// The next request where nobody looked for it.
+/// The next-request value in a trace for which it was not computed.
 const UNKNOWN: i64 = -2;
-/// No trace has so many requests: what claims it is text, or packed in another way.
-const FARTHEST: i64 = 1 << 56;
+/// Upper bound on a plausible request number. A larger value indicates text or an unknown compression format.
+const MAX_REQUESTS: i64 = 1 << 56;
 
-/// Requests, column by column.
+/// A sequence of cache requests, stored as columns of equal length.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Requests {
-    /// When, in seconds.
+    /// The timestamp of each request, in seconds.
     pub times: Vec<u32>,
-    /// Which objects.
+    /// The identifier of each requested object.
     pub objects: Vec<u64>,
-    /// How large they are, in bytes.
+    /// The size of each object in bytes.
     pub sizes: Vec<u32>,
-    /// The numbers of the next requests for the same objects, [`NEVER`] for none.
+    /// The number of the next request for the same object, or [`NEVER`].
     pub next: Vec<i64>,
 }
 
-/// A reader of `oracleGeneral`.
+/// The parser for `oracleGeneral` traces.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OracleGeneral {
     record: u64,
@@ -53,25 +54,25 @@ impl Format for OracleGeneral {
 
     fn parse(&mut self, block: &[u8], out: &mut Requests, limit: usize) -> Result<usize, TraceError> {
         let (records, rest) = block.as_chunks::<RECORD>();
-        let most = records.len().min(limit - out.objects.len());
-        for record in &records[..most] {
+        let count = records.len().min(limit - out.objects.len());
+        for record in &records[..count] {
             out.times.push(u32::from_le_bytes(at(record, 0)));
             out.objects.push(u64::from_le_bytes(at(record, 4)));
             out.sizes.push(u32::from_le_bytes(at(record, 12)));
             let next = i64::from_le_bytes(at(record, 16));
             out.next.push(if next == i64::MAX { NEVER } else { next });
             self.record += 1;
-            let text = next >= FARTHEST && next != i64::MAX;
+            let text = next >= MAX_REQUESTS && next != i64::MAX;
             if next < UNKNOWN || text || (0..=self.record as i64).contains(&next) {
                 let allowed = "a next request that comes later, -1 or -2 (is this an oracleGeneral trace?)";
                 let found = format!("next request {next}");
                 return Err(TraceError::malformed(self.place(), found.as_bytes(), allowed));
             }
         }
-        if most == records.len() && !rest.is_empty() {
+        if count == records.len() && !rest.is_empty() {
             return Err(TraceError::Truncated { place: self.place() });
         }
-        Ok(most * RECORD)
+        Ok(count * RECORD)
     }
 
     fn place(&self) -> Place {
@@ -83,21 +84,24 @@ impl Format for OracleGeneral {
     }
 }
 
-/// Of each request the number of the next for the same object, from 1 on; [`NEVER`] if there is none.
+/// Returns, for each request, the 1-based number of the next request for the same object, or [`NEVER`].
 pub fn next_requests(objects: &[u64]) -> Result<Vec<i64>, Invalid> {
     next_requests_while(objects, &mut || true)
 }
 
-/// Like [`next_requests`], but returns early, with an empty result, once `go_on` returns `false`.
-pub fn next_requests_while(objects: &[u64], go_on: &mut dyn FnMut() -> bool) -> Result<Vec<i64>, Invalid> {
+/// Like [`next_requests`], but returns early, with an empty result, once `keep_going` returns `false`.
+pub fn next_requests_while(
+    objects: &[u64],
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Result<Vec<i64>, Invalid> {
     if objects.len() >= u32::MAX as usize {
-        return Err(Invalid::new("objects", format!("{} of them", objects.len()), "fewer than 4294967295"));
+        return Err(Invalid::new("objects", format!("{} requests", objects.len()), "fewer than 4294967295"));
     }
-    let next = next_uses(objects, 0, go_on).unwrap_or_default();
+    let next = next_uses(objects, 0, keep_going).unwrap_or_default();
     Ok(next.into_iter().map(|it| if it == u32::MAX { NEVER } else { i64::from(it) + 1 }).collect())
 }
 
-/// The bytes of requests.
+/// Encodes requests as `oracleGeneral` records.
 pub fn write(requests: &Requests) -> Vec<u8> {
     let Requests { times, objects, sizes, next } = requests;
     let mut bytes = Vec::with_capacity(objects.len() * RECORD);
@@ -127,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again_plain_and_compressed() {
+    fn round_trips_plain_and_compressed() {
         let objects: Vec<u64> = (0..100_000).map(|it| it * it % 999 + (1 << 63)).collect();
         let next = next_requests(&objects).unwrap();
         let times = (0..100_000).map(|at| at / 10).collect();
@@ -142,13 +146,13 @@ mod tests {
     }
 
     #[test]
-    fn next_requests_are_those_a_person_would_count() {
+    fn next_requests_match_a_worked_example() {
         assert_eq!(next_requests(&[5, 6, 5, 5, 7]).unwrap(), [3, NEVER, 4, NEVER, NEVER]);
         assert!(next_requests(&[]).unwrap().is_empty());
     }
 
     #[test]
-    fn other_files_are_told_apart() {
+    fn other_formats_are_rejected() {
         let error = read("I  0401ab70,3\n".repeat(24).into_bytes()).unwrap_err().to_string();
         assert!(error.contains("is this an oracleGeneral trace?"), "{error}");
         let bytes = |next: &[i64]| {

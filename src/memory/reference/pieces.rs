@@ -1,20 +1,20 @@
-//! References of several pages, cut into references of one.
+//! Splitting of references at page boundaries.
 use distlab_sim::Invalid;
 
 use super::References;
 
-/// How references are cut: into the pieces that lie on pages of `2^page_bits` bytes, or not at all.
+/// Splits references at the boundaries of pages of `2^page_bits` bytes, or leaves them whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pieces {
-    /// One less than the size of a page; all ones: no reference is cut.
+    /// The page size minus one. All ones means that references are never split.
     mask: u64,
 }
 
 impl Pieces {
-    /// Nothing is cut.
+    /// Leaves all references whole.
     pub const WHOLE: Self = Self { mask: u64::MAX };
 
-    /// Cut where pages of `2^page_bits` bytes begin; None: not at all.
+    /// Creates a splitter for pages of `2^page_bits` bytes. With `None`, references stay whole.
     pub fn of(page_bits: Option<u32>) -> Result<Self, Invalid> {
         match page_bits {
             None => Ok(Self::WHOLE),
@@ -23,13 +23,15 @@ impl Pieces {
         }
     }
 
-    /// Whether all of `size` bytes from `address` on lie on one page. Size 0 touches the page of its address.
+    /// Returns `true` if the `size` bytes at `address` lie within one page. A reference of size 0 touches the
+    /// page of its address.
     #[inline]
     fn fits(self, address: u64, size: u32) -> bool {
         (address & self.mask).saturating_add(u64::from(size)) <= self.mask.saturating_add(1)
     }
 
-    /// Appends a reference, cut; false if it runs past the last address.
+    /// Splits a reference and appends the pieces. Returns `false` if it extends past the end of the address
+    /// space.
     #[inline]
     pub fn push(self, out: &mut References, address: u64, kind: u8, size: u32) -> bool {
         if self.fits(address, size) && address.checked_add(u64::from(size)).is_some() {
@@ -41,7 +43,7 @@ impl Pieces {
 
     #[cold]
     fn push_all(self, out: &mut References, mut address: u64, kind: u8, size: u32) -> bool {
-        // The last byte may be the last there is, so the end itself is never computed.
+        // The last byte may be at `u64::MAX`, so the exclusive end could overflow and is never computed.
         if size > 0 && address.checked_add(u64::from(size) - 1).is_none() {
             return false;
         }
@@ -58,54 +60,61 @@ impl Pieces {
         true
     }
 
-    /// How many pieces a reference has, without cutting it.
+    /// Returns the number of pieces that a reference would be split into.
     #[inline]
     pub fn count(self, address: u64, size: u32) -> u64 {
         if self.fits(address, size) {
             return 1;
         }
-        // Not whole pages, so a page has at most 2^63 bytes and nothing overflows.
+        // The mask is not all ones here, so a page has at most 2^63 bytes and nothing overflows.
         let page = self.mask + 1;
         ((address & self.mask) + u64::from(size)).div_ceil(page)
     }
 }
 
-/// Why references could not be cut.
+/// An error from splitting references.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Uncut {
-    /// This one runs past the last address.
+pub enum SplitError {
+    /// The reference at this index extends past the end of the address space.
     PastTheEnd(usize),
-    /// There would be more pieces than memory has room for.
+    /// This number of pieces does not fit in memory.
     TooMany(u64),
-    /// Somebody wants to stop.
+    /// The caller cancelled the operation.
     Cancelled,
 }
 
-/// All references cut. `go_on` is asked every few thousand references.
+/// Splits all references at page boundaries. `keep_going` is polled every 4096 references, and cancels the
+/// operation by returning `false`.
 pub fn cut(
     addresses: &[u64],
     kinds: &[u8],
     sizes: &[u32],
     pieces: Pieces,
-    go_on: &mut dyn FnMut() -> bool,
-) -> Result<References, Uncut> {
-    assert!(addresses.len() == kinds.len() && addresses.len() == sizes.len(), "columns of one table");
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Result<References, SplitError> {
+    assert!(
+        addresses.len() == kinds.len() && addresses.len() == sizes.len(),
+        "columns must have equal lengths"
+    );
     let total: u64 = addresses.iter().zip(sizes).map(|(address, size)| pieces.count(*address, *size)).sum();
     let mut out = References::default();
-    let room = usize::try_from(total).map_err(|_| Uncut::TooMany(total))?;
-    let reserved = out.addresses.try_reserve_exact(room);
-    let reserved = reserved.and_then(|()| out.kinds.try_reserve_exact(room));
-    reserved.and_then(|()| out.sizes.try_reserve_exact(room)).map_err(|_| Uncut::TooMany(total))?;
+    let capacity = usize::try_from(total).map_err(|_| SplitError::TooMany(total))?;
+    let reserved = out.addresses.try_reserve_exact(capacity);
+    let reserved = reserved.and_then(|()| out.kinds.try_reserve_exact(capacity));
+    reserved.and_then(|()| out.sizes.try_reserve_exact(capacity)).map_err(|_| SplitError::TooMany(total))?;
     for (at, ((address, kind), size)) in addresses.iter().zip(kinds).zip(sizes).enumerate() {
-        if at % 4096 == 0 && !go_on() {
-            return Err(Uncut::Cancelled);
+        if at % 4096 == 0 && !keep_going() {
+            return Err(SplitError::Cancelled);
         }
         if !pieces.push(&mut out, *address, *kind, *size) {
-            return Err(Uncut::PastTheEnd(at));
+            return Err(SplitError::PastTheEnd(at));
         }
     }
     Ok(out)
 }
+
+#[doc(hidden)]
+pub use self::SplitError as Uncut;
 
 #[cfg(test)]
 mod tests {
@@ -132,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn last_byte_of_all_can_be_touched_but_not_passed() {
+    fn reference_may_end_at_the_last_address_but_not_beyond() {
         for pieces in [Pieces::WHOLE, Pieces::of(Some(12)).unwrap(), Pieces::of(Some(63)).unwrap()] {
             assert_eq!(push(pieces, u64::MAX - 3, 4), Some(vec![(u64::MAX - 3, 4)]), "{pieces:?}");
             assert_eq!(push(pieces, u64::MAX - 3, 5), None, "{pieces:?}");
@@ -143,7 +152,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn pieces_touch_what_the_whole_touches(address in 0u64..1 << 20, size in 1u32..5000, bits in 3u32..14) {
+        fn pieces_cover_exactly_the_reference(address in 0u64..1 << 20, size in 1u32..5000, bits in 3u32..14) {
             let parts = push(Pieces::of(Some(bits)).unwrap(), address, size).unwrap();
             let mut next = address;
             for (start, size) in &parts {

@@ -1,62 +1,65 @@
-//! The loop of all readers: blocks in, columns out, a piece at a time.
+//! The incremental read loop shared by all trace formats, which parses blocks of bytes into columns.
 use std::io;
 use std::time::Duration;
 
 use super::error::{Place, TraceError};
 use super::stream::{Blocks, Next, Unit};
 
-/// A format of traces.
+/// A parser for one trace format.
 pub trait Format {
-    /// What is read.
+    /// The columns that the parser fills.
     type Columns: Default;
-    /// Where its blocks end.
+    /// The boundaries at which the input may be split into blocks.
     const UNIT: Unit;
-    /// Reads from the front of `block` until it is used up or there are `limit` rows (or a few more: what
-    /// stands on one line is not torn apart). Says how many bytes it read.
+    /// Parses from the start of `block` until it is exhausted or `out` has `limit` rows. Returns the number
+    /// of bytes consumed.
+    ///
+    /// A line is always parsed completely, so `out` can end up with a few more rows than `limit`.
     fn parse(&mut self, block: &[u8], out: &mut Self::Columns, limit: usize) -> Result<usize, TraceError>;
-    /// Where it stands.
+    /// Returns the location of the last line or record parsed.
     fn place(&self) -> Place;
-    /// How many rows there are.
+    /// Returns the number of rows in `columns`.
     fn rows(columns: &Self::Columns) -> usize;
 }
 
-/// What came of a step.
+/// The result of [`Reader::step`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// There may be more.
+    /// More input may follow.
     More,
-    /// There are as many rows as were wanted, or a few more.
+    /// The output has at least the requested number of rows.
     Full,
-    /// The trace is at its end.
+    /// The trace has ended.
     End,
 }
 
-/// A trace that is being read.
+/// An incremental reader of a trace in format `F`.
 pub struct Reader<F> {
     format: F,
     blocks: Blocks,
     block: Vec<u8>,
-    /// How much of the block is read.
+    /// Number of bytes of `block` that are already parsed.
     read: usize,
 }
 
 impl<F: Format> Reader<F> {
-    /// Reads what `blocks` gives.
+    /// Creates a reader that parses `blocks` with `format`.
     pub fn new(format: F, blocks: Blocks) -> Self {
         Self { format, blocks, block: vec![], read: 0 }
     }
 
-    /// The format, with what it counted.
+    /// Returns the parser, which may hold statistics such as the number of skipped lines.
     pub fn format(&self) -> &F {
         &self.format
     }
 
-    /// Reads a part: at most a block, at most until there are `limit` rows; waits at most `patience` for it.
+    /// Parses at most one block, stopping once `out` has `limit` rows. Waits at most `timeout` for the next
+    /// block.
     pub fn step(
         &mut self,
         out: &mut F::Columns,
         limit: usize,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Step, TraceError> {
         if F::rows(out) >= limit {
             return Ok(Step::Full);
@@ -64,10 +67,10 @@ impl<F: Format> Reader<F> {
         if self.read == self.block.len() {
             let place = self.format.place();
             let compressed = self.blocks.compressed();
-            let wrong = |error: io::Error| TraceError::reading(error, place, compressed);
+            let classify = |error: io::Error| TraceError::reading(error, place, compressed);
             self.blocks.recycle(std::mem::take(&mut self.block));
             self.read = 0;
-            match self.blocks.next(patience).map_err(wrong)? {
+            match self.blocks.next(timeout).map_err(classify)? {
                 Next::Block(block) => self.block = block,
                 Next::Waiting => return Ok(Step::More),
                 Next::End => return Ok(Step::End),
@@ -77,7 +80,7 @@ impl<F: Format> Reader<F> {
         Ok(if F::rows(out) >= limit { Step::Full } else { Step::More })
     }
 
-    /// Reads all.
+    /// Reads the rest of the trace.
     pub fn all(&mut self) -> Result<F::Columns, TraceError> {
         let mut out = F::Columns::default();
         while self.step(&mut out, usize::MAX, Duration::from_secs(1))? != Step::End {}
@@ -85,13 +88,13 @@ impl<F: Format> Reader<F> {
     }
 }
 
-/// Without the end of its line.
+/// Returns `line` without its line ending.
 pub(super) fn trimmed(line: &[u8]) -> &[u8] {
     let line = line.strip_suffix(b"\n").unwrap_or(line);
     line.strip_suffix(b"\r").unwrap_or(line)
 }
 
-/// How long the first line of `block` is, with its line feed.
+/// Returns the length of the first line of `block`, including its line feed.
 pub(super) fn line_length(block: &[u8]) -> usize {
     block.iter().position(|it| *it == b'\n').map_or(block.len(), |at| at + 1)
 }

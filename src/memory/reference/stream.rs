@@ -1,8 +1,11 @@
-//! Where the bytes of a trace come from: plain, gzip or zstd (told by their first bytes, not by a name), in
-//! blocks that end where a line or a record ends, read and decompressed ahead by a thread of its own.
+//! Streaming input and output of trace files, plain or compressed with gzip or zstd. The compression of an
+//! input is detected from its magic bytes.
 //!
-//! Memory is bounded by a few blocks, whatever the size of the trace. What is read does not depend on who
-//! reads it: the thread only does earlier what would be done anyway.
+//! Input is delivered in blocks of whole lines or records, and a background thread can read and decompress
+//! ahead.
+//!
+//! Memory use is bounded by a few blocks for a trace of any size. The background thread does not change the
+//! results.
 use std::fs::{self, File};
 use std::io::{self, Chain, Cursor, Read, Write};
 use std::path::{Path, PathBuf};
@@ -12,38 +15,38 @@ use std::time::Duration;
 
 use distlab_components::text::Utf8Reader;
 
-/// How many bytes are asked for at once.
+/// Target size of a block in bytes.
 const BLOCK: usize = 1 << 20;
-/// How many blocks are read ahead at most.
+/// Maximum number of blocks that are read ahead.
 const AHEAD: usize = 3;
-/// A longer line would end the bounds of memory, and is none of any format here.
-pub const LONGEST_LINE: usize = 1 << 16;
+/// Maximum length of a line in bytes. It keeps memory use bounded, and no supported format has longer lines.
+pub const MAX_LINE_LEN: usize = 1 << 16;
 
 /// A source of bytes.
 pub type Source = Box<dyn Read + Send>;
 
-/// Where a block may end.
+/// The boundaries at which a block may end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
-    /// Behind a line feed.
+    /// After a line feed.
     Line,
-    /// Behind a whole number of records of so many bytes.
+    /// After a whole number of records of this many bytes.
     Record(usize),
 }
 
-/// How the bytes are packed.
+/// The compression format of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Packing {
-    /// As they are.
+    /// Uncompressed.
     Plain,
-    /// RFC 1952, of one member or several.
+    /// gzip (RFC 1952), with one or more members.
     Gzip,
-    /// RFC 8878, of one frame or several.
+    /// Zstandard (RFC 8878), with one or more frames.
     Zstd,
 }
 
 impl Packing {
-    /// What begins with these bytes.
+    /// Detects the format from the first bytes of a file.
     fn of(first: &[u8]) -> Self {
         match first {
             [0x1f, 0x8b, ..] => Self::Gzip,
@@ -55,8 +58,8 @@ impl Packing {
 
 type Peeked = Chain<Cursor<Vec<u8>>, Source>;
 
-/// The bytes of `source`, unpacked.
-fn unpacked(mut source: Source) -> io::Result<(Packing, Source)> {
+/// Detects the compression of `source`, and returns it with a decompressing reader.
+fn decompress(mut source: Source) -> io::Result<(Packing, Source)> {
     let mut first = Vec::with_capacity(4);
     (&mut source).take(4).read_to_end(&mut first)?;
     let packing = Packing::of(&first);
@@ -72,11 +75,12 @@ fn unpacked(mut source: Source) -> io::Result<(Packing, Source)> {
     ))
 }
 
-/// What is cut into blocks: records as they are, text in whatever encoding it was saved.
+/// The decompressed input. Records are passed through, and text is transcoded to UTF-8.
 enum Content {
     Records(Source),
-    /// Nothing was read yet: what is wrong with the first bytes is said by whoever reads them.
-    Unseen(Option<Source>),
+    /// Text whose encoding has not been detected yet. Detection is deferred so that its errors are reported
+    /// by the first read.
+    Undetected(Option<Source>),
     Text(Utf8Reader<Source>),
 }
 
@@ -86,7 +90,7 @@ impl Read for Content {
             match self {
                 Self::Records(source) => return source.read(to),
                 Self::Text(text) => return text.read(to),
-                Self::Unseen(source) => {
+                Self::Undetected(source) => {
                     let Some(source) = source.take() else { return Ok(0) };
                     *self = Self::Text(Utf8Reader::new(source)?);
                 }
@@ -95,38 +99,38 @@ impl Read for Content {
     }
 }
 
-/// Blocks cut from a source.
-struct Cutter {
+/// Splits a source into blocks.
+struct Splitter {
     source: Content,
     unit: Unit,
-    /// What lies behind the last line or record that was whole.
+    /// The bytes after the last complete line or record.
     rest: Vec<u8>,
     ended: bool,
-    /// Whether lines end with a carriage return alone, once anything was read.
-    returns: Option<bool>,
+    /// `true` if lines end with a bare carriage return. `None` until the first read.
+    cr_endings: Option<bool>,
 }
 
-impl Cutter {
+impl Splitter {
     fn new(source: Source, unit: Unit) -> Self {
         let source = match unit {
-            Unit::Line => Content::Unseen(Some(source)),
+            Unit::Line => Content::Undetected(Some(source)),
             Unit::Record(_) => Content::Records(source),
         };
-        Self { source, unit, rest: vec![], ended: false, returns: None }
+        Self { source, unit, rest: vec![], ended: false, cr_endings: None }
     }
 
-    /// Old spreadsheets end lines with a carriage return alone: with line feeds it is the same text.
-    fn end_lines_alike(&mut self, new: &mut [u8]) {
-        let returns = || !new.contains(&b'\n') && new.contains(&b'\r');
-        if *self.returns.get_or_insert_with(returns) {
+    /// Converts bare carriage returns, which old spreadsheets use as line endings, to line feeds.
+    fn normalize_line_endings(&mut self, new: &mut [u8]) {
+        let cr_endings = || !new.contains(&b'\n') && new.contains(&b'\r');
+        if *self.cr_endings.get_or_insert_with(cr_endings) {
             new.iter_mut().filter(|it| **it == b'\r').for_each(|it| *it = b'\n');
         }
     }
 
-    /// The next block, in the memory of an old one; None at the end.
+    /// Returns the next block, reusing the allocation of `block`, or `None` at the end of the input.
     fn next(&mut self, mut block: Vec<u8>) -> io::Result<Option<Vec<u8>>> {
         block.clear();
-        block.reserve(BLOCK + LONGEST_LINE);
+        block.reserve(BLOCK + MAX_LINE_LEN);
         block.append(&mut self.rest);
         while !self.ended {
             let wanted = BLOCK.saturating_sub(block.len()).max(BLOCK / 2);
@@ -134,17 +138,17 @@ impl Cutter {
             let got = (&mut self.source).take(wanted as u64).read_to_end(&mut block)?;
             self.ended = got < wanted;
             if self.unit == Unit::Line {
-                self.end_lines_alike(&mut block[before..]);
+                self.normalize_line_endings(&mut block[before..]);
             }
             let end = match self.unit {
                 Unit::Line => block.iter().rposition(|it| *it == b'\n').map_or(0, |at| at + 1),
                 Unit::Record(size) => block.len() - block.len() % size,
             };
             if self.ended {
-                break; // a last line needs no line feed
+                break; // The last line needs no line feed.
             }
-            if block.len() - end > LONGEST_LINE {
-                // Handed on as it is: whoever reads it says where it stands.
+            if block.len() - end > MAX_LINE_LEN {
+                // Pass the overlong line on, so that the parser reports it with its line number.
                 self.ended = true;
                 break;
             }
@@ -158,44 +162,45 @@ impl Cutter {
     }
 }
 
-/// What came of waiting for a block.
+/// The result of waiting for a block.
 #[derive(Debug)]
 pub enum Next {
     /// The next block.
     Block(Vec<u8>),
-    /// Nothing yet.
+    /// The timeout expired before a block was ready.
     Waiting,
-    /// There are no more.
+    /// The input has ended.
     End,
 }
 
-/// Blocks of whole lines or records.
+/// A stream of blocks that hold whole lines or records.
 pub struct Blocks {
     packing: Packing,
-    from: From,
+    from: Producer,
 }
 
-enum From {
-    Here(Cutter),
+enum Producer {
+    Inline(Splitter),
     Thread { blocks: Receiver<io::Result<Vec<u8>>>, used: SyncSender<Vec<u8>> },
 }
 
 impl Blocks {
-    /// The blocks of `source`, read when they are asked for.
+    /// Creates a stream that reads `source` on demand, on the calling thread.
     pub fn inline(source: Source, unit: Unit) -> io::Result<Self> {
-        let (packing, source) = unpacked(source)?;
-        Ok(Self { packing, from: From::Here(Cutter::new(source, unit)) })
+        let (packing, source) = decompress(source)?;
+        Ok(Self { packing, from: Producer::Inline(Splitter::new(source, unit)) })
     }
 
-    /// The blocks of `source`, read ahead by a thread. It ends with the source or with what is returned here.
+    /// Creates a stream that reads `source` ahead on a background thread. The thread exits at the end of the
+    /// source or when the stream is dropped.
     pub fn ahead(source: Source, unit: Unit) -> io::Result<Self> {
-        let (packing, source) = unpacked(source)?;
-        let mut cutter = Cutter::new(source, unit);
+        let (packing, source) = decompress(source)?;
+        let mut splitter = Splitter::new(source, unit);
         let (send, blocks) = sync_channel(AHEAD);
         let (used, reuse) = sync_channel::<Vec<u8>>(2 * AHEAD);
         let work = move || {
             loop {
-                let block = cutter.next(reuse.try_recv().unwrap_or_default()).transpose();
+                let block = splitter.next(reuse.try_recv().unwrap_or_default()).transpose();
                 let Some(block) = block else { return };
                 let last = block.is_err();
                 if send.send(block).is_err() || last {
@@ -204,19 +209,19 @@ impl Blocks {
             }
         };
         thread::Builder::new().name("distlab-trace".into()).spawn(work)?;
-        Ok(Self { packing, from: From::Thread { blocks, used } })
+        Ok(Self { packing, from: Producer::Thread { blocks, used } })
     }
 
-    /// Whether what is read was compressed.
+    /// Returns `true` if the input is compressed.
     pub fn compressed(&self) -> bool {
         self.packing != Packing::Plain
     }
 
-    /// The next block, or word that there is none yet after `patience`.
-    pub fn next(&mut self, patience: Duration) -> io::Result<Next> {
+    /// Returns the next block, or [`Next::Waiting`] if none is ready within `timeout`.
+    pub fn next(&mut self, timeout: Duration) -> io::Result<Next> {
         match &mut self.from {
-            From::Here(cutter) => Ok(cutter.next(vec![])?.map_or(Next::End, Next::Block)),
-            From::Thread { blocks, .. } => match blocks.recv_timeout(patience) {
+            Producer::Inline(splitter) => Ok(splitter.next(vec![])?.map_or(Next::End, Next::Block)),
+            Producer::Thread { blocks, .. } => match blocks.recv_timeout(timeout) {
                 Ok(block) => block.map(Next::Block),
                 Err(RecvTimeoutError::Timeout) => Ok(Next::Waiting),
                 Err(RecvTimeoutError::Disconnected) => Ok(Next::End),
@@ -224,16 +229,16 @@ impl Blocks {
         }
     }
 
-    /// Hands back a block whose memory can be used again.
+    /// Returns a consumed block to the background thread, which reuses its allocation.
     pub fn recycle(&self, block: Vec<u8>) {
-        if let From::Thread { used, .. } = &self.from {
-            // Where there are enough of them it is simply dropped.
+        if let Producer::Thread { used, .. } = &self.from {
+            // If the pool is full, the block is dropped.
             let _ = used.try_send(block);
         }
     }
 }
 
-/// A file that is being written, packed; it has its name only once it is whole.
+/// An output file with optional compression.
 pub struct Sink {
     packed: Packed,
     /// The temporary name and the final one; `None` if the file is written in place.
@@ -247,7 +252,8 @@ enum Packed {
 }
 
 impl Sink {
-    /// A file at `path`; the packer works as hard as `level` says.
+    /// Creates `path` with the suffix `.part`; [`finish`](Self::finish) renames it to `path`. `level` is the
+    /// compression level.
     pub fn create(path: &Path, packing: Packing, level: i32) -> io::Result<Self> {
         let mut part = path.to_path_buf().into_os_string();
         part.push(".part");
@@ -270,7 +276,7 @@ impl Sink {
         Ok(Self { packed, names: None })
     }
 
-    /// More bytes.
+    /// Compresses and writes `bytes`.
     pub fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
         match &mut self.packed {
             Packed::Plain(to) => to.write_all(bytes),
@@ -279,7 +285,7 @@ impl Sink {
         }
     }
 
-    /// Ends it, and gives it its name.
+    /// Finishes the compressed stream, and renames a temporary file to its final name.
     pub fn finish(self) -> io::Result<()> {
         let ended = match self.packed {
             Packed::Plain(mut to) => to.flush(),
@@ -290,13 +296,16 @@ impl Sink {
         ended.and_then(|()| fs::rename(&part, path)).inspect_err(|_| drop(fs::remove_file(&part)))
     }
 
-    /// Gives it up.
+    /// Closes the file without finishing it, and removes it if it is temporary.
     pub fn abandon(self) {
         drop(self.packed);
-        // It was not wanted any more; if it stays, it stays under a name that says so.
+        // Ignore errors: a leftover file is recognizable by its `.part` suffix.
         let _ = self.names.map(|(part, _)| fs::remove_file(part));
     }
 }
+
+#[doc(hidden)]
+pub use self::MAX_LINE_LEN as LONGEST_LINE;
 
 #[cfg(test)]
 mod tests {
@@ -312,18 +321,18 @@ mod tests {
         zstd::encode_all(bytes, 1).unwrap()
     }
 
-    /// A source that gives a few bytes at a time, as a pipe may.
-    struct Dripping(Cursor<Vec<u8>>, usize);
-    impl Read for Dripping {
+    /// A source that returns short reads, as a pipe may.
+    struct ShortReads(Cursor<Vec<u8>>, usize);
+    impl Read for ShortReads {
         fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
             self.1 = self.1 * 31 % 8191 + 1;
-            let most = self.1.min(to.len());
-            self.0.read(&mut to[..most])
+            let count = self.1.min(to.len());
+            self.0.read(&mut to[..count])
         }
     }
 
     fn blocks(bytes: Vec<u8>, unit: Unit, ahead: bool) -> io::Result<Vec<Vec<u8>>> {
-        let source = Box::new(Dripping(Cursor::new(bytes), 1));
+        let source = Box::new(ShortReads(Cursor::new(bytes), 1));
         let mut from = if ahead { Blocks::ahead(source, unit) } else { Blocks::inline(source, unit) }?;
         let mut all = vec![];
         loop {
@@ -361,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_may_end_with_a_carriage_return_alone_and_records_have_none() {
+    fn bare_carriage_returns_end_lines_but_stay_in_records() {
         let text = lines(80_000);
         let old: Vec<u8> = text.iter().map(|it| if *it == b'\n' { b'\r' } else { *it }).collect();
         assert!(blocks(old.clone(), Unit::Line, true).unwrap().concat() == text);
@@ -380,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_short_and_unended_are_read_as_they_are() {
+    fn empty_short_and_unterminated_inputs_are_unchanged() {
         for text in ["", "\n", "a", "a\nb", "\u{1f}"] {
             for ahead in [false, true] {
                 let all = blocks(text.into(), Unit::Line, ahead).unwrap();
@@ -401,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn endless_line_is_not_collected() {
+    fn overlong_line_is_not_buffered() {
         let all = blocks(vec![b'x'; 40 * BLOCK], Unit::Line, false).unwrap();
         assert!(all.concat().len() <= 2 * BLOCK);
     }

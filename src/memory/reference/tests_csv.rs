@@ -1,4 +1,4 @@
-//! Tables as people write them, against the rows that were meant.
+//! Tests of the CSV reader on the layouts that common tools produce.
 use std::io::Cursor;
 
 use proptest::prelude::*;
@@ -54,7 +54,7 @@ fn quotes_may_hold_delimiters_and_quotes() {
 }
 
 #[test]
-fn bases_are_as_told() {
+fn explicit_base_is_respected() {
     let sixteen = Table { base: Base::Sixteen, ..table(Column::Number(0)) };
     assert_eq!(read("ff\n0x10\n", sixteen), Ok(vec![(255, READ, 1), (16, READ, 1)]));
     let ten = Table { base: Base::Ten, header: Some(false), ..table(Column::Number(0)) };
@@ -62,7 +62,7 @@ fn bases_are_as_told() {
 }
 
 #[test]
-fn what_is_wrong_is_said_with_its_line() {
+fn errors_include_the_line_number() {
     let one = || table(Column::Number(0));
     let sized = || Table { size: Some(Column::Number(1)), ..one() };
     let cases = [
@@ -76,20 +76,20 @@ fn what_is_wrong_is_said_with_its_line() {
         ("18446744073709551615,2\n", sized(), "line 1: expected a size"),
         ("a,b\n", table(name("c")), "address is c; allowed: the name of a column in the header: 'a', 'b'"),
     ];
-    for (text, table, wanted) in cases {
+    for (text, table, expected) in cases {
         let error = read(text, table).unwrap_err();
-        assert!(error.starts_with(wanted), "{text:?}: {error}");
+        assert!(error.starts_with(expected), "{text:?}: {error}");
     }
     let vast = Table { pieces: Pieces::of(Some(0)).unwrap(), ..sized() };
     assert!(read("0,4294967295\n", vast).unwrap_err().contains("at most 1048576 pages"));
     assert!(Csv::new(Table { delimiter: Some(b'"'), ..one() }).is_err());
 }
 
-/// A table of random rows as one tool or another would save it, and what is in its column of addresses.
+/// Generates a random table in the style of various tools, together with its addresses.
 fn saved() -> impl Strategy<Value = (String, Vec<u64>)> {
     let values = prop::collection::vec((0u64..=u64::MAX, 0u32..64), 1..30);
     let style = (0usize..4, 0usize..3, 0usize..3, any::<bool>(), any::<bool>(), any::<bool>());
-    (values, style).prop_map(|(values, (delimiter, place, base, quoted, title, windows))| {
+    (values, style).prop_map(|(values, (delimiter, column_index, base, quoted, title, windows))| {
         let delimiter = [",", ";", "\t", "|"][delimiter];
         let values: Vec<u64> = values.into_iter().map(|(value, shift)| value >> shift).collect();
         let end = if windows { "\r\n" } else { "\n" };
@@ -98,7 +98,7 @@ fn saved() -> impl Strategy<Value = (String, Vec<u64>)> {
             if address != "vaddr" {
                 cells[0] = "17".into();
             }
-            cells.insert(place, address);
+            cells.insert(column_index, address);
             let cells = cells.into_iter().map(|it| if quoted { format!("\"{it}\"") } else { it });
             cells.collect::<Vec<_>>().join(delimiter) + end
         };
@@ -109,7 +109,7 @@ fn saved() -> impl Strategy<Value = (String, Vec<u64>)> {
         };
         let mut text = if title { format!("Run 5: a title, of course{end}{end}") } else { String::new() };
         text += &row("vaddr".into());
-        // One that can only be hexadecimal is among the first.
+        // Start with a value that can only be hexadecimal, so that the base can be detected.
         let first = if base == 2 { 0xabc1_2345 } else { 7 };
         let values = [vec![first], values].concat();
         values.iter().for_each(|it| text += &row(write(it)));
@@ -117,19 +117,19 @@ fn saved() -> impl Strategy<Value = (String, Vec<u64>)> {
     })
 }
 
-fn found_out() -> Table {
+fn inferred() -> Table {
     Table { delimiter: None, address: None, ..table(Column::Number(0)) }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
     #[test]
-    fn tables_of_many_tools_are_read_as_they_were_meant((text, values) in saved()) {
-        let read = read(&text, found_out());
+    fn layouts_of_common_tools_are_inferred((text, values) in saved()) {
+        let read = read(&text, inferred());
         prop_assert_eq!(read.map(|it| it.into_iter().map(|it| it.0).collect::<Vec<_>>()), Ok(values), "{}", text);
     }
 
-    /// Whatever stands in a file: it is read, or refused with a reason.
+    /// Arbitrary input must either parse or give a descriptive error.
     #[test]
     fn nothing_panics(
         text in "([0-9a-fx]{0,9}|[,;\t|\"\n\r .']|addr|r|time){0,40}",
@@ -138,7 +138,7 @@ proptest! {
         column in prop::option::of(prop_oneof![(0usize..4).prop_map(Column::Number), Just(name("addr"))]),
         base in prop::sample::select(vec![Base::Told, Base::Ten, Base::Sixteen]),
     ) {
-        let table = Table { delimiter, header, address: column.clone(), kind: column, base, ..found_out() };
+        let table = Table { delimiter, header, address: column.clone(), kind: column, base, ..inferred() };
         if let Err(error) = read(&text, table) {
             prop_assert!(error.contains("expected") || error.contains("allowed"), "{}", error);
         }

@@ -1,4 +1,4 @@
-//! Lackey's text against a slow reader that takes lines apart word by word.
+//! Tests of the Lackey reader against a slow reference parser.
 use std::io::Cursor;
 
 use proptest::prelude::*;
@@ -24,7 +24,8 @@ fn rows(text: &str, format: Lackey) -> Vec<(u64, u8, u32)> {
     read.addresses.into_iter().zip(read.kinds).zip(read.sizes).map(|((a, k), s)| (a, k, s)).collect()
 }
 
-/// One line as a person would read it; None: malformed; Some(None): passed over.
+/// The reference parser for one line. Returns `None` if the line is malformed, and `Some(None)` if it is
+/// skipped.
 fn slow(line: &str) -> Option<Option<(u8, u64, u32)>> {
     let line = line.trim_end_matches(['\n', '\r']);
     if line.trim_ascii().is_empty()
@@ -79,29 +80,29 @@ proptest! {
     #[test]
     fn fast_and_slow_readers_agree(lines in prop::collection::vec(line(), 0..12)) {
         let text = lines.join("\n");
-        // What looks like a message of Valgrind's but for its number is not made here.
-        let mut wanted = vec![];
+        // The reference recognizes only the two Valgrind messages that `line` generates.
+        let mut expected = vec![];
         let mut wrong = vec![];
         for (at, line) in lines.iter().enumerate() {
             match slow(line) {
-                Some(Some((3, address, size))) => wanted.extend([(address, READ, size), (address, WRITE, size)]),
-                Some(Some((kind, address, size))) => wanted.push((address, kind, size)),
+                Some(Some((3, address, size))) => expected.extend([(address, READ, size), (address, WRITE, size)]),
+                Some(Some((kind, address, size))) => expected.push((address, kind, size)),
                 Some(None) => {}
                 None => wrong.push(at as u64 + 1),
             }
         }
         match (read(&text, lackey()), wrong.first()) {
-            (Ok(_), None) => prop_assert_eq!(rows(&text, lackey()), wanted.clone()),
+            (Ok(_), None) => prop_assert_eq!(rows(&text, lackey()), expected.clone()),
             (Err(TraceError::Malformed { place, .. }), Some(line)) => prop_assert_eq!(place, Place::Line(*line)),
             (got, wrong) => prop_assert!(false, "{got:?} {wrong:?}"),
         }
         let lenient = Lackey::new(Pieces::WHOLE, Modify::Both, Malformed::Skip, true);
-        prop_assert_eq!(rows(&text, lenient), wanted);
+        prop_assert_eq!(rows(&text, lenient), expected);
     }
 }
 
 #[test]
-fn modifications_fetches_and_pages_are_as_asked_for() {
+fn options_control_modifications_fetches_and_splitting() {
     let text = "I  00001ffe,4\n M 00003000,8\n L 1fff000758,8\n";
     let pages = Pieces::of(Some(12)).unwrap();
     let all = Lackey::new(pages, Modify::Both, Malformed::Refuse, true);
@@ -122,7 +123,7 @@ fn number_of_a_malformed_line_counts_all_lines() {
 }
 
 #[test]
-fn pieces_of_a_trace_are_the_trace() {
+fn incremental_reads_match_a_full_read() {
     let text = (0..1000).map(|at| format!(" M {:08x},{}\n", at * 4090, 1 + at % 40)).collect::<String>();
     let format = || Lackey::new(Pieces::of(Some(12)).unwrap(), Modify::Both, Malformed::Refuse, true);
     let whole = read(&text, format()).unwrap();
@@ -146,7 +147,7 @@ fn pieces_of_a_trace_are_the_trace() {
 }
 
 #[test]
-fn what_is_written_is_read_again() {
+fn written_trace_round_trips() {
     let addresses = [0, u64::MAX, 0x1234_5678, 0x1_2345_6789];
     let (kinds, sizes) = ([READ, WRITE, FETCH, READ], [1, 1, 15, 65536]);
     let mut text = vec![];
@@ -156,9 +157,9 @@ fn what_is_written_is_read_again() {
     assert_eq!(back, References { addresses: addresses.into(), kinds: kinds.into(), sizes: sizes.into() });
 }
 
-/// Lines of Valgrind 3.19 with `--time-stamp=yes`, `--trace-superblocks=yes`, `-v` and `-d`.
+/// Uses real output of Valgrind 3.19 with `--time-stamp=yes`, `--trace-superblocks=yes`, `-v` and `-d`.
 #[test]
-fn what_valgrind_says_itself_is_passed_over_and_nothing_that_only_looks_like_it() {
+fn valgrind_messages_are_skipped_and_lookalikes_are_rejected() {
     let text = "==00:00:00:00.000 4711== Lackey, an example Valgrind tool\n--4711-- \n--4711:1:main Welcome\n\
                 --4711:1:  gdbsrv Opening\nSB 04014073\nI  04014073,3\n L 1ffefffe80,8\n\
                 ==107:23:59:59.999 4711==   total:         11,006\n==4711== \n";

@@ -1,27 +1,30 @@
-//! Bounded Zipf: rank k of n is drawn with a probability proportional to `k^-alpha`.
+//! Sampling from a bounded Zipf distribution: rank k of n has a probability proportional to `k^-alpha`.
 //!
-//! Up to [`LARGEST_TABLE`] ranks come from an alias table (Walker 1977, built as Vose 1991 does): one random
-//! number and one look-up each. More ranks are drawn by rejection-inversion (Hörmann and Derflinger 1996), which
-//! needs no table. Logarithms and powers are `libm`'s, so the draws are the same on every platform.
+//! Up to [`MAX_TABLE_RANKS`] ranks are sampled from an alias table (Walker 1977, constructed as in Vose
+//! 1991), with one random number and one lookup per sample. Larger distributions use rejection-inversion
+//! (Hörmann and Derflinger 1996), which needs no table. Logarithms and powers come from `libm`, so the
+//! samples are the same on every platform.
 use distlab_sim::Rng;
 
-/// So many ranks at most are drawn from a table.
-pub const LARGEST_TABLE: u64 = 1 << 20;
+/// Maximum number of ranks for which an alias table is used.
+pub const MAX_TABLE_RANKS: u64 = 1 << 20;
 
-/// A distribution over `0..n`, in which 0 (or what a permutation makes of it) is the most frequent.
+/// A Zipf distribution over `0..n`. Unless the values are shuffled, 0 is the most frequent.
 #[derive(Clone, Debug)]
 pub enum Zipf {
-    /// Of each slot: below which fraction it is itself, and else whom it stands for.
+    /// An alias table. Each slot holds a threshold up to which it yields its own index, and the alias that it
+    /// yields otherwise.
     Table(Vec<(u32, u32)>),
-    /// Without a table.
+    /// Rejection-inversion, for distributions that are too large for a table.
     Inversion(Inversion),
 }
 
 impl Zipf {
-    /// Ranks `0..n` with exponent `alpha`, which is finite and not negative; shuffled if there is a `shuffle`.
+    /// Creates the distribution over `0..n` with a finite, non-negative exponent `alpha`. If `shuffle` is
+    /// given, it is used to permute the values.
     pub fn new(n: u64, alpha: f64, shuffle: Option<&mut Rng>) -> Self {
         assert!(n > 0 && alpha >= 0.0 && alpha.is_finite(), "checked by the caller");
-        if n > LARGEST_TABLE {
+        if n > MAX_TABLE_RANKS {
             return Self::Inversion(Inversion::new(n, alpha, shuffle));
         }
         let mut weights: Vec<f64> = (1..=n).map(|rank| libm::pow(rank as f64, -alpha)).collect();
@@ -31,12 +34,13 @@ impl Zipf {
         Self::Table(alias_table(&weights))
     }
 
-    /// One of `0..n`.
+    /// Fills `out` with samples.
     pub fn fill(&self, out: &mut [u64], rng: &mut Rng) {
         match self {
             Self::Table(slots) => {
                 for to in out {
-                    // The high half of the product is the slot, the low half where in it.
+                    // The high half of the product selects the slot, and the low half is the position within
+                    // it.
                     let wide = u128::from(rng.next_u64()) * slots.len() as u128;
                     let slot = (wide >> 64) as usize;
                     let (threshold, other) = slots[slot];
@@ -49,7 +53,8 @@ impl Zipf {
     }
 }
 
-/// Each slot takes a share of `1/n`: its own weight as far as that reaches, and the rest from one that has more.
+/// Builds an alias table. Each slot has probability `1/n`, which is filled with its own weight and topped up
+/// from a heavier value.
 fn alias_table(weights: &[f64]) -> Vec<(u32, u32)> {
     const WHOLE: u32 = u32::MAX;
     let scale = weights.len() as f64 / weights.iter().sum::<f64>();
@@ -57,27 +62,29 @@ fn alias_table(weights: &[f64]) -> Vec<(u32, u32)> {
     let mut slots: Vec<(u32, u32)> = (0..weights.len() as u32).map(|at| (WHOLE, at)).collect();
     let (mut small, mut large): (Vec<u32>, Vec<u32>) =
         (0..weights.len() as u32).partition(|at| shares[*at as usize] < 1.0);
-    while let (Some(poor), Some(rich)) = (small.pop(), large.last().copied()) {
-        let share = shares[poor as usize];
-        slots[poor as usize] = ((share * f64::from(WHOLE)) as u32, rich);
-        shares[rich as usize] -= 1.0 - share;
-        if shares[rich as usize] < 1.0 {
+    while let (Some(light), Some(heavy)) = (small.pop(), large.last().copied()) {
+        let share = shares[light as usize];
+        slots[light as usize] = ((share * f64::from(WHOLE)) as u32, heavy);
+        shares[heavy as usize] -= 1.0 - share;
+        if shares[heavy as usize] < 1.0 {
             large.pop();
-            small.push(rich);
+            small.push(heavy);
         }
     }
-    // Whoever is left has a share of 1 but for rounding.
+    // All remaining slots have a share of 1, up to rounding error.
     slots
 }
 
-/// Rejection-inversion: the area under `x^-alpha` from each half to the next covers the mass of a rank.
+/// A rejection-inversion sampler. The area under `x^-alpha` from k - 0.5 to k + 0.5 is an upper bound on the
+/// mass of rank k.
 #[derive(Clone, Debug)]
 pub struct Inversion {
     n: u64,
     alpha: f64,
-    /// The integral up to 1.5, less the mass of rank 1; and up to n + 0.5.
+    /// The range of areas to sample: from the integral up to 1.5 minus the mass of rank 1, to the integral up
+    /// to n + 0.5.
     ends: (f64, f64),
-    /// A draw that lies so close below its rank is accepted without a look at the mass.
+    /// A sample at most this far below its rank is accepted without evaluating the mass.
     close: f64,
     order: Option<Feistel>,
 }
@@ -95,7 +102,7 @@ impl Inversion {
         libm::exp(-self.alpha * libm::log(x))
     }
 
-    /// The integral of the mass, from 1 on.
+    /// Returns the integral of `x^-alpha` from 1 to `x`.
     fn integral(&self, x: f64) -> f64 {
         let log = libm::log(x);
         expm1_over(log * (1.0 - self.alpha)) * log
@@ -119,18 +126,18 @@ impl Inversion {
     }
 }
 
-/// `(e^x - 1) / x`, also near 0.
+/// Returns `(e^x - 1) / x`, accurately even near 0.
 fn expm1_over(x: f64) -> f64 {
     if x.abs() > 1e-8 { libm::expm1(x) / x } else { 1.0 + x / 2.0 * (1.0 + x / 3.0) }
 }
 
-/// `log(1 + x) / x`, also near 0.
+/// Returns `log(1 + x) / x`, accurately even near 0.
 fn log1p_over(x: f64) -> f64 {
     if x.abs() > 1e-8 { libm::log1p(x) / x } else { 1.0 - x * (0.5 - x / 3.0) }
 }
 
-/// A permutation of `0..n` that is computed, not stored: four rounds of a Feistel network on the next larger
-/// power of four, walked until it is back inside.
+/// A pseudo-random permutation of `0..n` that needs no table: a four-round Feistel network over the next
+/// power of four, with cycle walking to stay in range.
 #[derive(Clone, Debug)]
 struct Feistel {
     n: u64,
@@ -160,6 +167,9 @@ impl Feistel {
     }
 }
 
+#[doc(hidden)]
+pub use self::MAX_TABLE_RANKS as LARGEST_TABLE;
+
 #[cfg(test)]
 mod tests {
     use distlab_sim::Purpose;
@@ -170,7 +180,8 @@ mod tests {
         Rng::stream(3, Purpose::Memory, 0, 0)
     }
 
-    /// How many standard deviations the worst of the first ranks is off, of a million draws.
+    /// Draws a million samples, and returns the largest error among the first `ranks` ranks, in standard
+    /// deviations.
     fn worst(zipf: &Zipf, n: u64, alpha: f64, ranks: usize) -> f64 {
         let mut drawn = vec![0; 1_000_000];
         zipf.fill(&mut drawn, &mut rng());
@@ -197,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_of_a_table_are_the_weights() {
+    fn alias_table_reproduces_the_weights() {
         let weights: Vec<f64> = (1..=1000).map(|k| libm::pow(f64::from(k), -0.9)).collect();
         let table = alias_table(&weights);
         let mut got = vec![0.0; 1000];
@@ -213,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn computed_permutation_is_one() {
+    fn feistel_is_a_permutation() {
         for n in [1, 2, 3, 5, 16, 17, 1000, 4097] {
             let order = Feistel::new(n, &mut rng());
             let mut all: Vec<u64> = (0..n).map(|it| order.apply(it)).collect();
@@ -225,8 +236,8 @@ mod tests {
     }
 
     #[test]
-    fn very_many_ranks_stay_inside() {
-        for (n, alpha) in [(u64::MAX, 1.0), (1 << 40, 0.0), (1 << 40, 20.0), (LARGEST_TABLE + 1, 0.99)] {
+    fn samples_of_huge_distributions_stay_in_range() {
+        for (n, alpha) in [(u64::MAX, 1.0), (1 << 40, 0.0), (1 << 40, 20.0), (MAX_TABLE_RANKS + 1, 0.99)] {
             let mut drawn = vec![0; 10_000];
             Zipf::new(n, alpha, Some(&mut rng())).fill(&mut drawn, &mut rng());
             assert!(drawn.iter().all(|it| *it < n), "n {n}, alpha {alpha}");

@@ -631,7 +631,7 @@ def test_huge_pages():
     small.map(4 * MiB, frame=1024, page_size="4MiB")
     assert small.translate(4 * MiB + 12345).physical_address == 4 * MiB + 12345
     assert small.table_bytes == 4 * KiB
-    with pytest.raises(dl.ParameterError, match="cuts no huge page"):
+    with pytest.raises(dl.ParameterError, match="does not split a huge page"):
         small.unmap(4 * MiB, "4KiB")
     small.unmap(4 * MiB)
     assert small.entry(4 * MiB) is None
@@ -688,7 +688,7 @@ def test_a_host_gives_no_more_than_it_can_address():
         mmu.translate(16 << 12)
     mmu = memory.Mmu("32-bit-two-level", nested=host, frames=16)
     mmu.replay(np.arange(15) << 22)  # 15 tables, and the directory
-    with pytest.raises(dl.OutOfMemory, match="addresses of the host for page tables"):
+    with pytest.raises(dl.OutOfMemory, match="host addresses for page tables"):
         mmu.translate(15 << 22)
     assert len({mmu.translate(page << 22).physical_address for page in range(15)}) == 15
 

@@ -1,4 +1,4 @@
-//! Memories that hand out pieces, contiguous or paged.
+//! Python bindings for contiguous and paged memory allocation.
 use distlab_memory::allocation::{Contiguous, Error, Extent, Fit, Paged};
 use distlab_py_convert::errors::class::{AllocationError, ParameterError};
 use distlab_py_convert::errors::from_invalid;
@@ -6,22 +6,24 @@ use distlab_py_convert::saved;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
-/// Adds what is here to the native module.
+/// Registers this module's classes.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<PyContiguous>()?;
     m.add_class::<PyPaged>()
 }
 
-fn raise(py: Python<'_>, error: Error) -> PyErr {
+fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
     let text = error.to_string();
     match error {
         Error::Parameter(it) => from_invalid(py, &it),
         Error::NoPlace { owner, size, free, largest, holes } => {
             AllocationError::new_err((owner, size, free, largest, holes))
         }
-        Error::Holds { owner } => ParameterError::new_err(("owner", owner, "an owner of nothing", text)),
+        Error::Holds { owner } => {
+            ParameterError::new_err(("owner", owner, "an owner that holds no memory", text))
+        }
         Error::HoldsNothing { owner } => {
-            ParameterError::new_err(("owner", owner, "an owner of memory", text))
+            ParameterError::new_err(("owner", owner, "an owner that holds memory", text))
         }
     }
 }
@@ -30,7 +32,7 @@ fn pair(it: Extent) -> (u64, u64) {
     (it.start, it.size)
 }
 
-/// A memory whose pieces are contiguous.
+/// A memory that gives each owner one contiguous block.
 #[pyclass(module = "distlab._core", name = "Contiguous")]
 pub struct PyContiguous(Contiguous);
 
@@ -45,12 +47,12 @@ impl PyContiguous {
         Contiguous::new(size, found).map(Self).map_err(|it| from_invalid(py, &it))
     }
 
-    /// All of it as bytes.
+    /// Serializes the memory, for pickling.
     fn state<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
         saved::bytes(py, "contiguous", &self.0)
     }
 
-    /// What those bytes say.
+    /// Deserializes the result of `state`.
     #[staticmethod]
     fn from_state(state: &[u8]) -> PyResult<Self> {
         saved::load("contiguous", state).map(Self)
@@ -67,29 +69,29 @@ impl PyContiguous {
     }
 
     fn allocate(&mut self, py: Python<'_>, owner: &str, size: u64) -> PyResult<u64> {
-        self.0.allocate(owner, size).map(|it| it.start).map_err(|it| raise(py, it))
+        self.0.allocate(owner, size).map(|it| it.start).map_err(|it| to_py_err(py, it))
     }
 
     fn free(&mut self, py: Python<'_>, owner: &str) -> PyResult<(u64, u64)> {
-        self.0.free(owner).map(pair).map_err(|it| raise(py, it))
+        self.0.free(owner).map(pair).map_err(|it| to_py_err(py, it))
     }
 
     fn compact(&mut self) -> u64 {
         self.0.compact()
     }
 
-    /// Owner, start and size of every piece, by owner.
+    /// Returns `(owner, start, size)` for each block, sorted by owner.
     fn pieces(&self) -> Vec<(String, u64, u64)> {
         self.0.pieces().map(|(owner, it)| (owner.to_owned(), it.start, it.size)).collect()
     }
 
-    /// Start and size of every hole, from below.
+    /// Returns `(start, size)` for each hole, in address order.
     fn holes(&self) -> Vec<(u64, u64)> {
         self.0.holes().map(pair).collect()
     }
 }
 
-/// A memory whose pieces are pages.
+/// A paged memory, which gives each owner a set of frames.
 #[pyclass(module = "distlab._core", name = "Paged")]
 pub struct PyPaged(Paged);
 
@@ -100,12 +102,12 @@ impl PyPaged {
         Paged::new(size, page_size).map(Self).map_err(|it| from_invalid(py, &it))
     }
 
-    /// All of it as bytes.
+    /// Serializes the memory, for pickling.
     fn state<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
         saved::bytes(py, "paged", &self.0)
     }
 
-    /// What those bytes say.
+    /// Deserializes the result of `state`.
     #[staticmethod]
     fn from_state(state: &[u8]) -> PyResult<Self> {
         saved::load("paged", state).map(Self)
@@ -122,14 +124,14 @@ impl PyPaged {
     }
 
     fn allocate(&mut self, py: Python<'_>, owner: &str, size: u64) -> PyResult<Vec<u64>> {
-        self.0.allocate(owner, size).map(<[u64]>::to_vec).map_err(|it| raise(py, it))
+        self.0.allocate(owner, size).map(<[u64]>::to_vec).map_err(|it| to_py_err(py, it))
     }
 
     fn free(&mut self, py: Python<'_>, owner: &str) -> PyResult<Vec<u64>> {
-        self.0.free(owner).map_err(|it| raise(py, it))
+        self.0.free(owner).map_err(|it| to_py_err(py, it))
     }
 
-    /// Owner, frames and size asked for of every piece, by owner.
+    /// Returns `(owner, frames, requested size)` for each allocation, sorted by owner.
     fn pieces(&self) -> Vec<(String, Vec<u64>, u64)> {
         self.0.pieces().map(|(owner, frames, size)| (owner.to_owned(), frames.to_vec(), size)).collect()
     }

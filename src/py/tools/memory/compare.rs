@@ -1,8 +1,8 @@
-//! One trace through many machines, on all cores.
+//! Parallel replay of one trace on several MMU configurations.
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use distlab_data::Serialize;
-use distlab_memory::mmu::{Batch, Config, Error, Machine, Results, Usage, Why};
+use distlab_memory::mmu::{Batch, Config, Error, Machine, Results, StopReason, Usage};
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::{class, from_invalid};
 use distlab_py_convert::patience::listening;
@@ -13,22 +13,22 @@ use rayon::prelude::*;
 
 use super::mmu::Replayed;
 
-/// How many accesses are replayed before a machine looks whether to go on.
-const PIECE: usize = 1 << 18;
+/// Number of accesses replayed between two checks for cancellation.
+const CHUNK: usize = 1 << 18;
 
-/// Adds what is here to the native module.
+/// Registers this module's function.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(mmu_compare, m)?)
 }
 
-/// What one machine made of the trace, and what there is of everything afterwards.
+/// The result of one machine: its counters and its final resource use.
 #[derive(Serialize)]
 struct Compared {
     replayed: Replayed,
     usage: Usage,
 }
 
-/// Replays the same accesses in a machine of each of these configurations.
+/// Replays the same accesses on a new machine for each configuration, in parallel.
 #[pyfunction]
 fn mmu_compare<'py>(
     py: Python<'py>,
@@ -46,17 +46,17 @@ fn mmu_compare<'py>(
     let found = listening(py, |cancelled| {
         configs.par_iter().map(|config| replay(config, batch, cancelled)).collect::<Result<Vec<_>, _>>()
     })?;
-    let found = found.map_err(|(at, error)| complain(py, at, error))?;
+    let found = found.map_err(|(at, error)| to_py_err(py, at, error))?;
     found.iter().map(|it| to_python(py, None, it)).collect()
 }
 
-/// One machine; an error says at which access it came.
+/// Replays the batch on one new machine. An error is returned with the index of its access.
 fn replay(config: &Config, batch: Batch<'_>, cancelled: &AtomicBool) -> Result<Compared, (usize, Error)> {
     let mut machine = Machine::new(config).map_err(|it| (0, it.into()))?;
     let mut stopped = None;
     let mut from = 0;
     while from < batch.addresses.len() && stopped.is_none() && !cancelled.load(Ordering::Relaxed) {
-        let to = (from + PIECE).min(batch.addresses.len());
+        let to = (from + CHUNK).min(batch.addresses.len());
         let part = Batch {
             addresses: &batch.addresses[from..to],
             kinds: batch.kinds.map(|it| &it[from..to]),
@@ -65,8 +65,8 @@ fn replay(config: &Config, batch: Batch<'_>, cancelled: &AtomicBool) -> Result<C
         };
         if let Err(it) = machine.replay(part, Results::default()) {
             match it.why {
-                Why::Denied(denial) => stopped = Some((from + it.at, denial)),
-                Why::Error(error) => return Err((from + it.at, error)),
+                StopReason::Denied(denial) => stopped = Some((from + it.at, denial)),
+                StopReason::Error(error) => return Err((from + it.at, error)),
             }
         }
         from = to;
@@ -76,7 +76,7 @@ fn replay(config: &Config, batch: Batch<'_>, cancelled: &AtomicBool) -> Result<C
     Ok(Compared { replayed: Replayed { counters, time_ns, stopped }, usage: machine.usage() })
 }
 
-fn complain(py: Python<'_>, at: usize, error: Error) -> PyErr {
+fn to_py_err(py: Python<'_>, at: usize, error: Error) -> PyErr {
     match error {
         Error::Invalid(mut it) => {
             if it.parameter == "address" {
@@ -85,7 +85,7 @@ fn complain(py: Python<'_>, at: usize, error: Error) -> PyErr {
             from_invalid(py, &it)
         }
         Error::NoProcess(id) => {
-            class::ParameterError::new_err((format!("processes[{at}]"), id, "a process there is"))
+            class::ParameterError::new_err((format!("processes[{at}]"), id, "an existing process"))
         }
         Error::OutOfMemory { what } => class::OutOfMemory::new_err(what),
     }

@@ -1,4 +1,4 @@
-//! Effective access times over whole numpy arrays.
+//! Python bindings that evaluate the effective memory access time over numpy arrays.
 use distlab_memory::emat::{Emat, Form, Parts, TERMS, Term, Unsolvable};
 use distlab_py_convert::errors::class::{ParameterError, ParameterTypeError};
 use distlab_py_convert::errors::from_invalid;
@@ -6,7 +6,7 @@ use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyString;
 
-/// Adds what is here to the native module.
+/// Registers this module's functions.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(emat_times, m)?)?;
     m.add_function(wrap_pyfunction!(emat_parts, m)?)?;
@@ -15,7 +15,8 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
 
 type Column<'py> = PyReadonlyArray1<'py, f64>;
 
-/// The average time of an access for each row. A column has a value a row, or one value for all rows.
+/// Returns the mean access time for each row. Each column of `terms` has one value per row, or a single value
+/// for all rows.
 #[pyfunction]
 fn emat_times<'py>(
     py: Python<'py>,
@@ -30,7 +31,8 @@ fn emat_times<'py>(
 
 type Columns<'py> = [Bound<'py, PyArray1<f64>>; 4];
 
-/// Where that time goes: TLBs, walk, data, faults.
+/// Returns the components of the mean access time for each row: TLB lookups, page walks, data accesses and
+/// page faults.
 #[pyfunction]
 fn emat_parts<'py>(
     py: Python<'py>,
@@ -47,7 +49,7 @@ fn emat_parts<'py>(
     Ok(columns.map(|part| PyArray1::from_iter(py, parts.iter().map(part))))
 }
 
-/// The value of the term `of` that makes the average time `target`, for each row.
+/// Returns, for each row, the value of the term `of` for which the mean access time equals `target`.
 #[pyfunction]
 fn emat_solve<'py>(
     py: Python<'py>,
@@ -65,7 +67,7 @@ fn emat_solve<'py>(
     };
     let targets = target.as_slice()?;
     if let Some(bad) = targets.iter().find(|it| !(**it >= 0.0 && it.is_finite())) {
-        return Err(ParameterError::new_err(("target", *bad, "a finite time from 0 up")));
+        return Err(ParameterError::new_err(("target", *bad, "a finite time of at least 0")));
     }
     let solved = py.detach(|| {
         let row = |(at, it): (usize, Emat)| it.solve(term, targets[at % targets.len()], form);
@@ -91,7 +93,7 @@ fn read_form(name: &Bound<'_, PyString>) -> PyResult<Form> {
     })
 }
 
-/// Columns side by side; every value has been looked at.
+/// The columns of all terms, with their lengths and values validated.
 struct Table<'a> {
     columns: [&'a [f64]; TERMS],
     rows: usize,

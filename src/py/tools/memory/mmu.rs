@@ -1,8 +1,8 @@
-//! Page tables, MMUs, and their replay over arrays.
+//! Python bindings for the MMU: single accesses, replay of arrays, and address space operations.
 use distlab_data::Serialize;
 use distlab_memory::mmu::{
     Backing, Batch, Config, Counters, Denial, Error, Geometry, Job, Kind, Machine, Mapping, Range, Results,
-    Rights, Schedule, Stopped, Turns, Why,
+    Rights, Schedule, SchedulerConfig, StopReason, Stopped,
 };
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::{class, from_invalid};
@@ -12,16 +12,16 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-/// How many accesses are replayed before Ctrl-C is heard.
-const PIECE: usize = 1 << 18;
+/// Number of accesses replayed between two checks for Ctrl-C.
+const CHUNK: usize = 1 << 18;
 
-/// Adds what is here to the native module.
+/// Registers this module's class and function.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(memory_geometry, m)?)?;
     m.add_class::<Mmu>()
 }
 
-/// A geometry in full, by its name or of its parts, with what follows from them.
+/// Returns a complete geometry, given a preset name or `(bits, page_bits, word_bits)`.
 #[pyfunction]
 fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let found = match given.extract::<String>() {
@@ -35,20 +35,20 @@ fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<
     to_python(py, None, &geometry)
 }
 
-/// A machine with memory.
+/// A simulated machine with an MMU, physical memory and swap.
 #[pyclass(frozen, module = "distlab._core")]
 struct Mmu(Mutex<Machine>);
 
-/// What came of a replay.
+/// The result of a replay.
 #[derive(Serialize)]
 pub(super) struct Replayed {
     pub(super) counters: Counters,
     pub(super) time_ns: f64,
-    /// The access that was refused, and why.
+    /// The index of the denied access that stopped the replay, and the reason.
     pub(super) stopped: Option<(usize, Denial)>,
 }
 
-/// What came of a schedule; or which process's access was refused, and why.
+/// The result of a scheduler run: either the schedule, or the process, index and reason of a denied access.
 #[derive(Serialize)]
 struct Scheduled {
     timetable: Option<Schedule>,
@@ -64,12 +64,12 @@ impl Mmu {
         Ok(Self(Mutex::new(machine)))
     }
 
-    /// The same machine once more, in the state in which it is.
+    /// Returns an independent copy of the machine in its current state.
     fn copy(&self, py: Python<'_>) -> Self {
-        Self(Mutex::new(self.look(py, |it| it.clone())))
+        Self(Mutex::new(self.with_machine(py, |it| it.clone())))
     }
 
-    /// One access, with everything it did.
+    /// Executes one access and returns its full record.
     fn translate<'py>(
         &self,
         py: Python<'py>,
@@ -79,11 +79,12 @@ impl Mmu {
         supervisor: bool,
     ) -> PyResult<Bound<'py, PyAny>> {
         let kind = Kind::of(kind).unwrap_or(Kind::Read);
-        let found = self.with(py, |it| it.translate(process, address, kind, supervisor))?;
+        let found = self.try_with(py, |it| it.translate(process, address, kind, supervisor))?;
         to_python(py, None, &found)
     }
 
-    /// Many accesses: what they counted, and arrays of what came of each if asked for.
+    /// Replays an array of accesses. Returns their counters and, if requested, the outcome and latency of
+    /// each.
     #[allow(clippy::too_many_arguments, clippy::type_complexity)]
     fn replay<'py>(
         &self,
@@ -101,21 +102,21 @@ impl Mmu {
         let kinds = kinds.as_ref().map(|it| it.as_slice()).transpose()?;
         let processes = processes.as_ref().map(|it| it.as_slice()).transpose()?;
         let batch = Batch { addresses, kinds, processes, supervisor, lenient };
-        let shown_outcomes = outcomes.then(|| PyArray1::<u8>::zeros(py, addresses.len(), false));
-        let shown_latencies = latencies.then(|| PyArray1::<f64>::zeros(py, addresses.len(), false));
-        let mut outcomes = shown_outcomes.as_ref().map(|it| it.readwrite());
-        let mut latencies = shown_latencies.as_ref().map(|it| it.readwrite());
-        let replayed = self.pieces(
+        let outcome_array = outcomes.then(|| PyArray1::<u8>::zeros(py, addresses.len(), false));
+        let latency_array = latencies.then(|| PyArray1::<f64>::zeros(py, addresses.len(), false));
+        let mut outcomes = outcome_array.as_ref().map(|it| it.readwrite());
+        let mut latencies = latency_array.as_ref().map(|it| it.readwrite());
+        let replayed = self.replay_in_chunks(
             py,
             batch,
             outcomes.as_mut().map(|it| it.as_slice_mut()).transpose()?,
             latencies.as_mut().map(|it| it.as_slice_mut()).transpose()?,
         )?;
         drop((outcomes, latencies));
-        Ok((to_python(py, None, &replayed)?, shown_outcomes, shown_latencies))
+        Ok((to_python(py, None, &replayed)?, outcome_array, latency_array))
     }
 
-    /// Several processes on one processor.
+    /// Runs several processes on one CPU with round-robin scheduling.
     fn schedule<'py>(
         &self,
         py: Python<'py>,
@@ -129,7 +130,7 @@ impl Mmu {
             let kinds = kinds.as_ref().map(|it| it.as_slice()).transpose()?;
             slices.push(Job { space: *space, addresses: addresses.as_slice()?, kinds });
         }
-        let turns = Turns { quantum_ns, dma, most_turns };
+        let turns = SchedulerConfig { quantum_ns, dma, most_turns };
         let mut interrupted = None;
         let result = py.detach(|| {
             let poll =
@@ -141,16 +142,16 @@ impl Mmu {
         }
         let scheduled = match result {
             Ok(it) => Scheduled { timetable: Some(it), stopped: None },
-            // Whose turn it was still runs.
-            Err(Stopped { at, why }) => match (why, self.look(py, |it| it.current())) {
-                (Why::Denied(denial), process) => {
+            // The process whose access failed is still the current one.
+            Err(Stopped { at, why }) => match (why, self.with_machine(py, |it| it.current())) {
+                (StopReason::Denied(denial), process) => {
                     Scheduled { timetable: None, stopped: Some((process, at, denial)) }
                 }
-                (Why::Error(Error::NoProcess(process)), _) => {
-                    return Err(self.refused(py, &format!("jobs[{process}]"), Error::NoProcess(process)));
+                (StopReason::Error(Error::NoProcess(process)), _) => {
+                    return Err(self.to_py_err(py, &format!("jobs[{process}]"), Error::NoProcess(process)));
                 }
-                (Why::Error(error), process) => {
-                    return Err(self.refused(
+                (StopReason::Error(error), process) => {
+                    return Err(self.to_py_err(
                         py,
                         "process",
                         renamed(error, "address", &format!("jobs[{process}][{at}]")),
@@ -161,51 +162,52 @@ impl Mmu {
         to_python(py, None, &scheduled)
     }
 
-    /// What was counted so far.
+    /// Returns the counters and the total time so far.
     fn counters<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        let (counters, time_ns) = self.look(py, |it| (*it.counters(), it.counters().time_ns(it.times())));
+        let (counters, time_ns) =
+            self.with_machine(py, |it| (*it.counters(), it.counters().time_ns(it.times())));
         to_python(py, None, &Replayed { counters, time_ns, stopped: None })
     }
 
     fn reset_counters(&self, py: Python<'_>) {
-        self.look(py, Machine::reset_counters);
+        self.with_machine(py, Machine::reset_counters);
     }
 
-    /// How much there is of everything.
+    /// Returns the current use of tables, frames, swap slots and TLB entries.
     fn usage<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        to_python(py, None, &self.look(py, |it| it.usage()))
+        to_python(py, None, &self.with_machine(py, |it| it.usage()))
     }
 
-    /// The tables of one process by level, and what they take.
+    /// Returns the number of page tables of one process at each level, and their total size in bytes.
     fn tables_of(&self, py: Python<'_>, process: u32) -> PyResult<(Vec<u64>, u64)> {
-        self.with(py, |it| it.tables_of(process))
+        self.try_with(py, |it| it.tables_of(process))
     }
 
     fn processes(&self, py: Python<'_>) -> Vec<u32> {
-        self.look(py, |it| it.processes())
+        self.with_machine(py, |it| it.processes())
     }
 
     fn current(&self, py: Python<'_>) -> u32 {
-        self.look(py, |it| it.current())
+        self.with_machine(py, |it| it.current())
     }
 
     fn switch(&self, py: Python<'_>, process: u32) -> PyResult<()> {
-        self.with(py, |it| it.switch(process))
+        self.try_with(py, |it| it.switch(process))
     }
 
     fn add_process(&self, py: Python<'_>) -> PyResult<u32> {
-        self.with(py, |it| Ok(it.add_space()?))
+        self.try_with(py, |it| Ok(it.add_space()?))
     }
 
     fn fork(&self, py: Python<'_>, process: u32) -> PyResult<u32> {
-        self.with(py, |it| it.fork(process))
+        self.try_with(py, |it| it.fork(process))
     }
 
     fn exit(&self, py: Python<'_>, process: u32) -> PyResult<()> {
-        self.with(py, |it| it.exit(process))
+        self.try_with(py, |it| it.exit(process))
     }
 
-    /// Maps pages now.
+    /// Maps pages and makes them resident.
     fn map(
         &self,
         py: Python<'_>,
@@ -215,15 +217,15 @@ impl Mmu {
         mapping: &Bound<'_, PyDict>,
         frame: Option<u32>,
     ) -> PyResult<()> {
-        let wanted: Wanted = from_python(mapping.as_any(), None, "mapping")?;
-        self.with(py, |it| {
-            let mapping = wanted.mapping(it)?;
+        let options: MappingOptions = from_python(mapping.as_any(), None, "mapping")?;
+        self.try_with(py, |it| {
+            let mapping = options.mapping(it)?;
             let range = range(it, address, length, mapping.level)?;
             it.map(process, range, mapping, frame)
         })
     }
 
-    /// Sets a region aside; says where it begins.
+    /// Reserves a region for demand paging, and returns its start address.
     fn reserve(
         &self,
         py: Python<'_>,
@@ -232,9 +234,9 @@ impl Mmu {
         length: u64,
         mapping: &Bound<'_, PyDict>,
     ) -> PyResult<u64> {
-        let wanted: Wanted = from_python(mapping.as_any(), None, "mapping")?;
-        self.with(py, |it| {
-            let mapping = wanted.mapping(it)?;
+        let options: MappingOptions = from_python(mapping.as_any(), None, "mapping")?;
+        self.try_with(py, |it| {
+            let mapping = options.mapping(it)?;
             let size = it.geometry().span_bytes(mapping.level);
             let address = match address {
                 Some(address) => address,
@@ -249,7 +251,7 @@ impl Mmu {
     }
 
     fn unmap(&self, py: Python<'_>, process: u32, address: u64, length: u64) -> PyResult<()> {
-        self.with(py, |it| it.unmap(process, small_range(it, address, length)?))
+        self.try_with(py, |it| it.unmap(process, base_page_range(it, address, length)?))
     }
 
     fn protect(
@@ -260,10 +262,10 @@ impl Mmu {
         length: u64,
         rights: (bool, bool, bool),
     ) -> PyResult<()> {
-        self.with(py, |it| it.protect(process, small_range(it, address, length)?, rights_of(rights)))
+        self.try_with(py, |it| it.protect(process, base_page_range(it, address, length)?, rights_of(rights)))
     }
 
-    /// Maps pages of one process into another one, too.
+    /// Maps pages of one process into another, as shared memory.
     fn share(
         &self,
         py: Python<'_>,
@@ -272,13 +274,13 @@ impl Mmu {
         rights: Option<(bool, bool, bool)>,
     ) -> PyResult<()> {
         let ((from, address, length), (to, at)) = (source, target);
-        self.with(py, |it| {
-            let pages = small_range(it, address, length)?;
-            let there = small_range(it, at, length).map_err(|it| renamed(it, "address", "at"))?;
+        self.try_with(py, |it| {
+            let pages = base_page_range(it, address, length)?;
+            let there = base_page_range(it, at, length).map_err(|it| renamed(it, "address", "at"))?;
             let shared = it.share((from, pages), (to, there.first), rights.map(rights_of));
             shared.map_err(|error| match error {
-                // What is in the way is there, not here.
-                Error::Invalid(it) if it.allowed == "where nothing is mapped yet" => {
+                // The conflict is at the target address, so the error names `at`.
+                Error::Invalid(it) if it.allowed == "an address where nothing is mapped yet" => {
                     renamed(Error::Invalid(it), "address", "at")
                 }
                 other => other,
@@ -286,13 +288,14 @@ impl Mmu {
         })
     }
 
-    /// The entry that stands for an address, and its level.
+    /// Returns the leaf entry that maps an address and its level, or `None`.
     fn entry<'py>(&self, py: Python<'py>, process: u32, address: u64) -> PyResult<Bound<'py, PyAny>> {
-        let found = self.with(py, |it| it.entry(process, page_of(it, address)?))?;
+        let found = self.try_with(py, |it| it.entry(process, page_of(it, address)?))?;
         to_python(py, None, &found)
     }
 
-    /// Forgets a page, a process, or (neither given) everything; says how many entries of TLBs that were.
+    /// Invalidates the TLB entries of a page, of a process, or all of them if neither is given. Returns the
+    /// number dropped.
     fn invalidate(
         &self,
         py: Python<'_>,
@@ -300,7 +303,7 @@ impl Mmu {
         address: Option<u64>,
         keep_global: bool,
     ) -> PyResult<u64> {
-        self.with(py, |it| match (process, address) {
+        self.try_with(py, |it| match (process, address) {
             (process, Some(address)) => {
                 let page = page_of(it, address)?;
                 it.invalidate_page(process.unwrap_or(it.current()), page)
@@ -311,20 +314,21 @@ impl Mmu {
     }
 }
 
-/// How pages are to be mapped.
+/// The attributes of a new mapping, as passed from Python.
 #[derive(distlab_data::Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Wanted {
+#[serde(rename = "Wanted")]
+struct MappingOptions {
     rights: Rights,
     #[serde(rename = "global_")]
     global: bool,
     shared: bool,
     backing: Backing,
-    /// The size of the pages; `None`: small.
+    /// The page size in bytes. `None` means the base page size.
     page_size: Option<u64>,
 }
 
-impl Wanted {
+impl MappingOptions {
     fn mapping(&self, machine: &Machine) -> Result<Mapping, Error> {
         let geometry = machine.geometry();
         let level = match self.page_size {
@@ -336,7 +340,7 @@ impl Wanted {
     }
 }
 
-/// A complaint about one parameter, made about another one.
+/// Changes the parameter that an error names from `from` to `to`.
 fn renamed(error: Error, from: &str, to: &str) -> Error {
     match error {
         Error::Invalid(mut it) if it.parameter == from => {
@@ -347,7 +351,7 @@ fn renamed(error: Error, from: &str, to: &str) -> Error {
     }
 }
 
-/// A complaint about a parameter, with the value that was given for it.
+/// Replaces the value in an error about `parameter` with the value that the caller passed.
 fn revalued(error: Error, parameter: &str, value: u64) -> Error {
     match error {
         Error::Invalid(mut it) if it.parameter == parameter => {
@@ -368,17 +372,18 @@ fn page_of(machine: &Machine, address: u64) -> Result<u64, Error> {
         let allowed = if geometry.fits(address) {
             "a canonical address of the geometry"
         } else {
-            "an address of the geometry's word"
+            "an address that fits in the geometry's word size"
         };
         Invalid::new("address", format!("{address:#x}"), allowed).into()
     })
 }
 
-fn small_range(machine: &Machine, address: u64, length: u64) -> Result<Range, Error> {
+fn base_page_range(machine: &Machine, address: u64, length: u64) -> Result<Range, Error> {
     range(machine, address, length, machine.geometry().levels() - 1)
 }
 
-/// Whole pages from an address on; the last one may be needed only in part.
+/// Converts an address and a length in bytes to a range of pages, rounding the length up to whole pages of
+/// `level`.
 fn range(machine: &Machine, address: u64, length: u64, level: usize) -> Result<Range, Error> {
     let geometry = machine.geometry();
     let first = page_of(machine, address)?;
@@ -386,12 +391,11 @@ fn range(machine: &Machine, address: u64, length: u64, level: usize) -> Result<R
     if address & ((1 << geometry.page_bits) - 1) != 0 {
         return Err(Invalid::new("address", format!("{address:#x}"), "the beginning of a page").into());
     }
-    let refuse =
-        || Invalid::new("length", length, "1 or more bytes, up to the end of the addresses there are");
+    let refuse = || Invalid::new("length", length, "1 or more bytes, up to the end of the address space");
     let count = length.div_ceil(size);
     let pages = count.checked_mul(size >> geometry.page_bits).filter(|it| *it > 0).ok_or_else(refuse)?;
     let total = 1_u64 << geometry.page_number_bits();
-    // Canonical addresses have a hole in their middle.
+    // A range cannot cross the non-canonical hole in the middle of the address space.
     let half = total / 2;
     let end =
         if geometry.word_bits == 64 && first < half && geometry.address_bits() < 64 { half } else { total };
@@ -400,27 +404,27 @@ fn range(machine: &Machine, address: u64, length: u64, level: usize) -> Result<R
 }
 
 impl Mmu {
-    /// Does something that may be refused.
-    fn with<T: Send>(
+    /// Runs a fallible operation on the machine with the GIL released, and converts its error.
+    fn try_with<T: Send>(
         &self,
         py: Python<'_>,
         body: impl FnOnce(&mut Machine) -> Result<T, Error> + Send,
     ) -> PyResult<T> {
-        py.detach(|| body(&mut self.0.lock())).map_err(|error| self.refused(py, "process", error))
+        py.detach(|| body(&mut self.0.lock())).map_err(|error| self.to_py_err(py, "process", error))
     }
 
-    /// Does something that always can be done.
-    fn look<T: Send>(&self, py: Python<'_>, body: impl FnOnce(&mut Machine) -> T + Send) -> T {
+    /// Runs an infallible operation on the machine with the GIL released.
+    fn with_machine<T: Send>(&self, py: Python<'_>, body: impl FnOnce(&mut Machine) -> T + Send) -> T {
         py.detach(|| body(&mut self.0.lock()))
     }
 
-    fn refused(&self, py: Python<'_>, process: &str, error: Error) -> PyErr {
+    fn to_py_err(&self, py: Python<'_>, process: &str, error: Error) -> PyErr {
         match error {
             Error::Invalid(it) => from_invalid(py, &it),
             Error::NoProcess(id) => {
                 let known: Vec<String> =
-                    self.look(py, |it| it.processes()).iter().take(20).map(u32::to_string).collect();
-                let allowed = format!("a process there is: {}", known.join(", "));
+                    self.with_machine(py, |it| it.processes()).iter().take(20).map(u32::to_string).collect();
+                let allowed = format!("an existing process: {}", known.join(", "));
                 class::ParameterError::new_err((process.to_owned(), id, allowed))
             }
             Error::OutOfMemory { what } => class::OutOfMemory::new_err(what),
@@ -429,23 +433,23 @@ impl Mmu {
 
     fn stopped(&self, py: Python<'_>, at: usize, error: Error) -> PyErr {
         let error = renamed(error, "address", &format!("addresses[{at}]"));
-        self.refused(py, &format!("processes[{at}]"), error)
+        self.to_py_err(py, &format!("processes[{at}]"), error)
     }
 
-    /// Replays piece by piece, so that Ctrl-C is heard.
-    fn pieces(
+    /// Replays a batch in chunks, checking for Ctrl-C between them.
+    fn replay_in_chunks(
         &self,
         py: Python<'_>,
         batch: Batch<'_>,
         mut outcomes: Option<&mut [u8]>,
         mut latencies: Option<&mut [f64]>,
     ) -> PyResult<Replayed> {
-        let before = self.look(py, |it| *it.counters());
+        let before = self.with_machine(py, |it| *it.counters());
         let mut stopped = None;
         let mut from = 0;
         while from < batch.addresses.len() && stopped.is_none() {
             py.check_signals()?;
-            let to = (from + PIECE).min(batch.addresses.len());
+            let to = (from + CHUNK).min(batch.addresses.len());
             let part = Batch {
                 addresses: &batch.addresses[from..to],
                 kinds: batch.kinds.map(|it| &it[from..to]),
@@ -459,13 +463,13 @@ impl Mmu {
             match py.detach(|| self.0.lock().replay(part, results)) {
                 Ok(()) => {}
                 Err(it) => match it.why {
-                    Why::Denied(denial) => stopped = Some((from + it.at, denial)),
-                    Why::Error(error) => return Err(self.stopped(py, from + it.at, error)),
+                    StopReason::Denied(denial) => stopped = Some((from + it.at, denial)),
+                    StopReason::Error(error) => return Err(self.stopped(py, from + it.at, error)),
                 },
             }
             from = to;
         }
-        let (counters, time_ns) = self.look(py, |it| {
+        let (counters, time_ns) = self.with_machine(py, |it| {
             let counters = it.counters().since(&before);
             (counters, counters.time_ns(it.times()))
         });

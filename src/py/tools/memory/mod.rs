@@ -1,4 +1,4 @@
-//! Memory as Python sees it.
+//! Python bindings for virtual memory: allocation, access times, the MMU, page replacement and traces.
 mod allocation;
 mod compare;
 mod emat;
@@ -8,7 +8,7 @@ mod reference;
 
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Registers the classes and functions of all submodules.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     allocation::register(m)?;
     compare::register(m)?;

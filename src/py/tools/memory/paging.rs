@@ -1,4 +1,4 @@
-//! Replacement policies over numpy arrays.
+//! Python bindings that run page replacement policies over numpy arrays.
 use std::sync::atomic::Ordering;
 
 use distlab_memory::paging::simulate::{self, Details, Error, References};
@@ -12,7 +12,7 @@ use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-/// Adds what is here to the native module.
+/// Registers this module's functions.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(paging_simulate, m)?)?;
     m.add_function(wrap_pyfunction!(paging_compare, m)?)?;
@@ -23,9 +23,10 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
 
 type Pages<'py> = PyReadonlyArray1<'py, u64>;
 
-/// Hits, faults, evictions, write-backs; and, if asked for, outcome and victim of each reference.
+/// Simulates one policy. Returns the numbers of hits, faults, evictions and write-backs, and with `details`
+/// also the outcome and victim of each reference.
 #[pyfunction]
-#[expect(clippy::too_many_arguments, reason = "Python's facade gives them names and defaults")]
+#[expect(clippy::too_many_arguments, reason = "the Python wrapper provides keywords and defaults")]
 fn paging_simulate<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
@@ -40,13 +41,15 @@ fn paging_simulate<'py>(
     let references = References { pages: pages.as_slice()?, page_bits, writes };
     let (kind, options) = (kind(policy)?, read_options(py, options)?);
     let mut kept = details.then(Details::default);
-    let mut work = |go_on: &(dyn Fn() -> bool + Sync)| match &mut kept {
-        Some(kept) => simulate::detailed(&references, kind, frames, &options, &mut || go_on(), Some(kept)),
-        None => simulate::simulate(&references, kind, frames, &options, &mut || go_on()),
+    let mut work = |keep_going: &(dyn Fn() -> bool + Sync)| match &mut kept {
+        Some(kept) => {
+            simulate::detailed(&references, kind, frames, &options, &mut || keep_going(), Some(kept))
+        }
+        None => simulate::simulate(&references, kind, frames, &options, &mut || keep_going()),
     };
     let counts = match references.pages.len() {
-        ..SHORT => py.detach(|| work(&|| true)).map_err(|it| raise(py, it))?,
-        SHORT.. => heard(py, work)?,
+        ..SHORT => py.detach(|| work(&|| true)).map_err(|it| to_py_err(py, it))?,
+        SHORT.. => run_interruptibly(py, work)?,
     };
     let columns = kept.map(|it| (PyArray1::from_vec(py, it.outcomes), PyArray1::from_vec(py, it.victims)));
     Ok((counts.hits, counts.faults, counts.evictions, counts.write_backs, columns))
@@ -54,7 +57,8 @@ fn paging_simulate<'py>(
 
 type Columns<'py> = (Bound<'py, PyArray1<u8>>, Bound<'py, PyArray1<u64>>);
 
-/// Hits, faults, evictions and write-backs of every policy with every number of frames, policy by policy.
+/// Returns the hits, faults, evictions and write-backs of every policy with every number of frames, grouped
+/// by policy.
 #[pyfunction]
 fn paging_compare<'py>(
     py: Python<'py>,
@@ -69,12 +73,14 @@ fn paging_compare<'py>(
     let references = References { pages: pages.as_slice()?, page_bits, writes };
     let kinds = policies.iter().map(|name| kind(name)).collect::<PyResult<Vec<_>>>()?;
     let options = read_options(py, options)?;
-    let counts = heard(py, |go_on| simulate::compare(&references, &kinds, &frames, &options, go_on))?;
+    let counts = run_interruptibly(py, |keep_going| {
+        simulate::compare(&references, &kinds, &frames, &options, keep_going)
+    })?;
     let column = |of: fn(&Counts) -> u64| PyArray1::from_iter(py, counts.iter().map(of));
     Ok([column(|it| it.hits), column(|it| it.faults), column(|it| it.evictions), column(|it| it.write_backs)])
 }
 
-/// The stack distance of each reference; 0 for first ones.
+/// Returns the LRU stack distance of each reference, with 0 for the first reference to a page.
 #[pyfunction]
 fn paging_distances<'py>(
     py: Python<'py>,
@@ -84,13 +90,13 @@ fn paging_distances<'py>(
     let pages = pages.as_slice()?;
     check_length(py, pages)?;
     let mut found = Vec::with_capacity(pages.len());
-    heard(py, |go_on| {
-        distances::for_each(pages, page_bits, &mut || go_on(), |distance| found.push(distance))
+    run_interruptibly(py, |keep_going| {
+        distances::for_each(pages, page_bits, &mut || keep_going(), |distance| found.push(distance))
     })?;
     Ok(PyArray1::from_vec(py, found))
 }
 
-/// The misses of LRU with 1, 2, ... frames, as many as there are pages.
+/// Returns the number of LRU misses for each number of frames, from 1 to the number of distinct pages.
 #[pyfunction]
 fn paging_misses<'py>(
     py: Python<'py>,
@@ -99,28 +105,29 @@ fn paging_misses<'py>(
 ) -> PyResult<Bound<'py, PyArray1<u64>>> {
     let pages = pages.as_slice()?;
     check_length(py, pages)?;
-    let histogram = heard(py, |go_on| distances::histogram(pages, page_bits, &mut || go_on()))?;
+    let histogram =
+        run_interruptibly(py, |keep_going| distances::histogram(pages, page_bits, &mut || keep_going()))?;
     Ok(PyArray1::from_vec(py, distances::misses(&histogram)))
 }
 
-/// How many different pages there are.
+/// Returns the number of distinct pages.
 #[pyfunction]
 fn paging_distinct(py: Python<'_>, pages: Pages<'_>, page_bits: u32) -> PyResult<u64> {
     let pages = pages.as_slice()?;
     check_length(py, pages)?;
-    heard(py, |go_on| simulate::distinct(pages, page_bits, &mut || go_on()))
+    run_interruptibly(py, |keep_going| simulate::distinct(pages, page_bits, &mut || keep_going()))
 }
 
-/// References below which work is done at once, before anybody could press a key.
+/// Reference strings shorter than this are simulated too quickly to need a check for Ctrl-C.
 const SHORT: usize = 1 << 15;
 
-/// Works off the lock; hears Ctrl-C meanwhile.
-fn heard<T: Send>(
+/// Runs `work` with the GIL released, and cancels it on Ctrl-C.
+fn run_interruptibly<T: Send>(
     py: Python<'_>,
     work: impl FnOnce(&(dyn Fn() -> bool + Sync)) -> Result<T, Error> + Send,
 ) -> PyResult<T> {
     let done = listening(py, |cancelled| work(&|| !cancelled.load(Ordering::Relaxed)))?;
-    done.map_err(|it| raise(py, it))
+    done.map_err(|it| to_py_err(py, it))
 }
 
 fn check_length(py: Python<'_>, pages: &[u64]) -> PyResult<()> {
@@ -140,7 +147,7 @@ fn read_options(py: Python<'_>, options: &Bound<'_, PyDict>) -> PyResult<Options
     Ok(options)
 }
 
-fn raise(py: Python<'_>, error: Error) -> PyErr {
+fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
     match error {
         Error::Parameter(it) => from_invalid(py, &it),
         Error::Interrupted => PyKeyboardInterrupt::new_err(()),

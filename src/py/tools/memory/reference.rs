@@ -1,4 +1,4 @@
-//! Reference strings: traces read from files and written to them, and generators.
+//! Python bindings for reading, writing and generating memory traces.
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
@@ -11,7 +11,7 @@ use distlab_memory::reference::error::Foreign;
 use distlab_memory::reference::generate::Generator;
 use distlab_memory::reference::lackey::{self, Lackey, Malformed, Modify};
 use distlab_memory::reference::oracle_general::{self, OracleGeneral, Requests};
-use distlab_memory::reference::pieces::{self, Uncut};
+use distlab_memory::reference::pieces::{self, SplitError};
 use distlab_memory::reference::reader::{Format, Reader, Step};
 use distlab_memory::reference::stream::{Blocks, Packing, Sink};
 use distlab_memory::reference::{Pieces, Place, References, TraceError};
@@ -24,12 +24,12 @@ use pyo3::exceptions::{PyMemoryError, PyOSError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
 
-/// How long to wait for a trace before Ctrl-C is heard.
-const PATIENCE: Duration = Duration::from_millis(20);
-/// How many references are made, cut or written before Ctrl-C is heard.
-const PIECE: usize = 1 << 16;
+/// Maximum time to wait for input between two checks for Ctrl-C.
+const SIGNAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// Number of references that are generated or written per chunk. Ctrl-C is checked between chunks.
+const CHUNK: usize = 1 << 16;
 
-/// Adds what is here to the native module.
+/// Registers this module's classes and functions.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<TraceReader>()?;
     m.add_class::<RequestReader>()?;
@@ -55,7 +55,7 @@ type RequestColumns<'py> = (
 );
 
 fn columns(py: Python<'_>, mut it: References) -> Columns<'_> {
-    // Columns grow by doubling; what they did not need goes back.
+    // The vectors grow by doubling, so release their spare capacity.
     it.addresses.shrink_to_fit();
     it.kinds.shrink_to_fit();
     it.sizes.shrink_to_fit();
@@ -65,11 +65,11 @@ fn columns(py: Python<'_>, mut it: References) -> Columns<'_> {
 
 // --- reading ---------------------------------------------------------------------------------------------
 
-/// A reference string that is being read.
+/// An incremental reader of a Lackey or CSV trace.
 #[pyclass(frozen, module = "distlab._core")]
 struct TraceReader(Mutex<Reading>);
 
-/// A reader, and what it read beyond what was asked for.
+/// A reader, and the references that it parsed beyond the last requested limit.
 struct Reading {
     source: Source,
     surplus: References,
@@ -82,7 +82,7 @@ enum Source {
 
 #[pymethods]
 impl TraceReader {
-    /// Reads Lackey's text.
+    /// Opens a trace in Lackey's format.
     #[staticmethod]
     fn lackey(
         py: Python<'_>,
@@ -100,9 +100,9 @@ impl TraceReader {
         Ok(Self(Mutex::new(Reading { source, surplus: References::default() })))
     }
 
-    /// Reads a table.
+    /// Opens a CSV trace.
     #[staticmethod]
-    #[expect(clippy::too_many_arguments, reason = "Python's facade gives them names and defaults")]
+    #[expect(clippy::too_many_arguments, reason = "the Python wrapper provides keywords and defaults")]
     fn csv(
         py: Python<'_>,
         path: &Bound<'_, PyAny>,
@@ -132,13 +132,13 @@ impl TraceReader {
         Ok(Self(Mutex::new(Reading { source, surplus: References::default() })))
     }
 
-    /// The next references, at most `limit`; None at the end.
+    /// Returns the next references, at most `limit` of them, or `None` at the end of the trace.
     fn next<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Option<Columns<'py>>> {
         let Some(mut reading) = self.0.try_lock() else { return Err(busy(py)) };
         let mut out = std::mem::take(&mut reading.surplus);
         let ended = match &mut reading.source {
-            Source::Lackey(it) => drive(py, it, &mut out, limit)?,
-            Source::Csv(it) => drive(py, it, &mut out, limit)?,
+            Source::Lackey(it) => read_rows(py, it, &mut out, limit)?,
+            Source::Csv(it) => read_rows(py, it, &mut out, limit)?,
         };
         if out.len() > limit {
             reading.surplus = out.split_off(limit);
@@ -146,7 +146,7 @@ impl TraceReader {
         Ok(if ended && out.is_empty() { None } else { Some(columns(py, out)) })
     }
 
-    /// How many lines were skipped so far.
+    /// The number of malformed lines skipped so far.
     #[getter]
     fn skipped(&self, py: Python<'_>) -> PyResult<u64> {
         match &self.0.try_lock().ok_or_else(|| busy(py))?.source {
@@ -156,7 +156,7 @@ impl TraceReader {
     }
 }
 
-/// Requests of libCacheSim that are being read.
+/// An incremental reader of a libCacheSim `oracleGeneral` trace.
 #[pyclass(frozen, module = "distlab._core")]
 struct RequestReader(Mutex<Reader<OracleGeneral>>);
 
@@ -168,11 +168,11 @@ impl RequestReader {
         Ok(Self(Mutex::new(Reader::new(OracleGeneral::default(), blocks))))
     }
 
-    /// The next requests, at most `limit`; None at the end.
+    /// Returns the next requests, at most `limit` of them, or `None` at the end of the trace.
     fn next<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Option<RequestColumns<'py>>> {
         let Some(mut reader) = self.0.try_lock() else { return Err(busy(py)) };
         let mut out = Requests::default();
-        let ended = drive(py, &mut reader, &mut out, limit)?;
+        let ended = read_rows(py, &mut reader, &mut out, limit)?;
         if ended && out.objects.is_empty() {
             return Ok(None);
         }
@@ -195,8 +195,9 @@ fn column(given: &Bound<'_, PyAny>) -> PyResult<Option<Column>> {
     }))
 }
 
-/// Reads until there is enough; true: the trace is at its end.
-fn drive<F>(py: Python<'_>, reader: &mut Reader<F>, out: &mut F::Columns, limit: usize) -> PyResult<bool>
+/// Reads until `out` has `limit` rows or the trace ends, checking for Ctrl-C. Returns `true` if the trace has
+/// ended.
+fn read_rows<F>(py: Python<'_>, reader: &mut Reader<F>, out: &mut F::Columns, limit: usize) -> PyResult<bool>
 where
     F: Format<Columns: Send> + Send,
 {
@@ -204,7 +205,7 @@ where
     py.detach(|| {
         let mut reader = reader.lock();
         loop {
-            match reader.step(out, limit, PATIENCE) {
+            match reader.step(out, limit, SIGNAL_CHECK_INTERVAL) {
                 Ok(Step::More) => Python::attach(|py| py.check_signals())?,
                 Ok(step) => return Ok(step == Step::End),
                 Err(error) => return Err(Python::attach(|py| from_trace(py, error))),
@@ -213,7 +214,7 @@ where
     })
 }
 
-/// The blocks of a file, or of an object with a method `read`.
+/// Opens a path, or an object with a `read` method, as a stream of blocks.
 fn open<F: Format>(py: Python<'_>, from: &Bound<'_, PyAny>) -> PyResult<Blocks> {
     if from.hasattr("read")? {
         let object = PythonFile { object: from.clone().unbind(), rest: vec![], read: 0 };
@@ -222,10 +223,10 @@ fn open<F: Format>(py: Python<'_>, from: &Bound<'_, PyAny>) -> PyResult<Blocks> 
     let allowed = "a path, or a file object open for reading";
     let path: PathBuf = from.extract().map_err(|_| bad_type("path", from, allowed))?;
     let blocks = py.detach(|| File::open(&path).and_then(|file| Blocks::ahead(Box::new(file), F::UNIT)));
-    blocks.map_err(|it| about_file(it, &path))
+    blocks.map_err(|it| os_error(it, &path))
 }
 
-/// A file object of Python's.
+/// Adapts a Python file object to [`Read`].
 struct PythonFile {
     object: Py<PyAny>,
     rest: Vec<u8>,
@@ -279,7 +280,7 @@ fn from_trace(py: Python<'_>, error: TraceError) -> PyErr {
         | TraceError::Damaged { place, .. }
         | TraceError::NotText { place, .. } => {
             let (line, record) = about(place);
-            class::TraceError::new_err(("path", None::<String>, "a whole trace", text, line, record))
+            class::TraceError::new_err(("path", None::<String>, "a complete trace", text, line, record))
         }
         TraceError::Column { parameter, value, allowed } => {
             class::ParameterError::new_err((parameter, value, allowed))
@@ -289,7 +290,7 @@ fn from_trace(py: Python<'_>, error: TraceError) -> PyErr {
     }
 }
 
-/// What a file object raised is raised as it was.
+/// Converts an I/O error. An exception raised by a Python file object is re-raised unchanged.
 fn from_io(py: Python<'_>, error: io::Error) -> PyErr {
     if error.get_ref().is_some_and(|it| it.is::<Foreign>()) {
         let foreign = error.into_inner().and_then(|it| it.downcast::<Foreign>().ok());
@@ -300,14 +301,14 @@ fn from_io(py: Python<'_>, error: io::Error) -> PyErr {
     }
     let place = Place::Line(0);
     match error.kind() {
-        // Bytes that end before they were unpacked for the first time.
+        // The input ended before anything could be decompressed.
         io::ErrorKind::UnexpectedEof => from_trace(py, TraceError::Truncated { place }),
         _ => error.into(),
     }
 }
 
-/// An error of the operating system, about a file.
-fn about_file(error: io::Error, path: &std::path::Path) -> PyErr {
+/// Converts an operating system error to an `OSError` that names the file.
+fn os_error(error: io::Error, path: &std::path::Path) -> PyErr {
     match error.raw_os_error() {
         Some(number) => {
             let text = error.to_string();
@@ -318,15 +319,16 @@ fn about_file(error: io::Error, path: &std::path::Path) -> PyErr {
     }
 }
 
-// --- cutting and writing ---------------------------------------------------------------------------------
+// --- splitting and writing -------------------------------------------------------------------------------
 
-/// Asked often, answers seldom: whether nobody wants to stop, and what stopped it.
-fn listen(interrupted: &mut Option<PyErr>) -> bool {
+/// Checks for Ctrl-C. Returns `true` to continue, or stores the exception in `interrupted` and returns
+/// `false`.
+fn check_signals(interrupted: &mut Option<PyErr>) -> bool {
     *interrupted = Python::attach(|py| py.check_signals()).err();
     interrupted.is_none()
 }
 
-/// References cut where pages begin.
+/// Splits references at page boundaries.
 #[pyfunction]
 fn trace_split<'py>(
     py: Python<'py>,
@@ -339,24 +341,24 @@ fn trace_split<'py>(
     let pieces = Pieces::of(Some(page_bits)).map_err(|it| from_invalid(py, &it))?;
     let mut interrupted = None;
     let result = py.detach(|| {
-        let mut asked = 0u32;
-        let mut go_on = || {
-            asked += 1;
-            !asked.is_multiple_of(16) || listen(&mut interrupted)
+        let mut calls = 0u32;
+        let mut keep_going = || {
+            calls += 1;
+            !calls.is_multiple_of(16) || check_signals(&mut interrupted)
         };
-        pieces::cut(addresses, kinds, sizes, pieces, &mut go_on)
+        pieces::cut(addresses, kinds, sizes, pieces, &mut keep_going)
     });
     match result {
         Ok(it) => Ok(columns(py, it)),
-        Err(Uncut::TooMany(total)) => {
+        Err(SplitError::TooMany(total)) => {
             Err(PyMemoryError::new_err(format!("{total} references of one page each do not fit into memory")))
         }
-        Err(Uncut::PastTheEnd(at)) => Err(class::ParameterError::new_err((
+        Err(SplitError::PastTheEnd(at)) => Err(class::ParameterError::new_err((
             format!("sizes[{at}]"),
             sizes[at],
             "a size within the 64-bit address space",
         ))),
-        Err(Uncut::Cancelled) => Err(interrupted.unwrap_or_else(|| PyErr::fetch(py))),
+        Err(SplitError::Cancelled) => Err(interrupted.unwrap_or_else(|| PyErr::fetch(py))),
     }
 }
 
@@ -368,7 +370,8 @@ fn packing(name: &str) -> Packing {
     }
 }
 
-/// Writes `count` rows, a few at a time. `path` is a draft from `distlab._saved.replacing`, which renames or removes it.
+/// Writes `count` rows in chunks. `path` is a temporary file from `distlab._saved.replacing`, which renames
+/// or removes it.
 fn save(
     py: Python<'_>,
     path: &std::path::Path,
@@ -380,9 +383,9 @@ fn save(
     let mut interrupted = None;
     let written = py.detach(|| {
         let mut sink = Sink::in_place(path, packing(packed), level)?;
-        for from in (0..count).step_by(PIECE) {
-            let written = bytes(from..count.min(from + PIECE)).and_then(|it| sink.write_all(&it));
-            if written.is_err() || !listen(&mut interrupted) {
+        for from in (0..count).step_by(CHUNK) {
+            let written = bytes(from..count.min(from + CHUNK)).and_then(|it| sink.write_all(&it));
+            if written.is_err() || !check_signals(&mut interrupted) {
                 sink.abandon();
                 return written;
             }
@@ -391,11 +394,11 @@ fn save(
     });
     match interrupted {
         Some(error) => Err(error),
-        None => written.map_err(|it| about_file(it, path)),
+        None => written.map_err(|it| os_error(it, path)),
     }
 }
 
-/// Writes Lackey's text.
+/// Writes a trace in Lackey's format.
 #[pyfunction]
 fn trace_save(
     py: Python<'_>,
@@ -414,9 +417,9 @@ fn trace_save(
     })
 }
 
-/// Writes libCacheSim's records.
+/// Writes a trace in libCacheSim's `oracleGeneral` format.
 #[pyfunction]
-#[expect(clippy::too_many_arguments, reason = "Python's facade gives them names and defaults")]
+#[expect(clippy::too_many_arguments, reason = "the Python wrapper provides keywords and defaults")]
 fn requests_save(
     py: Python<'_>,
     path: PathBuf,
@@ -439,7 +442,7 @@ fn requests_save(
     })
 }
 
-/// Of each request the number of the next for the same object.
+/// Returns, for each request, the 1-based number of the next request for the same object, or -1.
 #[pyfunction]
 fn requests_next<'py>(
     py: Python<'py>,
@@ -455,24 +458,24 @@ fn requests_next<'py>(
 
 // --- generators ------------------------------------------------------------------------------------------
 
-type Made<'py> = PyResult<Bound<'py, PyArray1<u64>>>;
+type Generated<'py> = PyResult<Bound<'py, PyArray1<u64>>>;
 
-/// The first `count` of a string.
-fn made(
+/// Returns the first `count` references of a generator, checking for Ctrl-C.
+fn generate(
     py: Python<'_>,
     count: usize,
     generator: impl FnOnce() -> Result<Generator, Invalid> + Send,
-) -> Made<'_> {
+) -> Generated<'_> {
     let mut interrupted = None;
-    let made = py.detach(|| {
+    let result = py.detach(|| {
         let mut generator = generator()?;
         let mut out = Vec::new();
         if out.try_reserve_exact(count).is_err() {
             return Ok(None);
         }
-        while out.len() < count && (out.len() / PIECE % 16 != 15 || listen(&mut interrupted)) {
+        while out.len() < count && (out.len() / CHUNK % 16 != 15 || check_signals(&mut interrupted)) {
             let from = out.len();
-            out.resize(count.min(from + PIECE), 0);
+            out.resize(count.min(from + CHUNK), 0);
             generator.fill(&mut out[from..]);
         }
         Ok(Some(out))
@@ -480,31 +483,38 @@ fn made(
     if let Some(error) = interrupted {
         return Err(error);
     }
-    let out = made.map_err(|it| from_invalid(py, &it))?;
+    let out = result.map_err(|it| from_invalid(py, &it))?;
     let out =
         out.ok_or_else(|| PyMemoryError::new_err(format!("{count} references do not fit into memory")))?;
     Ok(PyArray1::from_vec(py, out))
 }
 
-/// From `start` on in steps, starting again after `period` of them.
+/// Generates a scan from `start` with stride `step`, which restarts after `period` references.
 #[pyfunction]
-fn generate_steps(py: Python<'_>, count: usize, start: u64, step: i64, period: u64) -> Made<'_> {
-    made(py, count, || Generator::steps(start, step as u64, period))
+fn generate_steps(py: Python<'_>, count: usize, start: u64, step: i64, period: u64) -> Generated<'_> {
+    generate(py, count, || Generator::steps(start, step as u64, period))
 }
 
-/// Any page, all alike.
+/// Generates uniformly random pages.
 #[pyfunction]
-fn generate_uniform(py: Python<'_>, count: usize, pages: u64, seed: u64) -> Made<'_> {
-    made(py, count, || Generator::uniform(pages, seed))
+fn generate_uniform(py: Python<'_>, count: usize, pages: u64, seed: u64) -> Generated<'_> {
+    generate(py, count, || Generator::uniform(pages, seed))
 }
 
-/// A few pages often, most rarely.
+/// Generates pages with Zipf-distributed popularity.
 #[pyfunction]
-fn generate_zipf(py: Python<'_>, count: usize, pages: u64, alpha: f64, permute: bool, seed: u64) -> Made<'_> {
-    made(py, count, || Generator::zipf(pages, alpha, permute, seed))
+fn generate_zipf(
+    py: Python<'_>,
+    count: usize,
+    pages: u64,
+    alpha: f64,
+    permute: bool,
+    seed: u64,
+) -> Generated<'_> {
+    generate(py, count, || Generator::zipf(pages, alpha, permute, seed))
 }
 
-/// A working set for a while, then another.
+/// Generates references to a working set that changes from phase to phase.
 #[pyfunction]
 fn generate_phases(
     py: Python<'_>,
@@ -514,11 +524,11 @@ fn generate_phases(
     phase_length: u64,
     outside: f64,
     seed: u64,
-) -> Made<'_> {
-    made(py, count, || Generator::phases(pages, working_set, phase_length, outside, seed))
+) -> Generated<'_> {
+    generate(py, count, || Generator::phases(pages, working_set, phase_length, outside, seed))
 }
 
-/// The elements of a matrix.
+/// Generates a traversal of a row-major matrix.
 #[pyfunction]
 fn generate_matrix(
     py: Python<'_>,
@@ -528,11 +538,11 @@ fn generate_matrix(
     element_size: u64,
     base: u64,
     by_columns: bool,
-) -> Made<'_> {
-    made(py, count, || Generator::matrix(rows, columns, element_size, base, by_columns))
+) -> Generated<'_> {
+    generate(py, count, || Generator::matrix(rows, columns, element_size, base, by_columns))
 }
 
-/// All nodes in the order of a random cycle.
+/// Generates a pointer chase through a random cycle of nodes.
 #[pyfunction]
 fn generate_chase(
     py: Python<'_>,
@@ -541,11 +551,11 @@ fn generate_chase(
     node_size: u64,
     base: u64,
     seed: u64,
-) -> Made<'_> {
-    made(py, count, || Generator::chase(nodes, node_size, base, seed))
+) -> Generated<'_> {
+    generate(py, count, || Generator::chase(nodes, node_size, base, seed))
 }
 
-/// A loop that is interrupted.
+/// Generates a loop that is mixed with random references.
 #[pyfunction]
 fn generate_mixed(
     py: Python<'_>,
@@ -554,6 +564,6 @@ fn generate_mixed(
     pages: u64,
     random_fraction: f64,
     seed: u64,
-) -> Made<'_> {
-    made(py, count, || Generator::mixed(looped, pages, random_fraction, seed))
+) -> Generated<'_> {
+    generate(py, count, || Generator::mixed(looped, pages, random_fraction, seed))
 }
