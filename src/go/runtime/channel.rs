@@ -18,7 +18,7 @@ pub(super) const DISCARDED: u32 = u32::MAX;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Channel {
     pub(super) site: u32,
-    /// How the elements are represented as words.
+    /// The representation of the elements as words.
     pub(super) kind: Kind,
     pub(super) capacity: u32,
     pub(super) buffer: VecDeque<Word>,

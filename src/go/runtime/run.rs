@@ -107,7 +107,7 @@ pub struct Costs {
     pub step: Time,
 }
 
-/// How a program ended.
+/// The way in which a program ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum End {
     /// The program exited with this status: `main` returned, or `os.Exit` was called.

@@ -217,7 +217,8 @@ def test_maximum_timeout_must_not_be_below_the_minimum():
 def test_old_names_of_the_retransmission_options_still_work():
     def run(**options):
         tcp = dl.Tcp([("connect",), ("wait", 1), ("send", 1)], [("listen",)], **options)
-        return tcp.at(0.5).crash("b").run().fingerprint
+        tcp.at(0.5).crash("b")
+        return tcp.run().fingerprint
 
     new = run(min_rto="2s", max_rto="5s", syn_retries=1, retries=3)
     assert run(least="2s", most="5s", tries=1, repeats=3) == new != run()
