@@ -1,21 +1,22 @@
-//! How each state was found, in about two bytes a state.
+//! A compact log of the predecessor of each state (about two bytes per state), used to rebuild
+//! counterexamples.
 //!
-//! States are numbered as they are found, and their successors are looked for in the same order. So it is enough to
-//! write down, for one state after the other, how many new states it led to, and each time by which of its actions:
-//! the new states have the next numbers. Who leads to a state is found by reading on from a mark; the states
-//! themselves are not kept, the way is gone again from the beginning. Before all comes an entry for what leads to the
-//! initial states.
+//! States are numbered in the order of discovery and expanded in the same order. So it is enough to log, for
+//! each expanded state, the number of new successors and the index of the action that produced each: those
+//! successors have the next free numbers. The predecessor of a state is found by scanning the log from the
+//! nearest index mark. The states themselves are not stored; a path is rebuilt by replaying its actions from
+//! the initial state. The first entry belongs to a virtual root whose successors are the initial states.
 use super::model::Model;
 use super::report::Failed;
 
-/// A mark is made after so many entries.
+/// Minimum number of log entries between two index marks.
 const MARK_EVERY: u64 = 1_024;
 
-/// A step on the way: which of the actions, or of the initial states.
+/// One step of a path: the index of an action, or of an initial state for the first step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) ordinal: u32,
-    /// Whether the actions are all those of the state although it could do with fewer.
+    /// `true` if `ordinal` indexes all enabled actions, although partial-order reduction offered a subset.
     pub(super) full: bool,
 }
 
@@ -26,7 +27,7 @@ struct Mark {
     at: usize,
 }
 
-/// The entries.
+/// The predecessor log, with one entry per expanded state.
 #[derive(Default)]
 pub(super) struct Ancestry {
     bytes: Vec<u8>,
@@ -35,7 +36,7 @@ pub(super) struct Ancestry {
     children: u64,
 }
 
-/// Writes the entry of one state.
+/// Appends the log entry of one expanded state to `bytes`.
 pub(super) fn write_entry(bytes: &mut Vec<u8>, full: bool, ordinals: impl ExactSizeIterator<Item = u32>) {
     write(bytes, (ordinals.len() as u64) << 1 | u64::from(full));
     for ordinal in ordinals {
@@ -43,7 +44,7 @@ pub(super) fn write_entry(bytes: &mut Vec<u8>, full: bool, ordinals: impl ExactS
     }
 }
 
-/// How many bytes the head of an entry takes, and each ordinal.
+/// Returns the encoded size in bytes of the header of an entry with `children` new successors.
 pub(super) fn head_bytes(children: usize) -> u64 {
     length((children as u64) << 1)
 }
@@ -78,7 +79,7 @@ fn read(bytes: &[u8], at: &mut usize) -> u64 {
 }
 
 impl Ancestry {
-    /// Appends entries that were written by [`write_entry`].
+    /// Appends entries that were encoded by [`write_entry`].
     pub(super) fn append(&mut self, bytes: &[u8], entries: u64, children: u64) {
         if self.marks.last().is_none_or(|mark| self.entries >= mark.entry + MARK_EVERY) {
             self.marks.push(Mark { entry: self.entries, child: self.children, at: self.bytes.len() });
@@ -88,14 +89,14 @@ impl Ancestry {
         self.children += children;
     }
 
-    /// How many entries there are.
+    /// Returns the number of entries.
     pub(super) fn entries(&self) -> u64 {
         self.entries
     }
 
-    /// The steps that lead to what has entry number `entry`: to nowhere for the first one, else to the state with
-    /// the number before.
-    pub(super) fn way(&self, mut entry: u64) -> Vec<Step> {
+    /// Returns the steps that lead to the state of log entry `entry`. Entry 0 is the virtual root, whose path
+    /// is empty; entry `n` belongs to state `n - 1`.
+    pub(super) fn steps_to(&self, mut entry: u64) -> Vec<Step> {
         let mut steps = Vec::new();
         while let Some(state) = entry.checked_sub(1) {
             let (parent, step) = self.parent(state);
@@ -129,8 +130,9 @@ impl Ancestry {
     }
 }
 
-/// Finds what may happen in `state`, or if `reduced` a part of it that is enough. True: it is a part.
-pub(super) fn list<M: Model>(
+/// Replaces `actions` with the actions enabled in `state`, or with an ample subset of them if `reduced` is
+/// set. Returns `true` if the model reduced the list.
+pub(super) fn list_actions<M: Model>(
     model: &M,
     state: &M::State,
     reduced: bool,
@@ -141,7 +143,7 @@ pub(super) fn list<M: Model>(
     Ok(reduced && model.reduce(state, actions)?)
 }
 
-/// States, and the actions between them.
+/// A sequence of states and the actions between them.
 pub(super) struct Path<M: Model> {
     pub(super) states: Vec<M::State>,
     pub(super) actions: Vec<M::Action>,
@@ -152,11 +154,12 @@ impl<M: Model> Path<M> {
         Self { states: Vec::new(), actions: Vec::new() }
     }
 
-    /// Goes the steps from the beginning. Where a model does not do again what it did, the path ends.
+    /// Replays `steps` from the initial state. If the model is not deterministic and a step no longer exists,
+    /// the path ends before that step.
     pub(super) fn follow(model: &M, steps: &[Step], reduced: bool) -> Result<Self, Failed<M>> {
         let mut path = Self::new();
         for step in steps {
-            match path.go(model, *step, reduced) {
+            match path.extend_by(model, *step, reduced) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(error) => return Err(path.failed(error)),
@@ -165,14 +168,14 @@ impl<M: Model> Path<M> {
         Ok(path)
     }
 
-    /// Goes one step further; false: there is no such step.
-    pub(super) fn go(&mut self, model: &M, step: Step, reduced: bool) -> Result<bool, M::Error> {
+    /// Extends the path by one step. Returns `false` if there is no such step.
+    pub(super) fn extend_by(&mut self, model: &M, step: Step, reduced: bool) -> Result<bool, M::Error> {
         let Some(state) = self.states.last() else {
             self.states.extend(model.initial()?.into_iter().nth(step.ordinal as usize));
             return Ok(!self.states.is_empty());
         };
         let mut actions = Vec::new();
-        list(model, state, reduced && !step.full, &mut actions)?;
+        list_actions(model, state, reduced && !step.full, &mut actions)?;
         let Some(action) = actions.into_iter().nth(step.ordinal as usize) else { return Ok(false) };
         let Some(next) = model.next(state, &action)? else { return Ok(false) };
         self.actions.push(action);
@@ -180,11 +183,11 @@ impl<M: Model> Path<M> {
         Ok(true)
     }
 
-    /// Adds the action of a step that cannot be gone to its end.
+    /// Appends the action of a step whose successor could not be computed.
     pub(super) fn try_action(&mut self, model: &M, step: Step, reduced: bool) {
         let mut actions = Vec::new();
         let last = self.states.last();
-        if last.is_some_and(|state| list(model, state, reduced && !step.full, &mut actions).is_ok()) {
+        if last.is_some_and(|state| list_actions(model, state, reduced && !step.full, &mut actions).is_ok()) {
             self.actions.extend(actions.into_iter().nth(step.ordinal as usize));
         }
     }
@@ -201,21 +204,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_the_way_to_each_of_many_states() {
+    fn finds_the_predecessor_of_every_state() {
         for seed in 0..20u64 {
-            let chance = |entry: u64, what: u64| Fingerprint::of(&(seed, entry, what));
+            let random = |entry: u64, what: u64| Fingerprint::of(&(seed, entry, what));
             let mut ancestry = Ancestry::default();
             let mut parents: Vec<(u64, Step)> = Vec::new();
             let mut entry = 0;
             while entry <= parents.len() as u64 && entry < 5_000 {
                 let (mut bytes, mut children) = (Vec::new(), 0);
-                let batch = 1 + chance(entry, 0) % 70;
+                let batch = 1 + random(entry, 0) % 70;
                 let begin = entry;
                 while entry < begin + batch && entry <= parents.len() as u64 {
-                    let count = if entry == 0 { 3 } else { chance(entry, 1) % 4 };
-                    let full = chance(entry, 2).is_multiple_of(5);
+                    let count = if entry == 0 { 3 } else { random(entry, 1) % 4 };
+                    let full = random(entry, 2).is_multiple_of(5);
                     let ordinals: Vec<u32> =
-                        (0..count).map(|it| (it * (1 + chance(entry, 3) % 9_000)) as u32).collect();
+                        (0..count).map(|it| (it * (1 + random(entry, 3) % 9_000)) as u32).collect();
                     parents.extend(ordinals.iter().map(|&ordinal| (entry, Step { ordinal, full })));
                     write_entry(&mut bytes, full, ordinals.iter().copied());
                     let size = ordinals.iter().map(|it| ordinal_bytes(*it)).sum::<u64>();
@@ -229,9 +232,9 @@ mod tests {
                 assert_eq!(ancestry.parent(state as u64), *parent);
             }
             let last = parents.len() as u64;
-            let way = ancestry.way(last);
-            assert_eq!(*way.last().unwrap(), parents.last().unwrap().1);
-            assert!(ancestry.way(0).is_empty());
+            let steps = ancestry.steps_to(last);
+            assert_eq!(*steps.last().unwrap(), parents.last().unwrap().1);
+            assert!(ancestry.steps_to(0).is_empty());
         }
     }
 }

@@ -1,62 +1,64 @@
-//! Breadth first: nearest states first, by many threads, and always the same.
+//! Parallel breadth-first search, whose result does not depend on the number of threads.
 //!
-//! States of one depth are expanded in the order in which they were found. Some handfuls of them ([`Chunk`]) are
-//! expanded at once against the table as it is, each by one thread; then the keys that were not in it are inserted,
-//! each shard of the table by one thread, in order; then what is new is taken over, in order. So of several ways to
-//! a state it is always the first one that counts, and where an exploration ends is decided when all that comes
-//! before is known: neither the number of threads nor how many states are taken at once can be seen in the report.
+//! The states of one depth are expanded in the order of their discovery, in batches. A batch has three
+//! phases. First, each thread expands a [`Chunk`] of states and looks their successors up in the visited set,
+//! which is read-only in this phase. Second, the keys that were missing are inserted in order, each shard of
+//! the set by one thread. Third, the new states are merged into the search in order. So the first of several
+//! paths to a state always wins, and the point at which the search stops is chosen only when all earlier
+//! results are known. Neither the number of threads nor the batch size affects the report.
 //!
-//! **Reduction.** What the model leaves out in a state must not be left out for ever: on a cycle it could be. Hence
-//! a state may be expanded in part only if one of its successors thus found will be expanded later, namely is one
-//! deeper; otherwise it is expanded fully. From any state such successors lead deeper and deeper, so after finitely
-//! many steps to a state that was expanded fully: an action left out, which stays possible meanwhile and does not
-//! mind what happened before it, is taken there at the latest. (One successor suffices for properties of states and
-//! for deadlocks: Bosnacki, Leue and Lluch Lafuente 2009; properties of behaviors would need all of them.) Whether a
-//! state is one deeper is a fact about the graph, so this too is the same in whatever order threads go.
+//! **Partial-order reduction.** An action that the model omits in a state must not be postponed forever,
+//! which could happen on a cycle (the ignoring problem). So a state is expanded with a reduced set of actions
+//! only if one of the resulting successors lies one level deeper, and will therefore be expanded later;
+//! otherwise the state is expanded fully. Following such successors increases the depth, so it reaches a
+//! fully expanded state after finitely many steps. An omitted action stays enabled along that path and is
+//! independent of its actions, so it is taken there at the latest. (One such successor suffices for state
+//! properties and deadlocks: Bosnacki, Leue and Lluch Lafuente 2009. Liveness properties would require all
+//! successors to be deeper.) The depth of a state is a property of the graph, so this rule does not depend on
+//! thread scheduling either.
 use std::collections::VecDeque;
 
 use super::ancestry::{Ancestry, Path, Step};
-use super::course::{Course, Verdict, counterexample};
-use super::expand::{Chunk, END, Known, Link, Place};
-use super::finish::Found;
-use super::kept::Kept;
+use super::config::{Config, Verdict, counterexample};
+use super::expand::{Chunk, END, Known, Link, Position};
+use super::finish::SearchResult;
 use super::memory::{Cut, Memory};
 use super::model::{Claim, Model};
-use super::pulse::{Meter, Pulse};
+use super::poller::{Poller, SharedProgress};
 use super::report::{Failed, Level, Progress, Report, Stopped};
+use super::stored::StoredGraph;
 use super::tally::Tally;
 use super::threads;
 use super::visited::{Key, Visited};
 
-/// How much is done at once; it cannot be seen in the report.
+/// Batch sizes of the search. They do not affect the report.
 #[derive(Clone, Copy)]
 pub(super) struct Batch {
-    /// How many states are kept together; at least so many are expanded by one thread at a time.
-    pub(super) handful: usize,
-    /// How many handfuls one of several threads expands at a time, at most: the more, the more of what comes by
-    /// again it notices by itself.
-    pub(super) handfuls: usize,
-    /// How many times each of several threads does that between two insertions, so that all end at about the same
-    /// time.
-    pub(super) rounds: usize,
+    /// Number of states in a block of the frontier. A thread expands at least one block at a time.
+    pub(super) block_len: usize,
+    /// Maximum number of blocks in a chunk of a parallel search. A larger chunk filters out more duplicate
+    /// successors locally.
+    pub(super) blocks: usize,
+    /// Number of chunks per thread in one batch. Several small chunks balance the load between the threads.
+    pub(super) chunks_per_thread: usize,
 }
 
 impl Default for Batch {
     fn default() -> Self {
-        Self { handful: 64, handfuls: 8, rounds: 8 }
+        Self { block_len: 64, blocks: 8, chunks_per_thread: 8 }
     }
 }
 
-/// States that wait to be expanded, in handfuls, so that memory is given back as they are.
+/// The queue of states to expand, stored in blocks so that memory is freed as the queue drains.
 struct Frontier<S>(VecDeque<Vec<S>>);
 
 impl<S> Frontier<S> {
-    fn extend(&mut self, states: impl Iterator<Item = S>, handful: usize) {
+    fn extend(&mut self, states: impl Iterator<Item = S>, block_len: usize) {
         for state in states {
             match self.0.back_mut() {
-                Some(last) if last.len() < handful => last.push(state),
+                Some(last) if last.len() < block_len => last.push(state),
                 _ => {
-                    let mut last = Vec::with_capacity(handful);
+                    let mut last = Vec::with_capacity(block_len);
                     last.push(state);
                     self.0.push_back(last);
                 }
@@ -65,25 +67,25 @@ impl<S> Frontier<S> {
     }
 }
 
-/// Something that may end the exploration.
+/// An event that may stop the search.
 enum Event<E> {
-    /// Of a property, what decides about it.
+    /// A state decided the property with this index, or evaluating the property failed.
     Found(usize, Result<Claim, E>),
     Deadlock,
     Failure(E),
 }
 
 struct Breadth<'a, M: Model, K> {
-    course: &'a Course<'a, M>,
+    config: &'a Config<'a, M>,
     threads: usize,
     batch: Batch,
     visited: Visited<K>,
-    /// The states of the next depth, where it matters.
-    later: Option<Visited<K>>,
+    /// The states of the next depth. Tracked only with partial-order reduction.
+    next_level_keys: Option<Visited<K>>,
     ancestry: Ancestry,
-    now: Frontier<M::State>,
+    current: Frontier<M::State>,
     next: Frontier<M::State>,
-    kept: Option<Kept<M, K>>,
+    stored: Option<StoredGraph<M, K>>,
     tally: Tally,
     verdict: Verdict<M>,
     levels: Vec<Level>,
@@ -92,204 +94,205 @@ struct Breadth<'a, M: Model, K> {
 }
 
 impl<'a, M: Model, K: Key> Breadth<'a, M, K> {
-    fn new(course: &'a Course<'a, M>, threads: usize, batch: Batch) -> Self {
+    fn new(config: &'a Config<'a, M>, threads: usize, batch: Batch) -> Self {
         Self {
-            course,
+            config,
             threads,
             batch,
             visited: Visited::new(),
-            later: course.options.reduction.then(Visited::new),
+            next_level_keys: config.options.reduction.then(Visited::new),
             ancestry: Ancestry::default(),
-            now: Frontier(VecDeque::new()),
+            current: Frontier(VecDeque::new()),
             next: Frontier(VecDeque::new()),
-            kept: course.keeps().then(Kept::new),
+            stored: config.stores_graph().then(StoredGraph::new),
             tally: Tally::default(),
-            verdict: Verdict::new(course),
+            verdict: Verdict::new(config),
             levels: Vec::new(),
-            memory: Memory::new::<K>(course.options.reduction),
+            memory: Memory::new::<K>(config.options.reduction),
             stopped: None,
         }
     }
 
-    // --- going on ----------------------------------------------------------------------------------------
+    // --- expanding states --------------------------------------------------------------------------------
 
-    fn run(&mut self, pulse: &mut Pulse) -> Result<(), Failed<M>> {
+    fn run(&mut self, poller: &mut Poller) -> Result<(), Failed<M>> {
         let mut chunks = vec![Chunk::new()];
         self.begin(&mut chunks[0])?;
-        if let Some(kept) = &mut self.kept {
-            kept.all_initial();
+        if let Some(stored) = &mut self.stored {
+            stored.all_initial();
         }
         while self.stopped.is_none() && !self.next.0.is_empty() {
-            if self.course.options.limits.depth.is_some_and(|most| self.levels.len() >= most as usize) {
+            if self.config.options.limits.depth.is_some_and(|max| self.levels.len() >= max as usize) {
                 self.stopped = Some(Stopped::Depth);
                 break;
             }
-            std::mem::swap(&mut self.now, &mut self.next);
+            std::mem::swap(&mut self.current, &mut self.next);
             self.next_level();
-            while self.stopped.is_none() && !self.now.0.is_empty() {
-                self.batch(&mut chunks, pulse)?;
-                self.show(pulse.meter);
+            while self.stopped.is_none() && !self.current.0.is_empty() {
+                self.batch(&mut chunks, poller)?;
+                self.publish_progress(poller.shared);
             }
         }
-        self.memory.notice();
+        self.memory.update_peak();
         self.levels.pop_if(|level| level.distinct == 0);
         Ok(())
     }
 
     fn next_level(&mut self) {
-        self.memory.notice();
+        self.memory.update_peak();
         self.levels.push(Level { distinct: 0, generated: 0 });
-        if let Some(later) = &mut self.later {
-            *later = Visited::new();
-            self.memory.forget_later::<K>();
+        if let Some(next_level_keys) = &mut self.next_level_keys {
+            *next_level_keys = Visited::new();
+            self.memory.start_level::<K>();
         }
     }
 
     fn begin(&mut self, chunk: &mut Chunk<M, K>) -> Result<(), Failed<M>> {
         self.next_level();
-        let course = self.course;
-        let nowhere = |error| Path::new().failed(error);
-        let initial = course.model.initial().map_err(nowhere)?;
+        let config = self.config;
+        let without_path = |error| Path::new().failed(error);
+        let initial = config.model.initial().map_err(without_path)?;
         let mut keys = Vec::with_capacity(initial.len());
         for state in &initial {
-            let key = K::of(course.model, state, course.options.symmetry);
+            let key = K::of(config.model, state, config.options.symmetry);
             keys.push(key.map_err(|error| Failed { error, states: vec![state.clone()], actions: vec![] })?);
         }
         chunk.begin_with(initial, keys);
         chunk.insert(&mut self.visited);
-        chunk.settle(course, &self.verdict.open);
-        self.take(chunk)
+        chunk.evaluate(config, &self.verdict.open);
+        self.merge(chunk)
     }
 
-    fn batch(&mut self, chunks: &mut Vec<Chunk<M, K>>, pulse: &mut Pulse) -> Result<(), Failed<M>> {
-        if self.threads == 1 || self.now.0.len() == 1 {
-            let parents = self.now.0.pop_front().expect("a handful waits");
-            let known = Known { visited: &self.visited, later: self.later.as_ref() };
-            if !chunks[0].expand(parents, self.course, &known, pulse) {
+    fn batch(&mut self, chunks: &mut Vec<Chunk<M, K>>, poller: &mut Poller) -> Result<(), Failed<M>> {
+        if self.threads == 1 || self.current.0.len() == 1 {
+            let parents = self.current.0.pop_front().expect("the frontier is not empty");
+            let known = Known { visited: &self.visited, next_level_keys: self.next_level_keys.as_ref() };
+            if !chunks[0].expand(parents, self.config, &known, poller) {
                 self.stopped = Some(Stopped::Cancelled);
                 return Ok(());
             }
             chunks[0].insert(&mut self.visited);
-            chunks[0].settle(self.course, &self.verdict.open);
-            return self.take(&mut chunks[0]);
+            chunks[0].evaluate(self.config, &self.verdict.open);
+            return self.merge(&mut chunks[0]);
         }
-        // What is in hand comes on top of what is remembered, so it must be little beside what may be: a 16th, if each
-        // state has eight successors that may be new.
-        let room = self.course.options.limits.memory_bytes / 16 / 8 / self.memory.average_bytes();
-        let most = self.threads * self.batch.rounds;
-        let waiting = self.now.0.len().min((room as usize / self.batch.handful).max(self.threads));
-        let handfuls = (waiting / most).clamp(1, self.batch.handfuls);
-        let count = waiting.div_ceil(handfuls).min(most);
+        // The successors in a batch are not counted against the memory limit, so keep them below a 16th of
+        // it, assuming eight candidate successors per state.
+        let room = self.config.options.limits.memory_bytes / 16 / 8 / self.memory.average_bytes();
+        let max = self.threads * self.batch.chunks_per_thread;
+        let waiting = self.current.0.len().min((room as usize / self.batch.block_len).max(self.threads));
+        let blocks = (waiting / max).clamp(1, self.batch.blocks);
+        let count = waiting.div_ceil(blocks).min(max);
         chunks.resize_with(chunks.len().max(count), Chunk::new);
-        self.expand_together(&mut chunks[..count], handfuls, pulse.meter);
-        if pulse.meter.cancelled() {
+        self.expand_in_parallel(&mut chunks[..count], blocks, poller.shared);
+        if poller.shared.cancelled() {
             self.stopped = Some(Stopped::Cancelled);
         }
         for chunk in &mut chunks[..count] {
             if self.stopped.is_some() {
                 break;
             }
-            self.take(chunk)?;
+            self.merge(chunk)?;
         }
         Ok(())
     }
 
-    fn expand_together(&mut self, chunks: &mut [Chunk<M, K>], handfuls: usize, meter: &Meter) {
-        let course = self.course;
-        let all = (chunks.len() * handfuls).min(self.now.0.len());
-        let mut waiting: Vec<Vec<M::State>> = self.now.0.drain(..all).collect();
-        assert_eq!(waiting.len().div_ceil(handfuls), chunks.len(), "each chunk gets some");
-        let known = Known { visited: &self.visited, later: self.later.as_ref() };
-        threads::each(waiting.chunks_mut(handfuls).zip(&mut *chunks), |(parents, chunk)| {
+    fn expand_in_parallel(&mut self, chunks: &mut [Chunk<M, K>], blocks: usize, shared: &SharedProgress) {
+        let config = self.config;
+        let all = (chunks.len() * blocks).min(self.current.0.len());
+        let mut waiting: Vec<Vec<M::State>> = self.current.0.drain(..all).collect();
+        assert_eq!(waiting.len().div_ceil(blocks), chunks.len(), "every chunk gets at least one block");
+        let known = Known { visited: &self.visited, next_level_keys: self.next_level_keys.as_ref() };
+        threads::each(waiting.chunks_mut(blocks).zip(&mut *chunks), |(parents, chunk)| {
             let parents = parents.iter_mut().flat_map(std::mem::take).collect();
-            chunk.expand(parents, course, &known, &mut Pulse::silent(meter));
+            chunk.expand(parents, config, &known, &mut Poller::silent(shared));
         });
         let rows: Vec<_> = chunks.iter().map(|chunk| (&chunk.keys[..], &chunk.fresh[..])).collect();
         self.visited.insert_rows(&rows, self.threads);
         let open = &self.verdict.open;
-        threads::each(chunks, |chunk| chunk.settle(course, open));
+        threads::each(chunks, |chunk| chunk.evaluate(config, open));
     }
 
-    // --- taking over what was found, in order ------------------------------------------------------------
+    // --- merging the results in order --------------------------------------------------------------------
 
-    fn take(&mut self, chunk: &mut Chunk<M, K>) -> Result<(), Failed<M>> {
-        if let Some(cut) = self.judge(chunk)? {
-            chunk.cut(self.course, cut.place, cut.children);
-            self.stopped = Some(cut.why);
+    fn merge(&mut self, chunk: &mut Chunk<M, K>) -> Result<(), Failed<M>> {
+        if let Some(cut) = self.find_stop(chunk)? {
+            chunk.cut(self.config, cut.position, cut.children);
+            self.stopped = Some(cut.reason);
         }
-        let level = self.levels.last_mut().expect("a level is under way");
+        let level = self.levels.last_mut().expect("a level has been started");
         level.distinct += chunk.states.len() as u64;
         level.generated += chunk.tally.generated;
         self.tally.add(&chunk.tally);
-        self.memory.take(self.course, chunk);
-        if let Some(later) = &mut self.later {
+        self.memory.merge(self.config, chunk);
+        if let Some(next_level_keys) = &mut self.next_level_keys {
             for key in &chunk.keys {
-                later.insert(*key);
+                next_level_keys.insert(*key);
             }
         }
-        if let Some(kept) = &mut self.kept {
-            keep(self.course.model, kept, chunk, self.ancestry.entries());
+        if let Some(stored) = &mut self.stored {
+            store_chunk(self.config.model, stored, chunk, self.ancestry.entries());
         }
         self.ancestry.append(&chunk.log, chunk.entries() as u64, chunk.states.len() as u64);
-        self.next.extend(chunk.states.drain(..), self.batch.handful);
+        self.next.extend(chunk.states.drain(..), self.batch.block_len);
         Ok(())
     }
 
-    /// Looks at everything that may end the exploration, in order. An answer: here it ends.
-    fn judge(&mut self, chunk: &mut Chunk<M, K>) -> Result<Option<Cut>, Failed<M>> {
-        let limit = self.memory.limit(self.course, chunk);
-        for (place, event) in events(chunk, self.verdict.deadlock) {
-            if limit.as_ref().is_some_and(|limit| limit.place <= place) {
+    /// Processes the chunk's findings, deadlock, failure and limits in order. Returns the point at which the
+    /// search stops, if it lies in this chunk.
+    fn find_stop(&mut self, chunk: &mut Chunk<M, K>) -> Result<Option<Cut>, Failed<M>> {
+        let limit = self.memory.limit(self.config, chunk);
+        for (position, event) in events(chunk, self.verdict.deadlock) {
+            if limit.as_ref().is_some_and(|limit| limit.position <= position) {
                 break;
             }
-            let children = chunk.origins.partition_point(|origin| origin.place() <= place);
+            let children = chunk.origins.partition_point(|origin| origin.position() <= position);
             match event {
-                Event::Failure(error) => return Err(self.failed(chunk, place, error)),
+                Event::Failure(error) => return Err(self.failed(chunk, position, error)),
                 Event::Found(property, _) if !self.verdict.is_open(property) => {}
-                Event::Found(_, Err(error)) => return Err(self.failed_at(chunk, place, error)),
+                Event::Found(_, Err(error)) => return Err(self.failed_at(chunk, position, error)),
                 Event::Found(property, Ok(Claim::Sometimes)) => self.verdict.seen(property),
                 Event::Found(property, Ok(_)) => {
-                    let path = self.path(chunk, place)?;
+                    let path = self.path(chunk, position)?;
                     self.verdict.refuted(counterexample(Some(property), path));
                 }
                 Event::Deadlock => {
-                    let path = self.path(chunk, place)?;
+                    let path = self.path(chunk, position)?;
                     self.verdict.refuted(counterexample(None, path));
                 }
             }
-            if self.verdict.enough() {
-                return Ok(Some(Cut { place, children, why: Stopped::Counterexample }));
+            if self.verdict.is_done() {
+                return Ok(Some(Cut { position, children, reason: Stopped::Counterexample }));
             }
         }
         Ok(limit)
     }
 
-    fn way(&self, chunk: &Chunk<M, K>, place: Place) -> (Vec<Step>, Option<Step>) {
-        let steps = self.ancestry.way(self.ancestry.entries() + u64::from(place.parent));
-        let full = chunk.full.get(place.parent as usize).is_some_and(|full| *full);
-        let last = (1..END).contains(&place.step).then(|| Step { ordinal: place.step - 1, full });
+    fn steps_to(&self, chunk: &Chunk<M, K>, position: Position) -> (Vec<Step>, Option<Step>) {
+        let steps = self.ancestry.steps_to(self.ancestry.entries() + u64::from(position.parent));
+        let full = chunk.full.get(position.parent as usize).is_some_and(|full| *full);
+        let last = (1..END).contains(&position.step).then(|| Step { ordinal: position.step - 1, full });
         (steps, last)
     }
 
-    /// The way to the state that was found there.
-    fn path(&self, chunk: &Chunk<M, K>, place: Place) -> Result<Path<M>, Failed<M>> {
-        let (mut steps, last) = self.way(chunk, place);
+    /// Returns the path to the state that was generated at `position`.
+    fn path(&self, chunk: &Chunk<M, K>, position: Position) -> Result<Path<M>, Failed<M>> {
+        let (mut steps, last) = self.steps_to(chunk, position);
         steps.extend(last);
-        Path::follow(self.course.model, &steps, self.course.options.reduction)
+        Path::follow(self.config.model, &steps, self.config.options.reduction)
     }
 
-    /// The model failed on the state that was found there.
-    fn failed_at(&self, chunk: &Chunk<M, K>, place: Place, error: M::Error) -> Failed<M> {
-        match self.path(chunk, place) {
+    /// Builds the error for a model failure in the state that was generated at `position`.
+    fn failed_at(&self, chunk: &Chunk<M, K>, position: Position, error: M::Error) -> Failed<M> {
+        match self.path(chunk, position) {
             Ok(path) => path.failed(error),
             Err(failed) => failed,
         }
     }
 
-    /// The model failed on the way to a state.
-    fn failed(&self, chunk: &Chunk<M, K>, place: Place, error: M::Error) -> Failed<M> {
-        let (model, reduction) = (self.course.model, self.course.options.reduction);
-        let (steps, last) = self.way(chunk, place);
+    /// Builds the error for a model failure while expanding a state, at `position`.
+    fn failed(&self, chunk: &Chunk<M, K>, position: Position, error: M::Error) -> Failed<M> {
+        let (model, reduction) = (self.config.model, self.config.options.reduction);
+        let (steps, last) = self.steps_to(chunk, position);
         match Path::follow(model, &steps, reduction) {
             Ok(mut path) => {
                 if let Some(last) = last {
@@ -301,8 +304,8 @@ impl<'a, M: Model, K: Key> Breadth<'a, M, K> {
         }
     }
 
-    fn show(&self, meter: &Meter) {
-        meter.show(Progress {
+    fn publish_progress(&self, shared: &SharedProgress) {
+        shared.publish(Progress {
             distinct: self.memory.distinct,
             generated: self.tally.generated,
             depth: self.levels.len() as u32,
@@ -312,48 +315,62 @@ impl<'a, M: Model, K: Key> Breadth<'a, M, K> {
     }
 }
 
-/// All that may end the exploration, in order.
-fn events<M: Model, K: Key>(chunk: &mut Chunk<M, K>, deadlock: bool) -> Vec<(Place, Event<M::Error>)> {
+/// Removes the events that may stop the search from `chunk`, and returns them in search order.
+fn events<M: Model, K: Key>(chunk: &mut Chunk<M, K>, deadlock: bool) -> Vec<(Position, Event<M::Error>)> {
     let mut events: Vec<_> = chunk
         .findings
         .drain(..)
-        .map(|finding| (chunk.origins[finding.child].place(), finding.property, finding.result))
+        .map(|finding| (chunk.origins[finding.child].position(), finding.property, finding.result))
         .collect();
-    events.sort_by_cached_key(|(place, property, _)| (*place, *property));
-    let mut events: Vec<_> =
-        events.into_iter().map(|(place, property, result)| (place, Event::Found(property, result))).collect();
+    events.sort_by_cached_key(|(position, property, _)| (*position, *property));
+    let mut events: Vec<_> = events
+        .into_iter()
+        .map(|(position, property, result)| (position, Event::Found(property, result)))
+        .collect();
     if let Some(parent) = chunk.terminal.filter(|_| deadlock) {
-        events.push((Place { parent, step: END }, Event::Deadlock));
+        events.push((Position { parent, step: END }, Event::Deadlock));
     }
-    events.extend(chunk.failure.take().map(|(place, error)| (place, Event::Failure(error))));
-    events.sort_by_cached_key(|(place, _)| *place);
+    events.extend(chunk.failure.take().map(|(position, error)| (position, Event::Failure(error))));
+    events.sort_by_cached_key(|(position, _)| *position);
     events
 }
 
-/// Keeps what a chunk has found; `entries` have been written before it.
-fn keep<M: Model, K: Key>(model: &M, kept: &mut Kept<M, K>, chunk: &Chunk<M, K>, entries: u64) {
-    kept.add(&chunk.states, &chunk.keys, &chunk.held);
-    // The states themselves have numbers from 1 on among the entries.
+/// Adds a chunk's states and transitions to the stored graph. `entries` is the length of the predecessor log
+/// before this chunk.
+fn store_chunk<M: Model, K: Key>(
+    model: &M,
+    stored: &mut StoredGraph<M, K>,
+    chunk: &Chunk<M, K>,
+    entries: u64,
+) {
+    stored.add(&chunk.states, &chunk.keys, &chunk.held);
+    // Log entry 0 is the virtual root, so entry `n` belongs to state `n - 1`.
     let Some(first) = entries.checked_sub(1) else { return };
-    kept.link(chunk.links.iter().map(|link| Link { from: link.from + first as u32, ..*link }));
+    stored.link(chunk.links.iter().map(|link| Link { from: link.from + first as u32, ..*link }));
     for parent in 0..chunk.complete {
-        kept.expanded(model, first as usize + parent);
+        stored.expanded(model, first as usize + parent);
     }
 }
 
-/// Explores all that can be reached, nearest first.
+/// Runs a breadth-first search of the reachable states.
 pub(super) fn explore<M: Model, K: Key>(
-    course: &Course<M>,
+    config: &Config<M>,
     threads: usize,
     batch: Batch,
-    pulse: &mut Pulse,
+    poller: &mut Poller,
 ) -> Result<Report<M>, Failed<M>> {
-    let mut search = Breadth::<M, K>::new(course, threads, batch);
-    search.run(pulse)?;
-    search.show(pulse.meter);
-    let Breadth { kept, tally, verdict, levels, memory, stopped, .. } = search;
+    let mut search = Breadth::<M, K>::new(config, threads, batch);
+    search.run(poller)?;
+    search.publish_progress(poller.shared);
+    let Breadth { stored, tally, verdict, levels, memory, stopped, .. } = search;
     let depth = levels.len() as u32;
-    let found =
-        Found { distinct: memory.distinct, tally, depth, levels, stopped, memory_bytes: memory.most_bytes };
-    Ok(found.report(course, verdict, kept))
+    let found = SearchResult {
+        distinct: memory.distinct,
+        tally,
+        depth,
+        levels,
+        stopped,
+        memory_bytes: memory.peak_bytes,
+    };
+    Ok(found.report(config, verdict, stored))
 }

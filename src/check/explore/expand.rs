@@ -1,34 +1,34 @@
-//! Expanding a handful of states: what a thread does on its own.
+//! The expansion of a chunk of states: the part of breadth-first search that a thread does on its own.
 //!
-//! First their successors are generated, hashed and looked up in the table as it was before ([`Chunk::expand`]).
-//! After the keys that were not found have been inserted, in order, it is known which of them are new; then what is
-//! needed of the new states is worked out ([`Chunk::settle`]).
+//! [`Chunk::expand`] generates and hashes the successors, and looks them up in the visited set as it was
+//! before the batch. Inserting the missing keys in order then shows which successors are new, and
+//! [`Chunk::evaluate`] checks the properties in those and encodes their predecessor log.
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::ancestry::{list, write_entry};
-use super::course::Course;
+use super::ancestry::{list_actions, write_entry};
+use super::config::Config;
 use super::model::{Claim, Model};
-use super::pulse::Pulse;
+use super::poller::Poller;
 use super::tally::Tally;
 use super::visited::{Key, Visited};
 
-/// How many successors are looked up together.
+/// Number of successors that are looked up in the visited set together.
 const WINDOW: usize = 256;
-/// How many keys are remembered apart.
+/// Number of slots in the cache of recent keys.
 const RECENT: usize = 4_096;
 
-/// Where something happened: at which of a chunk's parents, and there at which step: 0 before its first action,
-/// `ordinal + 1` at an action, [`END`] after the last one.
+/// A position in the expansion of a chunk: the index of a parent, and a step of its expansion. The step is 0
+/// before the first action, `ordinal + 1` at an action, and [`END`] after the last action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct Position {
     pub(super) parent: u32,
     pub(super) step: u32,
 }
 
-/// The step after all actions.
+/// The step after a parent's last action.
 pub(super) const END: u32 = u32::MAX;
 
-/// How a state was generated.
+/// The parent and the action that generated a state.
 #[derive(Clone, Copy)]
 pub(super) struct Origin {
     pub(super) parent: u32,
@@ -37,19 +37,19 @@ pub(super) struct Origin {
 }
 
 impl Origin {
-    pub(super) fn place(self) -> Place {
-        Place { parent: self.parent, step: self.ordinal + 1 }
+    pub(super) fn position(self) -> Position {
+        Position { parent: self.parent, step: self.ordinal + 1 }
     }
 }
 
-/// What a property says of a new state: that it is the one which decides, or nothing, because the model failed.
+/// A new state that decides a property, or in which evaluating the property failed.
 pub(super) struct Finding<E> {
     pub(super) child: usize,
     pub(super) property: usize,
     pub(super) result: Result<Claim, E>,
 }
 
-/// A step from one state to another, both known, kept for later.
+/// A transition to be added to the stored graph.
 #[derive(Clone, Copy)]
 pub(super) struct Link<K> {
     pub(super) from: u32,
@@ -58,25 +58,26 @@ pub(super) struct Link<K> {
     pub(super) class: Option<u64>,
 }
 
-/// The tables that parents are expanded against.
+/// The sets in which successors are looked up.
 pub(super) struct Known<'a, K> {
     pub(super) visited: &'a Visited<K>,
-    /// Those visited whose successors are looked for only after all of this depth.
-    pub(super) later: Option<&'a Visited<K>>,
+    /// The visited states of the next depth, which are expanded only after all states of the current depth.
+    pub(super) next_level_keys: Option<&'a Visited<K>>,
 }
 
-/// Some states in order, and their successors that may be new.
+/// A run of consecutive frontier states, and those of their successors that may be new.
 pub(super) struct Chunk<M: Model, K> {
     pub(super) parents: Vec<M::State>,
-    /// Of each parent, if there is a choice: whether it was expanded fully although it could do with less.
+    /// For each parent: `true` if it had to be expanded fully although the model offered a reduction. Empty
+    /// without partial-order reduction.
     pub(super) full: Vec<bool>,
     pub(super) parents_bytes: u64,
     pub(super) tally: Tally,
-    /// How many of the parents, the first ones, have been expanded to the end.
+    /// Number of leading parents whose expansion is complete.
     pub(super) complete: usize,
-    /// The first parent that leads nowhere.
+    /// The first parent without successors.
     pub(super) terminal: Option<u32>,
-    pub(super) failure: Option<(Place, M::Error)>,
+    pub(super) failure: Option<(Position, M::Error)>,
     pub(super) links: Vec<Link<K>>,
 
     pub(super) states: Vec<M::State>,
@@ -86,7 +87,7 @@ pub(super) struct Chunk<M: Model, K> {
 
     pub(super) states_bytes: u64,
     pub(super) findings: Vec<Finding<M::Error>>,
-    /// Of each new state and each `eventually`, whether it holds there.
+    /// For each new state and each `eventually` property: whether the property holds in the state.
     pub(super) held: Vec<bool>,
     pub(super) log: Vec<u8>,
 
@@ -95,17 +96,17 @@ pub(super) struct Chunk<M: Model, K> {
     recent: Recent<K>,
 }
 
-/// Keys that came by a moment ago, in the processor's nearest cache: neighbors lead to the same states, so most
-/// that comes by again is noticed here. A key has one place, and the last to come has it. All are keys of states
-/// that the same chunk found before, or that have been in the table since then.
+/// A direct-mapped cache of recent keys, small enough for the CPU's first-level cache. Neighboring states
+/// have many successors in common, so it filters out most duplicates. Each cached key was either generated
+/// earlier in this chunk or is already in the visited set.
 struct Recent<K>(Vec<K>);
 
 impl<K: Key> Recent<K> {
-    /// Whether `key` was there; now it is.
+    /// Stores `key` in the cache, and returns `true` if it was already there.
     #[inline]
     fn swap_in(&mut self, key: K) -> bool {
-        let place = &mut self.0[key.spread() as usize % RECENT];
-        std::mem::replace(place, key) == key
+        let slot = &mut self.0[key.spread() as usize % RECENT];
+        std::mem::replace(slot, key) == key
     }
 }
 
@@ -157,7 +158,7 @@ impl<M: Model, K: Key> Chunk<M, K> {
         self.log.clear();
     }
 
-    /// As if a state before all others led to the initial ones.
+    /// Fills the chunk with the initial states, as the successors of a virtual root.
     pub(super) fn begin_with(&mut self, initial: Vec<M::State>, keys: Vec<K>) {
         self.begin(Vec::new());
         self.tally.generated = initial.len() as u64;
@@ -166,20 +167,21 @@ impl<M: Model, K: Key> Chunk<M, K> {
         (self.states, self.keys) = (initial, keys);
     }
 
-    /// Generates all successors, and keeps those that are not known yet. False: it was told to end.
+    /// Generates all successors of `parents`, and keeps those that are not in the visited set. Returns
+    /// `false` if the search was cancelled.
     pub(super) fn expand(
         &mut self,
         parents: Vec<M::State>,
-        course: &Course<M>,
+        config: &Config<M>,
         known: &Known<K>,
-        pulse: &mut Pulse,
+        poller: &mut Poller,
     ) -> bool {
         self.begin(parents);
         for parent in 0..self.parents.len() {
-            self.parents_bytes += course.footprint(&self.parents[parent]);
+            self.parents_bytes += config.footprint(&self.parents[parent]);
             let before = self.tally.generated;
-            if let Err((step, error)) = self.expand_one(parent, course, known) {
-                self.failure = Some((Place { parent: parent as u32, step }, error));
+            if let Err((step, error)) = self.expand_one(parent, config, known) {
+                self.failure = Some((Position { parent: parent as u32, step }, error));
                 break;
             }
             self.complete = parent + 1;
@@ -190,7 +192,7 @@ impl<M: Model, K: Key> Chunk<M, K> {
             if self.window.keys.len() >= WINDOW {
                 self.look_up(known);
             }
-            if !pulse.beat(self.actions.len() + 1) {
+            if !poller.tick(self.actions.len() + 1) {
                 return false;
             }
         }
@@ -202,52 +204,54 @@ impl<M: Model, K: Key> Chunk<M, K> {
     fn expand_one(
         &mut self,
         parent: usize,
-        course: &Course<M>,
+        config: &Config<M>,
         known: &Known<K>,
     ) -> Result<(), (u32, M::Error)> {
-        let reduced = course.options.reduction;
+        let reduced = config.options.reduction;
         let at_first = |error| (0, error);
-        let is_part =
-            list(course.model, &self.parents[parent], reduced, &mut self.actions).map_err(at_first)?;
-        if is_part {
+        let is_reduced = list_actions(config.model, &self.parents[parent], reduced, &mut self.actions)
+            .map_err(at_first)?;
+        if is_reduced {
             self.look_up(known);
         }
         if reduced {
             self.full.push(false);
         }
-        self.generate(parent, course, is_part)?;
-        if is_part && !self.leads_on(known) {
+        self.generate(parent, config, is_reduced)?;
+        if is_reduced && !self.has_deeper_successor(known) {
             for origin in self.window.origins.drain(..) {
-                self.tally.take_back(origin.kind);
+                self.tally.uncount(origin.kind);
             }
             self.window.states.clear();
             self.window.keys.clear();
             self.full[parent] = true;
-            list(course.model, &self.parents[parent], false, &mut self.actions).map_err(at_first)?;
-            self.generate(parent, course, false)?;
+            list_actions(config.model, &self.parents[parent], false, &mut self.actions).map_err(at_first)?;
+            self.generate(parent, config, false)?;
         }
         Ok(())
     }
 
-    /// Whether some state in the window will be expanded after all of this depth.
-    fn leads_on(&self, known: &Known<K>) -> bool {
-        let later = |key: K| known.later.is_some_and(|later| later.contains(key));
-        self.window.keys.iter().any(|key| later(*key) || !known.visited.contains(*key))
+    /// Returns `true` if some state in the window will be expanded after all states of the current depth.
+    fn has_deeper_successor(&self, known: &Known<K>) -> bool {
+        let next_level_keys =
+            |key: K| known.next_level_keys.is_some_and(|next_level_keys| next_level_keys.contains(key));
+        self.window.keys.iter().any(|key| next_level_keys(*key) || !known.visited.contains(*key))
     }
 
-    /// Generates the successors of a parent; all of them, if they may have to be taken back.
+    /// Adds the successors of a parent to the window. `all` bypasses the cache of recent keys, which is
+    /// necessary if the successors may have to be discarded again.
     #[inline]
-    fn generate(&mut self, parent: usize, course: &Course<M>, all: bool) -> Result<(), (u32, M::Error)> {
+    fn generate(&mut self, parent: usize, config: &Config<M>, all: bool) -> Result<(), (u32, M::Error)> {
         let Self { parents, actions, tally, window, links, recent, .. } = self;
-        let (model, symmetry) = (course.model, course.options.symmetry);
+        let (model, symmetry) = (config.model, config.options.symmetry);
         let state = &parents[parent];
         for (ordinal, action) in actions.iter().enumerate() {
             let step = ordinal as u32 + 1;
             let Some(next) = model.next(state, action).map_err(|error| (step, error))? else { continue };
             let key = K::of(model, &next, symmetry).map_err(|error| (step, error))?;
             let kind = model.kind(action);
-            tally.take(kind);
-            if course.keeps() {
+            tally.count(kind);
+            if config.stores_graph() {
                 let class = model.fairness(state, action);
                 links.push(Link { from: parent as u32, ordinal: ordinal as u32, to: key, class });
             }
@@ -261,11 +265,11 @@ impl<M: Model, K: Key> Chunk<M, K> {
         Ok(())
     }
 
-    /// Empties the window.
+    /// Empties the window, keeping the states that are not in the visited set.
     #[inline]
     fn look_up(&mut self, known: &Known<K>) {
         let Window { states, keys, origins } = &mut self.window;
-        known.visited.touch(keys);
+        known.visited.prefetch(keys);
         for ((state, key), origin) in states.drain(..).zip(keys.drain(..)).zip(origins.drain(..)) {
             if !known.visited.contains(key) {
                 self.states.push(state);
@@ -275,21 +279,21 @@ impl<M: Model, K: Key> Chunk<M, K> {
         }
     }
 
-    /// Inserts what may be new, and marks what is.
+    /// Inserts the candidate successors into `visited`, and marks those that are new.
     pub(super) fn insert(&mut self, visited: &mut Visited<K>) {
         for (key, fresh) in self.keys.iter().zip(&mut self.fresh) {
             *fresh.get_mut() = visited.insert(*key);
         }
     }
 
-    /// Keeps the states that are new, and finds out about them what is to be known.
-    pub(super) fn settle(&mut self, course: &Course<M>, open: &[(usize, Claim)]) {
+    /// Discards the successors that are not new, then counts, checks and logs the rest.
+    pub(super) fn evaluate(&mut self, config: &Config<M>, open: &[(usize, Claim)]) {
         let Self { fresh, states, keys, origins, .. } = self;
         retain(states, fresh);
         retain(keys, fresh);
         retain(origins, fresh);
         for state in &self.states {
-            self.states_bytes += course.footprint(state);
+            self.states_bytes += config.footprint(state);
         }
         if !self.parents.is_empty() {
             for origin in &self.origins {
@@ -297,13 +301,13 @@ impl<M: Model, K: Key> Chunk<M, K> {
             }
         }
         for (property, claim) in open {
-            self.findings.extend(self.find(course.model, *property, *claim));
+            self.findings.extend(self.find(config.model, *property, *claim));
         }
-        self.find_held(course);
+        self.find_held(config);
         self.write_log();
     }
 
-    /// The first of the new states that decides about a property, or on which the model fails.
+    /// Returns the first new state that decides `property`, or in which evaluating it fails.
     fn find(&self, model: &M, property: usize, claim: Claim) -> Option<Finding<M::Error>> {
         let decides = claim == Claim::Sometimes;
         for (child, state) in self.states.iter().enumerate() {
@@ -315,10 +319,10 @@ impl<M: Model, K: Key> Chunk<M, K> {
         None
     }
 
-    fn find_held(&mut self, course: &Course<M>) {
+    fn find_held(&mut self, config: &Config<M>) {
         for (child, state) in self.states.iter().enumerate() {
-            for &property in &course.eventually {
-                match course.model.holds(property, state) {
+            for &property in &config.eventually {
+                match config.model.holds(property, state) {
                     Ok(holds) => self.held.push(holds),
                     Err(error) => {
                         self.findings.push(Finding { child, property, result: Err(error) });
@@ -329,7 +333,7 @@ impl<M: Model, K: Key> Chunk<M, K> {
         }
     }
 
-    /// How many parents there are, the one before all initial states too.
+    /// Returns the number of predecessor log entries: one per parent, or one for the virtual root.
     pub(super) fn entries(&self) -> usize {
         self.parents.len().max(1)
     }
@@ -339,46 +343,48 @@ impl<M: Model, K: Key> Chunk<M, K> {
         let mut rest = &self.origins[..];
         for parent in 0..self.entries() {
             let count = rest.iter().take_while(|origin| origin.parent as usize == parent).count();
-            let (ours, others) = rest.split_at(count);
+            let (children, remaining) = rest.split_at(count);
             let full = self.full.get(parent).is_some_and(|full| *full);
-            write_entry(&mut self.log, full, ours.iter().map(|origin| origin.ordinal));
-            rest = others;
+            write_entry(&mut self.log, full, children.iter().map(|origin| origin.ordinal));
+            rest = remaining;
         }
     }
 
-    /// Forgets what comes after `place`, and all but the first `children` new states.
-    pub(super) fn cut(&mut self, course: &Course<M>, place: Place, children: usize) {
+    /// Discards all results after `position`, and all but the first `children` new states.
+    pub(super) fn cut(&mut self, config: &Config<M>, position: Position, children: usize) {
         self.states.truncate(children);
         self.keys.truncate(children);
         self.origins.truncate(children);
-        self.held.truncate(children * course.eventually.len());
-        self.states_bytes = self.states.iter().map(|state| course.footprint(state)).sum();
-        // Where an end was cut off, it is not known what else happens.
-        self.complete = place.parent as usize + usize::from(place.step == END);
+        self.held.truncate(children * config.eventually.len());
+        self.states_bytes = self.states.iter().map(|state| config.footprint(state)).sum();
+        // A parent whose expansion was cut short is incomplete, so its transitions are dropped.
+        self.complete = position.parent as usize + usize::from(position.step == END);
         self.links.retain(|link| (link.from as usize) < self.complete);
         if self.parents.is_empty() {
-            self.tally.generated = place.step.min(self.tally.generated as u32).into();
+            self.tally.generated = position.step.min(self.tally.generated as u32).into();
         } else {
-            self.recount(course, place);
-            self.parents.truncate(place.parent as usize + 1);
+            self.recount(config, position);
+            self.parents.truncate(position.parent as usize + 1);
             let expanded = &self.parents[..self.complete];
-            self.parents_bytes = expanded.iter().map(|parent| course.footprint(parent)).sum();
+            self.parents_bytes = expanded.iter().map(|parent| config.footprint(parent)).sum();
         }
         self.write_log();
     }
 
-    fn recount(&mut self, course: &Course<M>, place: Place) {
+    fn recount(&mut self, config: &Config<M>, position: Position) {
         self.tally.clear();
-        for (number, parent) in self.parents.iter().enumerate().take(place.parent as usize + 1) {
-            let last = if number == place.parent as usize { place.step } else { END };
+        for (number, parent) in self.parents.iter().enumerate().take(position.parent as usize + 1) {
+            let last = if number == position.parent as usize { position.step } else { END };
             let full = self.full.get(number).is_some_and(|full| *full);
-            if list(course.model, parent, course.options.reduction && !full, &mut self.actions).is_err() {
+            if list_actions(config.model, parent, config.options.reduction && !full, &mut self.actions)
+                .is_err()
+            {
                 continue;
             }
             let before = self.tally.generated;
             for action in self.actions.iter().take(last as usize) {
-                if let Ok(Some(_)) = course.model.next(parent, action) {
-                    self.tally.take(course.model.kind(action));
+                if let Ok(Some(_)) = config.model.next(parent, action) {
+                    self.tally.count(config.model.kind(action));
                 }
             }
             self.tally.terminal += u64::from(last == END && self.tally.generated == before);
@@ -389,7 +395,7 @@ impl<M: Model, K: Key> Chunk<M, K> {
     }
 }
 
-/// Keeps the items that are marked.
+/// Keeps the items whose mark is set.
 fn retain<T>(items: &mut Vec<T>, marks: &[AtomicBool]) {
     let mut marks = marks.iter();
     items.retain(|_| marks.next().is_some_and(|mark| mark.load(Ordering::Relaxed)));

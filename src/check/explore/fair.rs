@@ -1,38 +1,40 @@
-//! Behaviors that go on for ever, as lassos: a way into a cycle.
+//! Liveness checking under weak fairness. A counterexample is a lasso: a path into a cycle.
 //!
-//! A behavior that never comes to a property stays among states without it, and at last among states of one strongly
-//! connected component. It is fair if each class of actions that is possible in all states in which it goes round is
-//! taken there. If a whole component is not fair, none of its cycles is: a class possible everywhere in it and
-//! taken nowhere in it is so on each part of it too. Hence it is enough to look at whole components. A single state
-//! may be a component as well: the behavior stays there, which is fair if no class is possible. An action that leads
-//! back to the same state changes nothing, so it is no step at all (as in TLA+, where fairness is about actions that
-//! change something).
+//! A behavior that never satisfies a property stays among the states where it is false, and eventually within
+//! one strongly connected component of those states. The behavior is fair if it takes every fairness class of
+//! actions that is enabled in all states of its cycle. If a whole component is unfair, so is each of its
+//! cycles: a class that is enabled everywhere and taken nowhere in the component is also enabled everywhere
+//! and taken nowhere on the cycle. So it is enough to examine whole components. A single state can be a
+//! component too: the behavior stutters there, which is fair if no class is enabled. An action that leads
+//! back to the same state does not count as a step (as in TLA+, where fairness refers to actions that change
+//! the state).
 use std::collections::VecDeque;
 
-/// A step to a state.
+/// An outgoing transition of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Edge {
     pub(super) to: u32,
-    /// Which of the actions.
+    /// Index of the action in the state's list of enabled actions.
     pub(super) ordinal: u32,
-    /// What fairness promises of it.
+    /// The action's fairness class; `None` if fairness does not apply to it.
     pub(super) class: Option<u64>,
 }
 
-/// In place of the number of an action: none of the class can happen now, but it is only put off. Such an edge leads
-/// back to its state.
-pub(super) const PUT_OFF: u32 = u32::MAX;
+/// The `ordinal` of a pseudo-edge for a fairness class that is only deferred (see `Model::put_off`), and so
+/// counts as enabled. Such an edge is a self-loop.
+pub(super) const DEFERRED: u32 = u32::MAX;
 
-/// States by number, and the steps between them.
-pub(super) struct Net {
+/// The transitions between numbered states, as adjacency lists.
+pub(super) struct Transitions {
     initial: usize,
-    /// Whether all steps from a state are known.
+    /// For each state: `true` if all its transitions are known.
     expanded: Vec<bool>,
     offsets: Vec<usize>,
     edges: Vec<Edge>,
 }
 
-/// A way from an initial state to one from which the cycle leads back to it; no cycle: it stays there.
+/// A path from an initial state, followed by a cycle back to the path's last state. An empty cycle means that
+/// the behavior stutters in that state.
 #[derive(Debug)]
 pub(super) struct Lasso {
     pub(super) start: u32,
@@ -40,13 +42,14 @@ pub(super) struct Lasso {
     pub(super) cycle: Vec<Edge>,
 }
 
-const NOWHERE: u32 = u32::MAX;
+const NO_STATE: u32 = u32::MAX;
 
-/// How a state was reached: from which one, and by which edge.
+/// The predecessor of a state, and the edge from it.
 type Via = (u32, Edge);
 
-impl Net {
-    /// The first `initial` states are; steps are sorted by where they begin.
+impl Transitions {
+    /// Builds the adjacency lists. The first `initial` states are the initial ones, and `steps` must be
+    /// sorted by source state.
     pub(super) fn new(initial: usize, expanded: Vec<bool>, steps: &[(u32, Edge)]) -> Self {
         let mut offsets = vec![0; expanded.len() + 1];
         for (from, _) in steps {
@@ -62,14 +65,14 @@ impl Net {
         &self.edges[self.offsets[from]..self.offsets[from + 1]]
     }
 
-    /// The steps that change something.
+    /// Returns the edges from `from` that are not self-loops.
     fn steps(&self, from: u32) -> impl Iterator<Item = Edge> {
         self.edges(from as usize).iter().copied().filter(move |edge| edge.to != from)
     }
 
-    /// The classes that are possible in a state, in order, once each.
-    fn possible(&self, state: u32) -> Vec<u64> {
-        let counts = |edge: &&Edge| edge.to != state || edge.ordinal == PUT_OFF;
+    /// Returns the fairness classes enabled in `state`, sorted and without duplicates.
+    fn enabled(&self, state: u32) -> Vec<u64> {
+        let counts = |edge: &&Edge| edge.to != state || edge.ordinal == DEFERRED;
         let edges = self.edges(state as usize).iter().filter(counts);
         let mut classes: Vec<u64> = edges.filter_map(|edge| edge.class).collect();
         classes.sort_unstable();
@@ -77,32 +80,33 @@ impl Net {
         classes
     }
 
-    /// A fair behavior that never comes to a state in which `held` says that the property holds.
+    /// Returns a fair behavior that never reaches a state for which `held` is `true`, if there is one.
     pub(super) fn lasso(&self, held: &[bool]) -> Option<Lasso> {
         let without = |state: u32| self.expanded[state as usize] && !held[state as usize];
         let starts = (0..self.initial as u32).filter(|state| without(*state));
-        let (order, via) = self.spread(starts, without);
+        let (order, via) = self.reachable(starts, without);
         let component = self.components(&order, &via, without);
         let fair = self.fair_components(&order, &component);
         let is_fair = |state: u32| fair[component[state as usize] as usize];
 
         let near = *order.iter().find(|state| is_fair(**state))?;
-        let staying = order.iter().copied().find(|state| self.possible(*state).is_empty());
-        let way = |state| self.way(state, &via);
-        let stay = staying.map(|state| (way(state), Vec::new()));
+        let staying = order.iter().copied().find(|state| self.enabled(*state).is_empty());
+        let stem = |state| self.path_to(state, &via);
+        let stay = staying.map(|state| (stem(state), Vec::new()));
         let round = (staying != Some(near)).then(|| {
             let inside = |state: u32| {
                 via[state as usize].is_some() && component[state as usize] == component[near as usize]
             };
-            (way(near), self.cycle(near, inside))
+            (stem(near), self.cycle(near, inside))
         });
         let length = |((_, path), cycle): &((u32, Vec<Edge>), Vec<Edge>)| path.len() + cycle.len();
         let ((start, path), cycle) = stay.into_iter().chain(round).min_by_key(length)?;
         Some(Lasso { start, path, cycle })
     }
 
-    /// All states that can be reached through states that are `inside`, nearest first, and how.
-    fn spread(
+    /// Searches breadth-first from `starts` through the states that are `inside`. Returns them in the order
+    /// of discovery, and the predecessor of each.
+    fn reachable(
         &self,
         starts: impl Iterator<Item = u32>,
         inside: impl Fn(u32) -> bool,
@@ -110,7 +114,7 @@ impl Net {
         let mut via = vec![None; self.expanded.len()];
         let mut order: Vec<u32> = starts.collect();
         for start in &order {
-            via[*start as usize] = Some((NOWHERE, Edge { to: *start, ordinal: 0, class: None }));
+            via[*start as usize] = Some((NO_STATE, Edge { to: *start, ordinal: 0, class: None }));
         }
         let mut next = 0;
         while next < order.len() {
@@ -127,10 +131,10 @@ impl Net {
         (order, via)
     }
 
-    /// Where the way to `state` begins, and its steps.
-    fn way(&self, state: u32, via: &[Option<Via>]) -> (u32, Vec<Edge>) {
+    /// Returns the first state and the edges of the path to `state`.
+    fn path_to(&self, state: u32, via: &[Option<Via>]) -> (u32, Vec<Edge>) {
         let (mut at, mut path) = (state, Vec::new());
-        while let Some((from, edge)) = via[at as usize].filter(|(from, _)| *from != NOWHERE) {
+        while let Some((from, edge)) = via[at as usize].filter(|(from, _)| *from != NO_STATE) {
             path.push(edge);
             at = from;
         }
@@ -138,11 +142,11 @@ impl Net {
         (at, path)
     }
 
-    /// The number of each state's strongly connected component (Tarjan 1972, with a stack of its own).
+    /// Returns the number of each state's strongly connected component (Tarjan 1972, with an explicit stack).
     fn components(&self, order: &[u32], via: &[Option<Via>], without: impl Fn(u32) -> bool) -> Vec<u32> {
         let states = self.expanded.len();
         let (mut component, mut index, mut low) =
-            (vec![NOWHERE; states], vec![0u32; states], vec![0u32; states]);
+            (vec![NO_STATE; states], vec![0u32; states], vec![0u32; states]);
         let (mut found, mut count) = (0, 0);
         let (mut open, mut calls): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
         for &root in order {
@@ -163,7 +167,7 @@ impl Net {
                 let mut deeper = None;
                 for (number, edge) in self.edges(at).iter().enumerate().skip(next) {
                     let to = edge.to as usize;
-                    if via[to].is_none() || !without(edge.to) || component[to] != NOWHERE {
+                    if via[to].is_none() || !without(edge.to) || component[to] != NO_STATE {
                         continue;
                     }
                     if index[to] == 0 {
@@ -189,16 +193,16 @@ impl Net {
         component
     }
 
-    /// Of each component, whether what goes round in all of it is fair.
+    /// Returns for each component whether a cycle through all its edges is fair.
     fn fair_components(&self, order: &[u32], component: &[u32]) -> Vec<bool> {
         let mut members: Vec<(u32, u32)> = order.iter().map(|it| (component[*it as usize], *it)).collect();
         members.sort_unstable();
         members
             .chunk_by(|a, b| a.0 == b.0)
             .map(|members| {
-                let mut possible: Vec<u64> =
-                    members.iter().flat_map(|(_, state)| self.possible(*state)).collect();
-                possible.sort_unstable();
+                let mut enabled: Vec<u64> =
+                    members.iter().flat_map(|(_, state)| self.enabled(*state)).collect();
+                enabled.sort_unstable();
                 let mut taken: Vec<u64> = members
                     .iter()
                     .flat_map(|(own, state)| {
@@ -208,7 +212,7 @@ impl Net {
                     .collect();
                 taken.sort_unstable();
                 let everywhere = |run: &&[u64]| run.len() == members.len();
-                possible
+                enabled
                     .chunk_by(|a, b| a == b)
                     .filter(everywhere)
                     .all(|run| taken.binary_search(&run[0]).is_ok())
@@ -216,49 +220,50 @@ impl Net {
             .collect()
     }
 
-    /// A fair way round from `begin` within its fair component: on to the nearest step that takes a class which was
-    /// possible all along, or comes to a state where it is not, until there is none left; then back.
+    /// Returns a fair cycle from `begin` within its fair component. While some class has been continuously
+    /// enabled and not taken, the cycle is extended to the nearest edge that takes or disables such a class.
+    /// It then returns to `begin`.
     fn cycle(&self, begin: u32, inside: impl Fn(u32) -> bool) -> Vec<Edge> {
-        let mut due = self.possible(begin);
+        let mut pending = self.enabled(begin);
         let (mut at, mut cycle) = (begin, Vec::new());
-        while !due.is_empty() {
-            let (order, via) = self.spread([at].into_iter(), &inside);
+        while !pending.is_empty() {
+            let (order, via) = self.reachable([at].into_iter(), &inside);
             let meets = |edge: &Edge| {
                 inside(edge.to)
-                    && (edge.class.is_some_and(|class| due.contains(&class)) || {
-                        let possible = self.possible(edge.to);
-                        due.iter().any(|class| !possible.contains(class))
+                    && (edge.class.is_some_and(|class| pending.contains(&class)) || {
+                        let enabled = self.enabled(edge.to);
+                        pending.iter().any(|class| !enabled.contains(class))
                     })
             };
             let found = order.iter().find_map(|from| Some((*from, self.steps(*from).find(meets)?)));
             let (from, last) = found.expect("a fair component has such a step");
-            let mut way = self.way(from, &via).1;
-            way.push(last);
-            for edge in way {
-                let possible = self.possible(edge.to);
-                due.retain(|class| edge.class != Some(*class) && possible.contains(class));
+            let mut segment = self.path_to(from, &via).1;
+            segment.push(last);
+            for edge in segment {
+                let enabled = self.enabled(edge.to);
+                pending.retain(|class| edge.class != Some(*class) && enabled.contains(class));
                 cycle.push(edge);
                 at = edge.to;
             }
         }
         if at != begin || cycle.is_empty() {
-            // Whoever has nothing due, and is not alone, may go round any way.
-            cycle.extend(self.back(at, begin, inside));
+            // No class is pending any more, so any path back to `begin` keeps the cycle fair.
+            cycle.extend(self.shortest_path(at, begin, inside));
         }
         cycle
     }
 
-    /// The shortest way from one state to another, of at least one step.
-    fn back(&self, from: u32, to: u32, inside: impl Fn(u32) -> bool) -> Vec<Edge> {
-        let mut waiting: VecDeque<u32> = VecDeque::from([from]);
+    /// Returns a shortest non-empty path from `from` to `to`.
+    fn shortest_path(&self, from: u32, to: u32, inside: impl Fn(u32) -> bool) -> Vec<Edge> {
+        let mut queue: VecDeque<u32> = VecDeque::from([from]);
         let mut via: Vec<Option<Via>> = vec![None; self.expanded.len()];
-        while let Some(state) = waiting.pop_front() {
+        while let Some(state) = queue.pop_front() {
             for edge in self.steps(state).filter(|edge| inside(edge.to)) {
                 if edge.to == to {
                     let mut path = vec![edge];
                     let mut at = state;
                     while at != from {
-                        let (before, edge) = via[at as usize].expect("it was reached");
+                        let (before, edge) = via[at as usize].expect("a queued state has a predecessor");
                         path.push(edge);
                         at = before;
                     }
@@ -267,7 +272,7 @@ impl Net {
                 }
                 if via[edge.to as usize].is_none() && edge.to != from {
                     via[edge.to as usize] = Some((state, edge));
-                    waiting.push_back(edge.to);
+                    queue.push_back(edge.to);
                 }
             }
         }

@@ -1,14 +1,14 @@
-//! From what was found to a report.
-use super::course::{Course, Verdict};
+//! Builds the report from the result of a search, and checks the liveness properties.
+use super::config::{Config, Verdict};
 use super::fair;
-use super::kept::Kept;
 use super::model::Model;
 use super::report::{Counterexample, Level, Report, Stopped};
+use super::stored::StoredGraph;
 use super::tally::Tally;
 use super::visited::Key;
 
-/// What an exploration comes back with.
-pub(super) struct Found {
+/// The statistics that a search returns.
+pub(super) struct SearchResult {
     pub(super) distinct: u64,
     pub(super) tally: Tally,
     pub(super) depth: u32,
@@ -17,64 +17,71 @@ pub(super) struct Found {
     pub(super) memory_bytes: u64,
 }
 
-impl Found {
+impl SearchResult {
     pub(super) fn report<M: Model, K: Key>(
         self,
-        course: &Course<M>,
+        config: &Config<M>,
         mut verdict: Verdict<M>,
-        kept: Option<Kept<M, K>>,
+        stored: Option<StoredGraph<M, K>>,
     ) -> Report<M> {
         let over = matches!(self.stopped, Some(Stopped::Counterexample | Stopped::Cancelled));
-        let graph = kept.and_then(|kept| {
-            let net = kept.net();
+        let graph = stored.and_then(|stored| {
+            let transitions = stored.transitions();
             if !over {
-                judge_behaviors(course, &kept, &net, &mut verdict);
+                check_liveness(config, &stored, &transitions, &mut verdict);
             }
-            course.options.graph.then(|| kept.graph(course, &net))
+            config.options.graph.then(|| stored.graph(config, &transitions))
         });
-        let bits = if course.options.wide { u128::BITS } else { u64::BITS };
+        let bits = if config.options.wide { u128::BITS } else { u64::BITS };
         Report {
             distinct: self.distinct,
             generated: self.tally.generated,
             depth: self.depth,
             levels: self.levels,
             terminal: self.tally.terminal,
-            coverage: self.tally.coverage(course.model),
+            coverage: self.tally.coverage(config.model),
             stopped: self.stopped,
             properties: verdict.outcomes(self.stopped.is_none()),
             counterexamples: verdict.counterexamples,
             collision: collision(self.distinct, bits),
             memory_bytes: self.memory_bytes,
-            symmetry: course.options.symmetry,
-            reduction: course.options.reduction,
+            symmetry: config.options.symmetry,
+            reduction: config.options.reduction,
             graph,
         }
     }
 }
 
-/// How likely it is that of so many states two have the same hash of so many bits: about n^2 / 2^(bits + 1).
+/// Returns the approximate probability that two of `states` hashes of `bits` bits collide: n^2 / 2^(bits +
+/// 1).
 fn collision(states: u64, bits: u32) -> f64 {
     let pairs = states as f64 * states.saturating_sub(1) as f64 / 2.0;
     (pairs * 0.5f64.powi(bits as i32)).min(1.0)
 }
 
-/// Looks for fair behaviors that never come to what they should.
-fn judge_behaviors<M: Model, K: Key>(
-    course: &Course<M>,
-    kept: &Kept<M, K>,
-    net: &fair::Net,
+/// Searches for fair behaviors that never satisfy an `eventually` property, and records them as
+/// counterexamples.
+fn check_liveness<M: Model, K: Key>(
+    config: &Config<M>,
+    stored: &StoredGraph<M, K>,
+    transitions: &fair::Transitions,
     verdict: &mut Verdict<M>,
 ) {
-    let count = course.eventually.len();
-    for (which, &property) in course.eventually.iter().enumerate() {
-        let Some(lasso) = net.lasso(&kept.held(which, count)) else { continue };
-        let state = |number: u32| kept.states[number as usize].clone();
+    let count = config.eventually.len();
+    for (which, &property) in config.eventually.iter().enumerate() {
+        let Some(lasso) = transitions.lasso(&stored.held(which, count)) else { continue };
+        let state = |number: u32| stored.states[number as usize].clone();
         let mut states = vec![state(lasso.start)];
         let (mut actions, mut listed) = (Vec::new(), Vec::new());
         let mut from = lasso.start;
         for edge in lasso.path.iter().chain(&lasso.cycle) {
-            let found = super::ancestry::list(course.model, &kept.states[from as usize], false, &mut listed);
-            // A model that does not do again what it did: what cannot be shown is left out.
+            let found = super::ancestry::list_actions(
+                config.model,
+                &stored.states[from as usize],
+                false,
+                &mut listed,
+            );
+            // If the model is not deterministic and the action no longer exists, truncate the path.
             let (Ok(_), Some(action)) = (found, listed.get(edge.ordinal as usize)) else { break };
             actions.push(action.clone());
             states.push(state(edge.to));
@@ -100,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn collisions_follow_the_birthday_rule() {
+    fn collision_probability_follows_the_birthday_bound() {
         assert!((collision(1 << 32, 64) - 0.5).abs() < 1e-9);
         assert_eq!((collision(0, 64), collision(1, 64)), (0.0, 0.0));
         assert!((collision(10_000_000, 64) - 2.7e-6).abs() < 1e-7);

@@ -1,25 +1,26 @@
-//! Exhaustive exploration: every order of events, not one (notes 2.14).
+//! An explicit-state model checker, which tries every order of events (notes 2.14).
 //!
-//! [`Model`] is the seam: initial states, the actions enabled in a state, the state an action leads to. Two kinds
-//! of systems stand behind it: worlds of any protocol, where nothing but the order of events is left to chance,
-//! and specifications written down as a model directly. An exploration visits every state that can be reached,
-//! checks [properties](Property) in each, and answers with a [`Report`]: what was covered, and for a property that
-//! does not hold the shortest way there.
+//! The search works on a [`Model`]: a set of initial states, the actions enabled in each state, and the
+//! successor of each action. There are two kinds of models: an untimed world of any protocol ([`world`]), and
+//! a specification that implements the trait directly ([`specs`]). [`explore`] visits every reachable state,
+//! checks the [properties](Property) in each, and returns a [`Report`] with the coverage and a counterexample
+//! for each violation that it found. With breadth-first search, the counterexample of a safety property is a
+//! shortest one.
 
 mod ancestry;
 mod breadth;
-mod course;
+mod config;
 mod depth;
 mod expand;
 mod fair;
 mod finish;
-mod kept;
 mod memory;
 mod model;
 mod options;
-mod pulse;
+mod poller;
 mod report;
 pub mod specs;
+mod stored;
 mod tally;
 #[cfg(test)]
 mod tests;
@@ -29,16 +30,16 @@ mod walks;
 pub mod world;
 
 use breadth::Batch;
-use course::Course;
+use config::Config;
 pub use model::{Claim, Model, Property};
 pub use options::{Limits, Options, Strategy};
-use pulse::{Meter, Pulse};
+use poller::{Poller, SharedProgress};
 pub use report::{Counterexample, Failed, Graph, Level, Outcome, Progress, Report, Stopped};
 
-/// Explores `model`.
+/// Checks the properties of `model` in its reachable states.
 ///
-/// `watch` is called on the calling thread every few milliseconds (with one thread: after every few states); if it
-/// says no, the exploration ends with what it has.
+/// `watch` receives progress reports on the calling thread: every few milliseconds, or every few states in a
+/// single-threaded search. If it returns `false`, the search stops and returns a partial report.
 ///
 /// ```
 /// use distlab_check::explore::{Model, Options, Outcome, Property, explore};
@@ -90,24 +91,24 @@ pub use report::{Counterexample, Failed, Graph, Level, Outcome, Progress, Report
 /// let jugs = Jugs([Property::always("never four liters")]);
 /// let report = explore(&jugs, &Options::default(), &mut |_| true).ok().unwrap();
 /// assert_eq!(report.properties[0].1, Outcome::Fails(Some(0)));
-/// let way = ["fill 5", "5 into 3", "empty 3", "5 into 3", "fill 5", "5 into 3"];
-/// assert_eq!(report.counterexamples[0].actions, way); // the shortest
+/// let path = ["fill 5", "5 into 3", "empty 3", "5 into 3", "fill 5", "5 into 3"];
+/// assert_eq!(report.counterexamples[0].actions, path); // a shortest counterexample
 /// ```
 ///
 /// # Errors
-/// If the model fails: with the way to where it did.
+/// Returns the model's error, together with the path to the state where it occurred.
 ///
 /// # Panics
-/// If [`Options::check`] refuses the options.
+/// Panics if [`Options::check`] rejects `options`.
 pub fn explore<M: Model>(
     model: &M,
     options: &Options,
     watch: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report<M>, Failed<M>> {
-    explore_by(model, options, Batch::default(), watch)
+    explore_in_batches(model, options, Batch::default(), watch)
 }
 
-fn explore_by<M: Model>(
+fn explore_in_batches<M: Model>(
     model: &M,
     options: &Options,
     batch: Batch,
@@ -116,32 +117,32 @@ fn explore_by<M: Model>(
     if let Err(invalid) = options.check() {
         panic!("{invalid}");
     }
-    let (course, meter) = (Course::new(model, *options), Meter::default());
+    let (config, shared) = (Config::new(model, *options), SharedProgress::default());
     let several = options.threads > 1 && options.strategy != Strategy::DepthFirst;
-    // Where there are no more threads to be had, one does: the report is the same.
+    // If the thread pool cannot be created, search on this thread: the report is the same.
     match several.then(|| rayon::ThreadPoolBuilder::new().num_threads(options.threads).build()) {
         Some(Ok(pool)) => {
             let (count, mut report) = (pool.current_num_threads(), None);
-            threads::watched(&pool, &meter, watch, &mut |pulse| {
-                report = Some(run(&course, count, batch, pulse))
+            threads::watched(&pool, &shared, watch, &mut |poller| {
+                report = Some(run(&config, count, batch, poller))
             });
-            report.expect("a thread that panics takes the scope with it")
+            report.expect("the scope propagates a panic of the search thread")
         }
-        _ => run(&course, 1, batch, &mut Pulse::watched(&meter, watch)),
+        _ => run(&config, 1, batch, &mut Poller::watched(&shared, watch)),
     }
 }
 
 fn run<M: Model>(
-    course: &Course<M>,
+    config: &Config<M>,
     threads: usize,
     batch: Batch,
-    pulse: &mut Pulse,
+    poller: &mut Poller,
 ) -> Result<Report<M>, Failed<M>> {
-    match (course.options.strategy, course.options.wide) {
-        (Strategy::BreadthFirst, false) => breadth::explore::<M, u64>(course, threads, batch, pulse),
-        (Strategy::BreadthFirst, true) => breadth::explore::<M, u128>(course, threads, batch, pulse),
-        (Strategy::DepthFirst, false) => depth::explore::<M, u64>(course, pulse),
-        (Strategy::DepthFirst, true) => depth::explore::<M, u128>(course, pulse),
-        (Strategy::Walks { count, seed }, _) => walks::explore(course, count, seed, threads, pulse),
+    match (config.options.strategy, config.options.wide) {
+        (Strategy::BreadthFirst, false) => breadth::explore::<M, u64>(config, threads, batch, poller),
+        (Strategy::BreadthFirst, true) => breadth::explore::<M, u128>(config, threads, batch, poller),
+        (Strategy::DepthFirst, false) => depth::explore::<M, u64>(config, poller),
+        (Strategy::DepthFirst, true) => depth::explore::<M, u128>(config, poller),
+        (Strategy::Walks { count, seed }, _) => walks::explore(config, count, seed, threads, poller),
     }
 }

@@ -1,125 +1,130 @@
-//! What can be explored.
+//! The interface between the model checker and the system that it checks.
 use std::fmt::Debug;
 
 use distlab_data::{Deserialize, Serialize};
 
-/// A system: where it may begin, what may happen in a state, and what comes of it.
+/// A transition system: its initial states, the actions enabled in each state, and their successors.
 ///
-/// All methods are pure: the same arguments give the same results, in the same order. An exploration calls them
-/// from several threads, and finds its way back to a state by going the same steps again.
+/// All methods must be pure: the same arguments give the same results, in the same order. The model checker
+/// calls them from several threads, and rebuilds the path to a state by replaying its actions.
 pub trait Model: Sync {
-    /// Where the system is. Small states make large explorations.
+    /// A state of the system. The smaller it is, the more states fit within the memory limit.
     type State: Clone + Send + Sync;
-    /// What may happen.
+    /// A transition label: one event that can happen in a state.
     type Action: Clone + Send + Sync;
-    /// What may go wrong while looking: code of a user's that fails, a question with too many answers.
+    /// An error of the model itself, such as a failure in user code or a choice with too many options.
     type Error: Send;
 
-    /// The states it may begin in.
+    /// Returns the initial states.
     ///
     /// # Errors
-    /// If the model cannot be explored.
+    /// Fails if the model cannot be explored.
     fn initial(&self) -> Result<Vec<Self::State>, Self::Error>;
 
-    /// Adds everything that may happen in `state` to `actions`, in an order that hangs on the state only.
+    /// Appends the actions enabled in `state` to `actions`, in an order that depends only on the state.
     ///
     /// # Errors
-    /// If the model fails.
+    /// Fails if the model cannot compute the actions.
     fn actions(&self, state: &Self::State, actions: &mut Vec<Self::Action>) -> Result<(), Self::Error>;
 
-    /// The state that `action` leads to; `None`: it cannot happen after all, or leads outside of what is explored.
+    /// Returns the successor of `state` under `action`, or `None` if the action turns out to be disabled or
+    /// leaves the bounds of the model.
     ///
     /// # Errors
-    /// If the model fails.
+    /// Fails if the model cannot compute the successor.
     fn next(&self, state: &Self::State, action: &Self::Action) -> Result<Option<Self::State>, Self::Error>;
 
-    /// A hash of the state, the same on every machine; another `lane` gives one that is independent.
+    /// Returns a hash of `state` that is the same on every machine. Each `lane` selects an independent hash
+    /// function.
     fn fingerprint(&self, state: &Self::State, lane: u64) -> u64;
 
-    /// A fingerprint that all states have in common which differ only in the names of things that are alike.
+    /// Returns the fingerprint used for symmetry reduction. It is equal for states that differ only by a
+    /// permutation of interchangeable parts, such as identical nodes.
     ///
     /// # Errors
-    /// If the model fails.
+    /// Fails if the model cannot compute the fingerprint.
     fn canonical(&self, state: &Self::State, lane: u64) -> Result<u64, Self::Error> {
         Ok(self.fingerprint(state, lane))
     }
 
-    /// Which kind of action it is, as a small number: coverage is counted by kind.
+    /// Returns the kind of `action` as a small integer. Coverage is counted by kind.
     fn kind(&self, action: &Self::Action) -> u32;
 
-    /// The name of a kind.
+    /// Returns the name of an action kind.
     fn kind_name(&self, kind: u32) -> String;
 
-    /// Under weak fairness: the class of which something must happen if the class stays possible for ever; `None`:
-    /// nobody promises that it ever happens (a fault).
+    /// Returns the weak fairness class of `action`: if a class stays enabled forever, one of its actions is
+    /// eventually taken. Returns `None` for an action that need never happen, such as a fault.
     fn fairness(&self, state: &Self::State, action: &Self::Action) -> Option<u64> {
         let _ = state;
         Some(self.kind(action).into())
     }
 
-    /// Adds the classes of which nothing can happen in `state` for the moment, but only because it is put off: fairness
-    /// takes them for possible. (A timer that is armed goes off one day, though never while messages are under way.)
+    /// Appends the fairness classes that are only deferred in `state`: none of their actions is enabled, but
+    /// fairness treats them as enabled. For example, under synchronous timing an armed timer must eventually
+    /// fire, although it cannot fire while messages are in flight.
     fn put_off(&self, state: &Self::State, classes: &mut Vec<u64>) {
         let _ = (state, classes);
     }
 
-    /// Keeps of `actions` (all that [`Self::actions`] found) a part that is enough: what it leaves out can wait
-    /// until after it, whatever happens meanwhile, and no property can tell. False: keeps all.
+    /// Applies partial-order reduction to `actions`, the result of [`Self::actions`], by keeping only an
+    /// ample subset. The omitted actions must be safe to postpone until after that subset, whatever else
+    /// happens first, without any property observing the difference. Returns `false` if all actions are kept.
     ///
     /// # Errors
-    /// If the model fails.
+    /// Fails if the model cannot compute the subset.
     fn reduce(&self, state: &Self::State, actions: &mut Vec<Self::Action>) -> Result<bool, Self::Error> {
         let _ = (state, actions);
         Ok(false)
     }
 
-    /// What is claimed of its states, in the order in which it is reported.
+    /// Returns the properties to check, in the order in which they are reported.
     fn properties(&self) -> &[Property];
 
-    /// Whether the property with this index holds in `state`.
+    /// Returns `true` if the property with index `property` holds in `state`.
     ///
     /// # Errors
-    /// If the model fails.
+    /// Fails if the model cannot evaluate the property.
     fn holds(&self, property: usize, state: &Self::State) -> Result<bool, Self::Error>;
 
-    /// How many bytes `state` has allocated, about; they count against the limit of memory.
+    /// Returns the approximate heap size of `state` in bytes, which counts against the memory limit.
     fn heap_bytes(&self, state: &Self::State) -> usize {
         let _ = state;
         0
     }
 }
 
-/// A claim about the states of a system, by name.
+/// A named property of a model.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Property {
-    /// Its name.
+    /// The name shown in reports.
     pub name: String,
-    /// Where it should hold.
+    /// The states in which the property must hold.
     pub claim: Claim,
 }
 
-/// Where a property should hold.
+/// The kind of a property: safety, reachability or liveness.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Claim {
-    /// In every state that can be reached (safety).
+    /// Holds in every reachable state (a safety property, or invariant).
     Always,
-    /// In some state that can be reached: a claim that nothing ever happens would hide there.
+    /// Holds in some reachable state. This detects models that are safe only because nothing happens.
     Sometimes,
-    /// In some state of every fair behavior (liveness, under weak fairness).
+    /// Holds in some state of every fair behavior (liveness, under weak fairness).
     Eventually,
 }
 
 impl Property {
-    /// A property of every state.
+    /// Creates a safety property, which must hold in every reachable state.
     pub fn always(name: impl Into<String>) -> Self {
         Self { name: name.into(), claim: Claim::Always }
     }
-    /// A property of some state.
+    /// Creates a reachability property, which must hold in some reachable state.
     pub fn sometimes(name: impl Into<String>) -> Self {
         Self { name: name.into(), claim: Claim::Sometimes }
     }
-    /// A property that every fair behavior comes to.
+    /// Creates a liveness property, which must hold at some point of every fair behavior.
     pub fn eventually(name: impl Into<String>) -> Self {
         Self { name: name.into(), claim: Claim::Eventually }
     }

@@ -1,26 +1,28 @@
-//! How to explore, and how far.
+//! The options and limits of a search.
 use distlab_sim::Invalid;
 
-/// How to explore.
+/// The options of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// In which order.
+    /// The order in which states are visited.
     pub strategy: Strategy,
-    /// How far.
+    /// Bounds on depth, states and memory.
     pub limits: Limits,
-    /// How many threads; 1: the calling one, and no other. The report is the same whatever the number.
+    /// Number of threads, from 1 to 1024. With 1, the search runs on the calling thread. The report does not
+    /// depend on this number.
     pub threads: usize,
-    /// Whether states that differ only in the names of things that are alike count as one.
+    /// Enables symmetry reduction: states that differ only by a permutation of interchangeable parts count as
+    /// one.
     pub symmetry: bool,
-    /// Whether of independent actions only one order is tried.
+    /// Enables partial-order reduction: only one order of independent actions is tried.
     pub reduction: bool,
-    /// Whether states are told apart by 128 bits of hash instead of 64.
+    /// Identifies states by a 128-bit hash instead of a 64-bit hash.
     pub wide: bool,
-    /// Whether a state in which nothing may happen counts as a counterexample.
+    /// Reports a state without successors as a counterexample.
     pub deadlock: bool,
-    /// Whether to go on after the first counterexample, until every property has one.
+    /// Continues after the first counterexample, until every property is decided.
     pub all_counterexamples: bool,
-    /// Whether to keep the graph of states.
+    /// Includes the state graph in the report.
     pub graph: bool,
 }
 
@@ -40,30 +42,32 @@ impl Default for Options {
     }
 }
 
-/// In which order to visit states.
+/// The order in which states are visited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strategy {
-    /// Nearest first: counterexamples are as short as they can be.
+    /// Breadth-first search, which finds the shortest counterexamples.
     BreadthFirst,
-    /// Along one path as far as it goes, then back to the last crossing: by one thread.
+    /// Depth-first search. It always uses one thread.
     DepthFirst,
-    /// Random walks from the beginning, which remember nothing: for what is too large for all else.
+    /// Random walks from the initial states, without a visited set. For state spaces that are too large to
+    /// search exhaustively.
     Walks {
-        /// How many.
+        /// Number of walks; at least 1.
         count: u64,
-        /// Where their chance comes from: walk `i` of one seed is always the same.
+        /// The random seed. Walk `i` of a given seed is always the same.
         seed: u64,
     },
 }
 
-/// How far to explore. An exploration that reaches a limit says so.
+/// The bounds of a search. [`Report::stopped`](super::Report::stopped) names the limit that was reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The longest path, in states (an initial state has depth 1); the length of a random walk, else 100.
+    /// Maximum length of a path in states (an initial state has depth 1). For random walks, `None` means 100.
     pub depth: Option<u32>,
-    /// The most distinct states.
+    /// Maximum number of distinct states.
     pub states: Option<u64>,
-    /// The most bytes for what is remembered. What the threads have in hand comes on top: a few states each.
+    /// Maximum memory for the search's data structures, in bytes. The states that the threads are currently
+    /// expanding are not counted.
     pub memory_bytes: u64,
 }
 
@@ -73,20 +77,20 @@ impl Default for Limits {
     }
 }
 
-/// The most threads.
-const MOST_THREADS: usize = 1_024;
+/// Maximum number of search threads.
+const MAX_THREADS: usize = 1_024;
 
 impl Options {
-    /// Looks whether the options make sense.
+    /// Validates the options.
     ///
     /// # Errors
-    /// Which one does not, and what it may be.
+    /// Returns the first invalid option and its allowed values.
     pub fn check(&self) -> Result<(), Invalid> {
         let refuse = |wrong: bool, parameter: &str, value: &dyn ToString, allowed: &'static str| {
             if wrong { Err(Invalid::new(parameter, value.to_string(), allowed)) } else { Ok(()) }
         };
         let Limits { depth, states, memory_bytes } = self.limits;
-        refuse(!(1..=MOST_THREADS).contains(&self.threads), "threads", &self.threads, "from 1 to 1024")?;
+        refuse(!(1..=MAX_THREADS).contains(&self.threads), "threads", &self.threads, "from 1 to 1024")?;
         refuse(depth == Some(0), "limits.depth", &0, "at least 1, or no limit")?;
         refuse(states == Some(0), "limits.states", &0, "at least 1, or no limit")?;
         refuse(memory_bytes == 0, "limits.memory_bytes", &0, "at least 1")?;

@@ -1,123 +1,128 @@
-//! What an exploration has found.
+//! The results of a search.
 use super::model::{Model, Property};
 
-/// How an exploration is going.
+/// The progress of a running search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Distinct states so far.
+    /// Number of distinct states found so far.
     pub distinct: u64,
-    /// States generated so far, known ones too.
+    /// Number of states generated so far, including duplicates.
     pub generated: u64,
-    /// The depth reached.
+    /// The depth reached so far, in states.
     pub depth: u32,
-    /// Distinct states whose successors are not known yet.
+    /// Number of distinct states that have not been fully expanded yet.
     pub frontier: u64,
-    /// Bytes remembered.
+    /// Current memory use in bytes.
     pub memory_bytes: u64,
 }
 
-/// Why an exploration ended before every state had been visited.
+/// The reason why a search stopped before visiting every state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stopped {
     /// A counterexample was found.
     Counterexample,
-    /// The limit of depth.
+    /// The depth limit was reached.
     Depth,
-    /// The limit of states.
+    /// The limit on distinct states was reached.
     States,
-    /// The limit of memory.
+    /// The memory limit was reached.
     Memory,
-    /// Whoever watched said so.
+    /// The progress callback cancelled the search.
     Cancelled,
-    /// Random walks are never complete.
+    /// All random walks have finished. They never cover the state space exhaustively.
     Walks,
 }
 
-/// The states of one depth.
+/// The state counts of one depth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Level {
-    /// How many distinct states are first reached at this depth.
+    /// Number of distinct states first reached at this depth.
     pub distinct: u64,
-    /// How many states were generated on the way to it, known ones too.
+    /// Number of states generated at this depth, including duplicates.
     pub generated: u64,
 }
 
-/// Everything there is to say about an exploration.
+/// The result of a search.
 pub struct Report<M: Model> {
-    /// Distinct states visited (random walks do not know).
+    /// Number of distinct states visited; 0 for random walks, which do not track them.
     pub distinct: u64,
-    /// States generated: initial ones, and one for each action that led to a state, known or not.
+    /// Number of states generated: the initial states plus one per transition, including duplicates.
     pub generated: u64,
-    /// The length of the longest of the paths by which states were first reached, in states.
+    /// Length in states of the longest path by which a state was first reached.
     pub depth: u32,
-    /// By depth, from 1 on. (What leads from the last level is all known; it only counts above.)
+    /// The counts for each depth, starting at 1. The successors of the last level are all duplicates, and are
+    /// counted only in `generated`.
     pub levels: Vec<Level>,
-    /// Distinct states from which nothing leads to a state.
+    /// Number of distinct states without successors.
     pub terminal: u64,
-    /// How often each kind of action was taken, by kind; and how often it led to a new state.
+    /// For each kind of action: its name, the number of times it was taken, and the number of new states it
+    /// produced.
     pub coverage: Vec<(String, u64, u64)>,
-    /// Why it ended early; `None`: everything was visited.
+    /// The reason for stopping early; `None` if every state was visited.
     pub stopped: Option<Stopped>,
-    /// What became of each property, in the order of the model.
+    /// The outcome of each property, in the model's order.
     pub properties: Vec<(Property, Outcome)>,
     /// The counterexamples, in the order in which they were found.
     pub counterexamples: Vec<Counterexample<M>>,
-    /// How likely it is that two states were taken for one because of equal hashes, about.
+    /// Approximate probability that a hash collision made two distinct states count as one.
     pub collision: f64,
-    /// Bytes remembered at the most.
+    /// Peak memory use in bytes.
     pub memory_bytes: u64,
-    /// Whether states that differ only in names really counted as one: not where it could hide a behavior.
+    /// `true` if symmetry reduction was used. It is disabled for liveness properties and random walks.
     pub symmetry: bool,
-    /// Whether of independent actions really only one order was tried.
+    /// `true` if partial-order reduction was used. It is disabled for liveness properties, random walks and
+    /// [`Options::graph`](super::Options::graph).
     pub reduction: bool,
-    /// The graph of states, if it was asked for.
+    /// The state graph, if it was requested.
     pub graph: Option<Graph<M>>,
 }
 
-/// What is known of a property.
+/// The outcome of checking a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It holds, and every state was visited.
+    /// The property holds, and every state was visited.
     Holds,
-    /// It does not: the number of its counterexample (none for a `sometimes` that no state fulfils).
+    /// The property is violated. Contains the index of its counterexample, or `None` for a `sometimes`
+    /// property that no state satisfies.
     Fails(Option<usize>),
-    /// A `sometimes` was seen.
+    /// A state satisfies the `sometimes` property.
     Seen,
-    /// Not every state was visited, and nothing speaks against it.
+    /// The search was incomplete and did not decide the property.
     Unknown,
 }
 
-/// A path to a state that should not be.
+/// A behavior that violates a property or ends in a deadlock.
 pub struct Counterexample<M: Model> {
-    /// The property that does not hold; `None`: a deadlock.
+    /// Index of the violated property; `None` for a deadlock.
     pub property: Option<usize>,
-    /// The states, the initial one first.
+    /// The states of the path, starting with an initial state.
     pub states: Vec<M::State>,
-    /// The actions between them, one fewer than states.
+    /// The actions between the states; one fewer than `states`.
     pub actions: Vec<M::Action>,
-    /// Where a behavior that never comes to what it should goes on for ever: the last state leads back to this
-    /// one by `closing` (`None`: it just stays in the last state).
+    /// For a liveness violation, the index of the state at which the infinite loop starts. The last state
+    /// leads back to it by `closing`, or stutters forever if `closing` is `None`.
     pub lasso: Option<usize>,
-    /// The action that leads from the last state back to the beginning of the lasso.
+    /// The action that leads from the last state back to the start of the loop.
     pub closing: Option<M::Action>,
 }
 
-/// States and what leads from one to another.
+/// The state graph of a model.
 pub struct Graph<M: Model> {
     /// The states, in the order in which they were found.
     pub states: Vec<M::State>,
-    /// How many of them are initial: the first.
+    /// Number of initial states, which come first in `states`.
     pub initial: usize,
-    /// From, to, and by which action, in the order of `from` and then of the model.
+    /// The transitions as `(from, to, action)`, sorted by `from` and then in the model's order of actions.
     pub edges: Vec<(u32, u32, M::Action)>,
 }
 
-/// An exploration that could not go on, because the model failed.
+/// A search that was aborted by an error of the model.
 pub struct Failed<M: Model> {
-    /// What went wrong.
+    /// The model's error.
     pub error: M::Error,
-    /// The way to the state that was being looked at, the initial one first; empty: there was none.
+    /// The path to the state in which the error occurred, starting with an initial state. Empty if computing
+    /// the initial states failed.
     pub states: Vec<M::State>,
-    /// The actions between them; one more than that where it went wrong on the way to a next state.
+    /// The actions between the states, followed by the failing action if computing a successor failed.
     pub actions: Vec<M::Action>,
 }

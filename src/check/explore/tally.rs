@@ -1,12 +1,12 @@
-//! Counting what was done.
+//! Counters of generated states and of action coverage.
 use super::model::Model;
 
-/// Numbers that add up over parts of an exploration.
+/// Counters that can be summed over the parts of a search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tally {
     pub(super) generated: u64,
     pub(super) terminal: u64,
-    /// By kind of action: how often it was taken, and how often it led to a new state.
+    /// For each kind of action: the number of times it was taken, and the number of new states it produced.
     kinds: Vec<(u64, u64)>,
 }
 
@@ -20,20 +20,20 @@ impl Tally {
         &mut self.kinds[kind]
     }
 
-    /// An action of this kind led to a state.
+    /// Counts a transition by an action of this kind.
     #[inline]
-    pub(super) fn take(&mut self, kind: u32) {
+    pub(super) fn count(&mut self, kind: u32) {
         self.generated += 1;
         self.of(kind).0 += 1;
     }
 
-    /// It did not count after all.
-    pub(super) fn take_back(&mut self, kind: u32) {
+    /// Undoes a call of [`Self::count`].
+    pub(super) fn uncount(&mut self, kind: u32) {
         self.generated -= 1;
         self.of(kind).0 -= 1;
     }
 
-    /// The state was new.
+    /// Counts a new state that was produced by an action of this kind.
     #[inline]
     pub(super) fn discover(&mut self, kind: u32) {
         self.of(kind).1 += 1;
@@ -54,8 +54,8 @@ impl Tally {
         self.kinds.fill((0, 0));
     }
 
-    /// The kinds of actions that were taken, by name: a model may number kinds as it meets them, and threads meet
-    /// them in any order.
+    /// Returns the counts of the action kinds that were taken, sorted by name. Their numbers are unsuitable
+    /// for sorting: a model may assign them on first use, in an order that depends on thread scheduling.
     pub(super) fn coverage<M: Model>(&self, model: &M) -> Vec<(String, u64, u64)> {
         let taken = self.kinds.iter().enumerate().filter(|(_, (taken, _))| *taken > 0);
         let mut coverage: Vec<_> =

@@ -1,4 +1,5 @@
-//! Work for several threads. The explorer is compiled for each model; what shares work out stands here, once.
+//! Thread pool helpers. They are kept non-generic where possible, because the search is compiled for each
+//! model.
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -6,18 +7,18 @@ use std::time::Duration;
 use rayon::ThreadPool;
 use rayon::prelude::*;
 
-use super::pulse::{Meter, Pulse};
+use super::poller::{Poller, SharedProgress};
 use super::report::Progress;
 
-/// How often whoever watches the threads is told how it goes.
-const LOOK: Duration = Duration::from_millis(10);
+/// Interval between two calls of the progress callback during a parallel search.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Does something with each of some large pieces of work, side by side.
+/// Calls `work` on each of `pieces` in parallel. Intended for a few large pieces.
 pub(super) fn each<T: Send>(pieces: impl IntoIterator<Item = T>, work: impl Fn(T) + Sync) {
     let pieces: Vec<_> = pieces.into_iter().map(|it| Mutex::new(Some(it))).collect();
     each_number(pieces.len(), &|number| {
         let piece = pieces[number].lock().unwrap_or_else(PoisonError::into_inner).take();
-        work(piece.expect("each number comes once"));
+        work(piece.expect("each piece is taken once"));
     });
 }
 
@@ -25,22 +26,22 @@ fn each_number(count: usize, work: &(dyn Fn(usize) + Sync)) {
     (0..count).into_par_iter().for_each(work);
 }
 
-/// Lets the threads of a pool explore, and watches them.
+/// Runs `explore` on `pool`, while the calling thread passes the progress to `watch`.
 pub(super) fn watched(
     pool: &ThreadPool,
-    meter: &Meter,
+    shared: &SharedProgress,
     watch: &mut dyn FnMut(&Progress) -> bool,
-    explore: &mut (dyn FnMut(&mut Pulse) + Send),
+    explore: &mut (dyn FnMut(&mut Poller) + Send),
 ) {
     let (done, ended) = channel::<()>();
     pool.in_place_scope(|scope| {
         scope.spawn(move |_| {
-            let _done = done; // goes when the work ends, however it does
-            explore(&mut Pulse::silent(meter));
+            let _done = done; // dropped when the search ends, also by a panic
+            explore(&mut Poller::silent(shared));
         });
-        while ended.recv_timeout(LOOK) == Err(RecvTimeoutError::Timeout) {
-            if !meter.cancelled() && !watch(&meter.progress()) {
-                meter.cancel();
+        while ended.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            if !shared.cancelled() && !watch(&shared.progress()) {
+                shared.cancel();
             }
         }
     });

@@ -1,9 +1,10 @@
-//! Which states are known: a table of their hashes, and nothing but them.
+//! The visited set: a hash table that stores only the fingerprints of states.
 //!
-//! Open addressing in lines of eight keys, as long as a line of the processor's cache. A key's place is its share of
-//! the table (the hash scaled down, not its remainder), so keys lie in the order of their hashes, and a table grows
-//! in one pass by any factor. The table is cut into shards by the highest bits: only one of them at a time has an
-//! old and a new copy while it grows, and several threads can insert, each into shards of its own.
+//! The table uses open addressing with buckets ("lines") of eight keys, aligned to CPU cache lines. A key's
+//! bucket is its hash scaled to the table size, not a remainder, so keys are stored in hash order and the
+//! table can grow by any factor in one pass. The highest bits of the hash select a shard. Shards grow
+//! separately, which limits the extra memory for a resize, and threads can insert into different shards in
+//! parallel.
 use std::fmt::Debug;
 use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,17 +15,17 @@ use super::threads;
 const SHARD_BITS: u32 = 6;
 const SHARDS: usize = 1 << SHARD_BITS;
 const LINE: usize = 8;
-/// How many keys a line holds on average when the table grows.
-const FULL: usize = 7;
+/// Mean number of keys per line at which a shard grows.
+const MAX_LOAD: usize = 7;
 
-/// What a state is known by: 64 or 128 bits of hash, never all zero.
+/// The fingerprint that identifies a state: a non-zero hash of 64 or 128 bits.
 pub(super) trait Key: Copy + Eq + Debug + Send + Sync + 'static {
-    /// No key.
+    /// The marker of an empty slot.
     const NONE: Self;
 
     fn of<M: Model>(model: &M, state: &M::State, symmetry: bool) -> Result<Self, M::Error>;
 
-    /// What decides about its place.
+    /// Returns the 64 bits that select the key's shard and line.
     fn spread(self) -> u64;
 }
 
@@ -79,9 +80,9 @@ impl<K: Key> Shard<K> {
         (share >> 64) as usize
     }
 
-    /// Fetches where a key is or would be; the answer means nothing.
+    /// Prefetches the line of `key`. The result only keeps the load from being optimized away.
     #[inline]
-    fn touch(&self, key: K) -> u64 {
+    fn prefetch(&self, key: K) -> u64 {
         self.lines[self.home(key)].0[0].spread()
     }
 
@@ -100,7 +101,7 @@ impl<K: Key> Shard<K> {
         }
     }
 
-    /// False: it was there.
+    /// Inserts `key`, and returns `false` if it was already present.
     #[inline]
     fn insert(&mut self, key: K) -> bool {
         let mut at = self.home(key);
@@ -112,7 +113,7 @@ impl<K: Key> Shard<K> {
                 if *it == K::NONE {
                     *it = key;
                     self.keys += 1;
-                    if self.keys == self.lines.len() * FULL {
+                    if self.keys == self.lines.len() * MAX_LOAD {
                         self.grow();
                     }
                     return true;
@@ -127,16 +128,16 @@ impl<K: Key> Shard<K> {
         let mut larger = Self::new(larger(self.lines.len()));
         for key in self.lines.iter().flat_map(|line| line.0) {
             if key != K::NONE {
-                larger.place(key);
+                larger.insert_absent(key);
             }
         }
         larger.keys = self.keys;
         *self = larger;
     }
 
-    /// Puts in a key that is not there.
+    /// Inserts a key that is known to be absent, without counting it.
     #[inline]
-    fn place(&mut self, key: K) {
+    fn insert_absent(&mut self, key: K) {
         let mut at = self.home(key);
         loop {
             if let Some(free) = self.lines[at].0.iter_mut().find(|it| **it == K::NONE) {
@@ -148,12 +149,12 @@ impl<K: Key> Shard<K> {
     }
 }
 
-/// How many lines a shard has after it was full.
+/// Returns the number of lines that a full shard grows to.
 fn larger(lines: usize) -> usize {
     lines + lines / 3 + 1
 }
 
-/// A set of keys.
+/// A sharded set of state fingerprints.
 pub(super) struct Visited<K> {
     shards: Vec<Shard<K>>,
 }
@@ -173,60 +174,64 @@ impl<K: Key> Visited<K> {
         self.shards[Self::shard(key)].contains(key)
     }
 
-    /// False: it was there.
+    /// Inserts `key`, and returns `false` if it was already present.
     #[inline]
     pub(super) fn insert(&mut self, key: K) -> bool {
         self.shards[Self::shard(key)].insert(key)
     }
 
-    /// Fetches the places of many keys at once: the processor waits for all of them together.
+    /// Prefetches the lines of `keys`, so that their cache misses overlap.
     #[inline]
-    pub(super) fn touch(&self, keys: &[K]) {
-        black_box(keys.iter().fold(0, |all, key| all ^ self.shards[Self::shard(*key)].touch(*key)));
+    pub(super) fn prefetch(&self, keys: &[K]) {
+        black_box(keys.iter().fold(0, |all, key| all ^ self.shards[Self::shard(*key)].prefetch(*key)));
     }
 
-    /// Inserts keys that stand in several rows, and marks those that are new. Of equal keys the first one is, in the
-    /// order of the rows: each shard belongs to one thread, and that thread keeps the order.
+    /// Inserts the keys of `rows` in parallel, and sets the flag of each new key. Among equal keys, the first
+    /// in row order is the new one: each shard is handled by one thread, which keeps that order.
     pub(super) fn insert_rows(&mut self, rows: &[(&[K], &[AtomicBool])], threads: usize) {
-        let together = SHARDS.div_ceil(threads);
-        threads::each(self.shards.chunks_mut(together).enumerate(), |(number, shards)| {
-            let mut part = Part { first: number * together, shards, waiting: Vec::with_capacity(TOGETHER) };
+        let shards_per_thread = SHARDS.div_ceil(threads);
+        threads::each(self.shards.chunks_mut(shards_per_thread).enumerate(), |(number, shards)| {
+            let mut part = ShardRange {
+                first: number * shards_per_thread,
+                shards,
+                queued: Vec::with_capacity(PREFETCH_BATCH),
+            };
             for (keys, fresh) in rows {
                 for (key, fresh) in keys.iter().zip(*fresh) {
                     part.insert(*key, fresh);
                 }
             }
-            part.insert_waiting();
+            part.insert_queued();
         });
     }
 }
 
-/// How many keys are fetched together before they are inserted.
-const TOGETHER: usize = 128;
+/// Number of keys that are prefetched together before they are inserted.
+const PREFETCH_BATCH: usize = 128;
 
-/// Some shards that lie together, and keys that are about to be inserted into them.
-struct Part<'a, K> {
+/// A range of shards owned by one thread, and the keys queued for insertion into them.
+struct ShardRange<'a, K> {
     first: usize,
     shards: &'a mut [Shard<K>],
-    waiting: Vec<(usize, K, &'a AtomicBool)>,
+    queued: Vec<(usize, K, &'a AtomicBool)>,
 }
 
-impl<'a, K: Key> Part<'a, K> {
+impl<'a, K: Key> ShardRange<'a, K> {
     #[inline]
     fn insert(&mut self, key: K, fresh: &'a AtomicBool) {
         let shard = Visited::shard(key).wrapping_sub(self.first);
         if shard < self.shards.len() {
-            self.waiting.push((shard, key, fresh));
-            if self.waiting.len() == TOGETHER {
-                self.insert_waiting();
+            self.queued.push((shard, key, fresh));
+            if self.queued.len() == PREFETCH_BATCH {
+                self.insert_queued();
             }
         }
     }
 
-    fn insert_waiting(&mut self) {
-        let touched = self.waiting.iter().map(|(shard, key, _)| self.shards[*shard].touch(*key));
+    fn insert_queued(&mut self) {
+        let touched = self.queued.iter().map(|(shard, key, _)| self.shards[*shard].prefetch(*key));
         black_box(touched.fold(0, |all, it| all ^ it));
-        for (shard, key, fresh) in self.waiting.drain(..) {
+        for (shard, key, fresh) in self.queued.drain(..) {
             if self.shards[shard].insert(key) {
                 fresh.store(true, Ordering::Relaxed);
             }
@@ -234,8 +239,8 @@ impl<'a, K: Key> Part<'a, K> {
     }
 }
 
-/// How large a table of a number of keys is: a matter of that number only, so that an exploration which stops for
-/// lack of memory always stops at the same state.
+/// The accounted size of a table. It depends only on the number of keys, so that a search which reaches its
+/// memory limit always stops at the same state.
 #[derive(Clone)]
 pub(super) struct TableSize {
     lines: usize,
@@ -247,9 +252,9 @@ impl TableSize {
         Self { lines: 1, line_bytes: size_of::<Line<K>>() }
     }
 
-    /// For at least as many keys as before.
+    /// Returns the size in bytes of a table with `keys` keys. `keys` must not decrease between calls.
     pub(super) fn bytes(&mut self, keys: u64) -> u64 {
-        while keys >= (self.lines * FULL * SHARDS) as u64 {
+        while keys >= (self.lines * MAX_LOAD * SHARDS) as u64 {
             self.lines = larger(self.lines);
         }
         (self.lines * self.line_bytes * SHARDS) as u64
@@ -278,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn holds_what_was_inserted_and_nothing_else() {
+    fn contains_exactly_the_inserted_keys() {
         for range in [3, 500, 30_000, 1 << 40] {
             let hash = |it: &u64| Fingerprint::of(&(Fingerprint::of(it) % range)).max(1);
             agrees_with_a_set((0..40_000).map(|it| hash(&it)));
@@ -289,13 +294,13 @@ mod tests {
     }
 
     #[test]
-    fn bears_poor_hashes() {
+    fn works_with_poorly_distributed_hashes() {
         agrees_with_a_set((1..3_000u64).map(|it| it % 2_000 + 1));
         agrees_with_a_set((1..3_000).map(|it| u64::MAX - it));
     }
 
     #[test]
-    fn of_equal_keys_in_rows_the_first_is_new() {
+    fn parallel_insertion_marks_the_first_of_equal_keys() {
         for threads in [1, 2, 3, 64, 100] {
             let mut table = Visited::<u64>::new();
             table.insert(Fingerprint::of(&0u64));

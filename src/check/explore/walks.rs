@@ -1,59 +1,59 @@
-//! Random walks: for what is too large to be visited, and to see in a moment whether something is plainly wrong.
+//! Random walks, for state spaces that are too large to search and for finding shallow bugs quickly.
 //!
-//! Walk number `i` of a seed draws from a stream of its own, so it is the same whoever goes it and after whatever;
-//! what counts is the walk with the lowest number that finds something, and all before it. A walk remembers nothing
-//! but itself. Where it ends because nothing may happen, it ends for ever: an `eventually` that it has not come to
-//! does not hold.
+//! Each walk has its own random stream, derived from the seed and its number, so it does not depend on the
+//! thread or on other walks. Results are merged in the order of those numbers, up to the walk that stops the
+//! search. A walk stores only its own path. If it reaches a state without successors, it stays there forever,
+//! so an `eventually` property that has not held by then is violated.
 use distlab_sim::Fingerprint;
 
-use super::ancestry::{Path, list};
-use super::course::{Course, Verdict, counterexample};
-use super::finish::Found;
-use super::kept::Kept;
+use super::ancestry::{Path, list_actions};
+use super::config::{Config, Verdict, counterexample};
+use super::finish::SearchResult;
 use super::model::{Claim, Model};
-use super::pulse::{Meter, Pulse};
+use super::poller::{Poller, SharedProgress};
 use super::report::{Counterexample, Failed, Level, Progress, Report, Stopped};
+use super::stored::StoredGraph;
 use super::tally::Tally;
 use super::threads;
 
-/// The length of a walk where no limit of depth is given, in states.
-const LENGTH: u32 = 100;
-/// How many walks are gone at once by each of several threads.
-const AT_ONCE: u64 = 64;
+/// Length of a walk in states if no depth limit is given.
+const DEFAULT_LENGTH: u32 = 100;
+/// Number of walks per thread in one batch of a parallel search.
+const WALKS_PER_THREAD: u64 = 64;
 
-/// What a walk has seen first, for each property: where, and whether that is good.
-enum Sight<M: Model> {
+/// A result of a walk: a satisfied `sometimes` property, a counterexample, or an error of the model.
+enum Finding<M: Model> {
     Seen(usize),
     Refuted(Counterexample<M>),
     Failed(Failed<M>),
 }
 
-/// A walk that is over.
+/// A finished walk.
 struct Walk<M: Model> {
     tally: Tally,
     length: usize,
-    sights: Vec<Sight<M>>,
+    findings: Vec<Finding<M>>,
 }
 
-/// Numbers without end, from a seed and the number of a walk.
-struct Chance {
-    of: u64,
+/// The random stream of one walk.
+struct Rng {
+    seed: u64,
     drawn: u64,
 }
 
-impl Chance {
+impl Rng {
     fn below(&mut self, n: usize) -> usize {
         self.drawn += 1;
-        let number = Fingerprint::of(&(self.of, self.drawn));
+        let number = Fingerprint::of(&(self.seed, self.drawn));
         ((u128::from(number) * n as u128) >> 64) as usize
     }
 }
 
 struct Walker<'a, M: Model> {
-    course: &'a Course<'a, M>,
-    chance: Chance,
+    config: &'a Config<'a, M>,
+    rng: Rng,
     path: Path<M>,
-    /// The properties of which this walk, whatever others have seen, knows nothing yet.
+    /// The state properties that this walk has not decided yet, regardless of other walks.
     open: Vec<(usize, Claim)>,
     eventually: Vec<usize>,
     deadlock: bool,
@@ -61,47 +61,48 @@ struct Walker<'a, M: Model> {
 }
 
 impl<M: Model> Walker<'_, M> {
-    /// Goes on until there is nothing more to see, or no further way. An error: the model failed.
-    fn go(&mut self, length: usize, pulse: &mut Pulse) -> Result<(), M::Error> {
-        let mut initial = self.course.model.initial()?;
+    /// Walks until the length limit, a counterexample or a state without successors. Fails if the model
+    /// fails.
+    fn run(&mut self, length: usize, poller: &mut Poller) -> Result<(), M::Error> {
+        let mut initial = self.config.model.initial()?;
         if initial.is_empty() {
             return Ok(());
         }
-        self.path.states.push(initial.swap_remove(self.chance.below(initial.len())));
+        self.path.states.push(initial.swap_remove(self.rng.below(initial.len())));
         self.walk.tally.generated += 1;
-        self.look()?;
+        self.check_properties()?;
         let mut actions = Vec::new();
-        while self.path.states.len() < length && !self.over() && pulse.beat(1) {
+        while self.path.states.len() < length && !self.should_stop() && poller.tick(1) {
             let state = self.path.states.last().expect("a walk has begun");
-            list(self.course.model, state, false, &mut actions)?;
+            list_actions(self.config.model, state, false, &mut actions)?;
             if !self.step(&mut actions)? {
                 self.end();
                 break;
             }
-            self.look()?;
+            self.check_properties()?;
         }
         self.walk.length = self.path.states.len();
         Ok(())
     }
 
-    fn over(&self) -> bool {
-        let bad = |sight: &Sight<M>| !matches!(sight, Sight::Seen(_));
-        self.walk.sights.iter().any(bad) && !self.course.options.all_counterexamples
+    fn should_stop(&self) -> bool {
+        let bad = |finding: &Finding<M>| !matches!(finding, Finding::Seen(_));
+        self.walk.findings.iter().any(bad) && !self.config.options.all_counterexamples
     }
 
-    /// Takes one of the actions that can happen; false: there is none.
+    /// Takes a random action that has a successor. Returns `false` if there is none.
     fn step(&mut self, actions: &mut Vec<M::Action>) -> Result<bool, M::Error> {
         while !actions.is_empty() {
-            let action = actions.swap_remove(self.chance.below(actions.len()));
+            let action = actions.swap_remove(self.rng.below(actions.len()));
             let state = self.path.states.last().expect("a walk has begun");
-            let next = self.course.model.next(state, &action);
+            let next = self.config.model.next(state, &action);
             if matches!(next, Ok(None)) {
                 continue;
             }
-            let kind = self.course.model.kind(&action);
+            let kind = self.config.model.kind(&action);
             self.path.actions.push(action);
             if let Some(next) = next? {
-                self.walk.tally.take(kind);
+                self.walk.tally.count(kind);
                 self.path.states.push(next);
             }
             return Ok(true);
@@ -113,9 +114,9 @@ impl<M: Model> Walker<'_, M> {
         Path { states: self.path.states.clone(), actions: self.path.actions.clone() }
     }
 
-    /// Looks at the state where the walk is.
-    fn look(&mut self) -> Result<(), M::Error> {
-        let (model, state) = (self.course.model, self.path.states.last().expect("a walk has begun"));
+    /// Checks the properties in the walk's current state.
+    fn check_properties(&mut self) -> Result<(), M::Error> {
+        let (model, state) = (self.config.model, self.path.states.last().expect("a walk has begun"));
         let mut decided = Vec::new();
         for &(property, claim) in &self.open {
             if model.holds(property, state)? == (claim == Claim::Sometimes) {
@@ -123,9 +124,9 @@ impl<M: Model> Walker<'_, M> {
             }
         }
         for &(property, claim) in &decided {
-            self.walk.sights.push(match claim {
-                Claim::Sometimes => Sight::Seen(property),
-                _ => Sight::Refuted(counterexample(Some(property), self.so_far())),
+            self.walk.findings.push(match claim {
+                Claim::Sometimes => Finding::Seen(property),
+                _ => Finding::Refuted(counterexample(Some(property), self.so_far())),
             });
         }
         self.open.retain(|it| !decided.contains(it));
@@ -142,22 +143,22 @@ impl<M: Model> Walker<'_, M> {
         failed.map_or(Ok(()), Err)
     }
 
-    /// Nothing may happen any more.
+    /// Handles a state without successors: reports the deadlock and the unmet `eventually` properties.
     fn end(&mut self) {
         self.walk.tally.terminal += 1;
         if self.deadlock {
-            self.walk.sights.push(Sight::Refuted(counterexample(None, self.so_far())));
+            self.walk.findings.push(Finding::Refuted(counterexample(None, self.so_far())));
         }
         for property in std::mem::take(&mut self.eventually) {
             let lasso = Some(self.path.states.len() - 1);
             let path = counterexample(Some(property), self.so_far());
-            self.walk.sights.push(Sight::Refuted(Counterexample { lasso, ..path }));
+            self.walk.findings.push(Finding::Refuted(Counterexample { lasso, ..path }));
         }
     }
 }
 
 struct Walks<'a, M: Model> {
-    course: &'a Course<'a, M>,
+    config: &'a Config<'a, M>,
     seed: u64,
     length: usize,
     open: Vec<(usize, Claim)>,
@@ -167,25 +168,25 @@ struct Walks<'a, M: Model> {
 }
 
 impl<M: Model> Walks<'_, M> {
-    fn walk(&self, number: u64, pulse: &mut Pulse) -> Walk<M> {
+    fn walk(&self, number: u64, poller: &mut Poller) -> Walk<M> {
         let mut walker = Walker {
-            course: self.course,
-            chance: Chance { of: Fingerprint::of(&(self.seed, number)), drawn: 0 },
+            config: self.config,
+            rng: Rng { seed: Fingerprint::of(&(self.seed, number)), drawn: 0 },
             path: Path::new(),
             open: self.open.clone(),
-            eventually: self.course.eventually.clone(),
-            deadlock: self.course.options.deadlock,
-            walk: Walk { tally: Tally::default(), length: 0, sights: Vec::new() },
+            eventually: self.config.eventually.clone(),
+            deadlock: self.config.options.deadlock,
+            walk: Walk { tally: Tally::default(), length: 0, findings: Vec::new() },
         };
-        if let Err(error) = walker.go(self.length, pulse) {
+        if let Err(error) = walker.run(self.length, poller) {
             let path = std::mem::replace(&mut walker.path, Path::new());
-            walker.walk.sights.push(Sight::Failed(path.failed(error)));
+            walker.walk.findings.push(Finding::Failed(path.failed(error)));
         }
         walker.walk
     }
 
-    /// Takes over what a walk has seen; true: that is enough.
-    fn take(&mut self, walk: Walk<M>) -> Result<bool, Failed<M>> {
+    /// Merges the results of a walk. Returns `true` if the search should stop.
+    fn merge(&mut self, walk: Walk<M>) -> Result<bool, Failed<M>> {
         self.tally.add(&walk.tally);
         if self.levels.len() < walk.length {
             self.levels.resize(walk.length, Level { distinct: 0, generated: 0 });
@@ -193,73 +194,73 @@ impl<M: Model> Walks<'_, M> {
         for level in &mut self.levels[..walk.length] {
             level.generated += 1;
         }
-        for sight in walk.sights {
-            match sight {
-                Sight::Failed(failed) => return Err(failed),
-                Sight::Seen(property) if self.verdict.is_open(property) => self.verdict.seen(property),
-                Sight::Refuted(it)
+        for finding in walk.findings {
+            match finding {
+                Finding::Failed(failed) => return Err(failed),
+                Finding::Seen(property) if self.verdict.is_open(property) => self.verdict.seen(property),
+                Finding::Refuted(it)
                     if it.property.map_or(self.verdict.deadlock, |it| self.verdict.is_open(it)) =>
                 {
                     self.verdict.refuted(it);
-                    if self.verdict.enough() {
+                    if self.verdict.is_done() {
                         return Ok(true);
                     }
                 }
-                Sight::Seen(_) | Sight::Refuted(_) => {}
+                Finding::Seen(_) | Finding::Refuted(_) => {}
             }
         }
         Ok(false)
     }
 
-    fn show(&self, meter: &Meter) {
-        meter.show(Progress {
+    fn publish_progress(&self, shared: &SharedProgress) {
+        shared.publish(Progress {
             generated: self.tally.generated,
             depth: self.levels.len() as u32,
             ..Progress::default()
         });
     }
 
-    fn run(&mut self, count: u64, threads: usize, pulse: &mut Pulse) -> Result<Stopped, Failed<M>> {
+    fn run(&mut self, count: u64, threads: usize, poller: &mut Poller) -> Result<Stopped, Failed<M>> {
         let mut next = 0;
         while next < count {
-            let together = if threads == 1 { 1 } else { threads as u64 * AT_ONCE }.min(count - next);
-            let walks: Vec<Walk<M>> = if together == 1 {
-                vec![self.walk(next, pulse)]
+            let batch = if threads == 1 { 1 } else { threads as u64 * WALKS_PER_THREAD }.min(count - next);
+            let walks: Vec<Walk<M>> = if batch == 1 {
+                vec![self.walk(next, poller)]
             } else {
-                let meter = pulse.meter;
-                let mut walks: Vec<_> = (0..together).map(|_| None).collect();
+                let shared = poller.shared;
+                let mut walks: Vec<_> = (0..batch).map(|_| None).collect();
                 threads::each((next..).zip(&mut walks), |(number, walk)| {
-                    *walk = Some(self.walk(number, &mut Pulse::silent(meter)));
+                    *walk = Some(self.walk(number, &mut Poller::silent(shared)));
                 });
                 walks.into_iter().flatten().collect()
             };
-            if pulse.meter.cancelled() {
+            if poller.shared.cancelled() {
                 return Ok(Stopped::Cancelled);
             }
             for walk in walks {
-                if self.take(walk)? {
+                if self.merge(walk)? {
                     return Ok(Stopped::Counterexample);
                 }
             }
-            next += together;
-            self.show(pulse.meter);
+            next += batch;
+            self.publish_progress(poller.shared);
         }
         Ok(Stopped::Walks)
     }
 }
 
-/// Goes `count` random walks.
+/// Runs `count` random walks.
 pub(super) fn explore<M: Model>(
-    course: &Course<M>,
+    config: &Config<M>,
     count: u64,
     seed: u64,
     threads: usize,
-    pulse: &mut Pulse,
+    poller: &mut Poller,
 ) -> Result<Report<M>, Failed<M>> {
-    let length = course.options.limits.depth.unwrap_or(LENGTH) as usize;
-    let verdict = Verdict::new(course);
+    let length = config.options.limits.depth.unwrap_or(DEFAULT_LENGTH) as usize;
+    let verdict = Verdict::new(config);
     let mut walks = Walks {
-        course,
+        config,
         seed,
         length,
         open: verdict.open.clone(),
@@ -267,9 +268,9 @@ pub(super) fn explore<M: Model>(
         tally: Tally::default(),
         levels: Vec::new(),
     };
-    let stopped = Some(walks.run(count, threads, pulse)?);
+    let stopped = Some(walks.run(count, threads, poller)?);
     let Walks { verdict, tally, levels, .. } = walks;
     let depth = levels.len() as u32;
-    let found = Found { distinct: 0, tally, depth, levels, stopped, memory_bytes: 0 };
-    Ok(found.report(course, verdict, None::<Kept<M, u64>>))
+    let found = SearchResult { distinct: 0, tally, depth, levels, stopped, memory_bytes: 0 };
+    Ok(found.report(config, verdict, None::<StoredGraph<M, u64>>))
 }

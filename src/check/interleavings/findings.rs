@@ -1,21 +1,21 @@
-//! What was found on the way, each with the shortest way to it.
+//! The outcomes, races, deadlocks and leaks that a search has found, each with the shortest schedule for it.
 
 use distlab_go::runtime::{Deadlock, End, Found, Leak, Manner, Program, Race, State, Step};
 use distlab_sim::SortedMap;
 
-use super::way::Way;
+use super::schedule::Schedule;
 
-/// What a program has printed, and how it has ended.
+/// The output of a program and the way in which it terminated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Outcome {
-    /// What it has printed.
+    /// The text that the program printed.
     pub printed: String,
-    /// `exit`, `deadlock`, `livelock`, or what Go prints at the end.
+    /// `exit`, `deadlock`, `livelock`, or the message with which Go terminates the program.
     pub ended: String,
 }
 
 impl Outcome {
-    /// Of a state in which nothing more can happen.
+    /// Returns the outcome of a terminal state.
     pub fn of(state: &State) -> Self {
         let ended = match &state.end {
             None | Some(End::Deadlock | End::DeadlockWithoutMain) => "deadlock".to_owned(),
@@ -26,97 +26,112 @@ impl Outcome {
     }
 }
 
-/// Something that is wrong with a program, by what is the same in all orders in which it shows.
-type Places = (String, [(Manner, String, u32); 2]);
+/// Identifies a data race independently of the schedule: the variable, and the kind, function and line of
+/// both accesses.
+type RaceKey = (String, [(Manner, String, u32); 2]);
 
-/// What somebody waits for, in which function and line.
-type Place = (String, String, u32);
+/// Identifies a blocked goroutine: the object that it waits for, its function and its line.
+type WaitKey = (String, String, u32);
 
-/// All that was found.
+/// Collects the findings of a search, without duplicates.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
-    outcomes: SortedMap<Outcome, Way>,
-    races: SortedMap<Places, (Way, Race)>,
-    deadlocks: SortedMap<Vec<Place>, (Way, Deadlock)>,
-    leaks: SortedMap<Place, (Way, Leak)>,
+    outcomes: SortedMap<Outcome, Schedule>,
+    races: SortedMap<RaceKey, (Schedule, Race)>,
+    deadlocks: SortedMap<Vec<WaitKey>, (Schedule, Deadlock)>,
+    leaks: SortedMap<WaitKey, (Schedule, Leak)>,
 }
 
-/// The same as lists, with the steps that lead to each.
+/// The findings as lists, each with the schedule that leads to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Shown {
-    /// What the program can print, and how it can end.
+    /// The possible outcomes of the program.
     pub outcomes: Vec<(Outcome, Vec<Step>)>,
-    /// Its races.
+    /// The data races.
     pub races: Vec<(Race, Vec<Step>)>,
-    /// Goroutines that can come to wait for each other's locks.
+    /// The cycles of goroutines that wait for each other's locks.
     pub deadlocks: Vec<(Deadlock, Vec<Step>)>,
-    /// Goroutines that can be left waiting for ever.
+    /// The leaked goroutines, which are still blocked when the program exits.
     pub leaks: Vec<(Leak, Vec<Step>)>,
 }
 
-/// Keeps the better way to something.
-fn keep<K: Ord, V>(them: &mut SortedMap<K, (Way, V)>, key: K, way: &Way, value: V) {
-    if them.get(&key).is_none_or(|known| way.is_before(&known.0)) {
-        them.insert(key, (way.clone(), value));
+/// Stores a finding, unless it is already known with a preferable schedule.
+fn keep_shortest<K: Ord, V>(
+    findings: &mut SortedMap<K, (Schedule, V)>,
+    key: K,
+    schedule: &Schedule,
+    value: V,
+) {
+    if findings.get(&key).is_none_or(|known| schedule.is_before(&known.0)) {
+        findings.insert(key, (schedule.clone(), value));
     }
 }
 
 impl Findings {
-    /// What a step has shown.
-    pub fn note(&mut self, found: Found, way: &Way) {
+    /// Records the races and deadlocks that the last step of `schedule` revealed.
+    pub fn note(&mut self, found: Found, schedule: &Schedule) {
         for race in found.races {
             let mut sides = [&race.first, &race.second].map(|it| (it.manner, it.function.clone(), it.line));
             sides.sort();
-            keep(&mut self.races, (race.variable.clone(), sides), way, race);
+            keep_shortest(&mut self.races, (race.variable.clone(), sides), schedule, race);
         }
         for deadlock in found.deadlocks {
             let mut key: Vec<_> =
                 deadlock.members.iter().map(|it| (it.wants.clone(), it.function.clone(), it.line)).collect();
             key.sort();
-            keep(&mut self.deadlocks, key, way, deadlock);
+            keep_shortest(&mut self.deadlocks, key, schedule, deadlock);
         }
     }
 
-    /// A state in which nothing more can happen; what came of it.
-    pub fn end(&mut self, program: &Program, state: &State, way: &Way) -> Outcome {
+    /// Records a terminal state and its leaked goroutines, and returns its outcome.
+    pub fn end(&mut self, program: &Program, state: &State, schedule: &Schedule) -> Outcome {
         let outcome = Outcome::of(state);
         if outcome.ended == "exit" {
             for leak in state.leaks(program) {
-                keep(&mut self.leaks, (leak.waits.clone(), leak.function.clone(), leak.line), way, leak);
+                keep_shortest(
+                    &mut self.leaks,
+                    (leak.waits.clone(), leak.function.clone(), leak.line),
+                    schedule,
+                    leak,
+                );
             }
         }
-        self.come_to(outcome, way)
+        self.record_outcome(outcome, schedule)
     }
 
-    /// A state in which goroutines go round for ever, and nothing changes any more.
-    pub fn spin(&mut self, state: &State, way: &Way) -> Outcome {
-        self.come_to(Outcome { printed: state.output().to_owned(), ended: "livelock".to_owned() }, way)
+    /// Records a livelock, in which goroutines loop forever without changing the state, and returns its
+    /// outcome.
+    pub fn spin(&mut self, state: &State, schedule: &Schedule) -> Outcome {
+        self.record_outcome(
+            Outcome { printed: state.output().to_owned(), ended: "livelock".to_owned() },
+            schedule,
+        )
     }
 
-    fn come_to(&mut self, outcome: Outcome, way: &Way) -> Outcome {
-        if self.outcomes.get(&outcome).is_none_or(|known| way.is_before(known)) {
-            self.outcomes.insert(outcome.clone(), way.clone());
+    fn record_outcome(&mut self, outcome: Outcome, schedule: &Schedule) -> Outcome {
+        if self.outcomes.get(&outcome).is_none_or(|known| schedule.is_before(known)) {
+            self.outcomes.insert(outcome.clone(), schedule.clone());
         }
         outcome
     }
 
-    /// How many outcomes there are so far.
+    /// Returns the number of distinct outcomes so far.
     pub fn outcomes(&self) -> usize {
         self.outcomes.len()
     }
 
-    /// Whether there is this outcome.
+    /// Returns `true` if `outcome` has been found.
     pub fn has(&self, outcome: &Outcome) -> bool {
         self.outcomes.contains_key(outcome)
     }
 
-    /// Everything with its steps.
+    /// Converts the findings to lists with their schedules.
     pub fn show(self) -> Shown {
-        fn list<K, V>(them: SortedMap<K, (Way, V)>) -> Vec<(V, Vec<Step>)> {
-            them.into_values().map(|(way, it)| (it, way.steps())).collect()
+        fn list<K, V>(findings: SortedMap<K, (Schedule, V)>) -> Vec<(V, Vec<Step>)> {
+            findings.into_values().map(|(schedule, it)| (it, schedule.steps())).collect()
         }
         Shown {
-            outcomes: self.outcomes.into_iter().map(|(it, way)| (it, way.steps())).collect(),
+            outcomes: self.outcomes.into_iter().map(|(it, schedule)| (it, schedule.steps())).collect(),
             races: list(self.races),
             deadlocks: list(self.deadlocks),
             leaks: list(self.leaks),

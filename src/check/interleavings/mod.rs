@@ -1,18 +1,20 @@
-//! Every order in which goroutines can make their steps, and what comes of each: all that a program can print, all ways in
-//! which it can end, its races, deadlocks and leaks, and the shortest way to each of them.
+//! Model checking of Go programs: tries every interleaving of the goroutines, and reports each possible
+//! output and termination, data race, deadlock and goroutine leak, with a shortest schedule for it.
 //!
-//! [`explore()`] visits all states with [`crate::explore`], [`sample`] tries some orders by lot where there are too many,
-//! and [`simplify`] leaves of an order what matters: where one goroutine has to stop for another one.
+//! [`explore()`] visits all states with [`crate::explore`]. [`sample()`] tries random schedules if there are
+//! too many states. [`simplify()`] removes the preemptions that do not affect the outcome of a schedule.
 
 mod findings;
 mod model;
-mod order;
 mod sample;
+mod schedule;
+mod simplify;
 #[cfg(test)]
 mod tests;
-mod way;
 
 pub use findings::{Findings, Outcome, Shown};
 pub use model::{Explored, Failure, explore};
-pub use order::simplify;
-pub use sample::{Lots, Sampled, sample};
+#[doc(hidden)]
+pub use sample::Scheduler as Lots;
+pub use sample::{Sampled, Scheduler, sample};
+pub use simplify::simplify;

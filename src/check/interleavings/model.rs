@@ -1,65 +1,67 @@
-//! A program as something that can be explored.
+//! A Go program as a [`Model`].
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use distlab_go::runtime::{Error, Found, Host, Nobody, Program, State, Step};
 
 use super::findings::{Findings, Outcome, Shown};
-use super::way::Way;
+use super::schedule::Schedule;
 use crate::explore::{Model, Options, Progress, Property, Stopped};
 
-/// The most outcomes that are told apart.
-const MOST_OUTCOMES: usize = 1_000_000;
+/// Maximum number of distinct outcomes.
+const MAX_OUTCOMES: usize = 1_000_000;
 
-/// A program, where it begins, and what was found on the way.
+/// The model: a program, its initial state, and the findings so far.
 struct Goroutines<'a> {
     program: &'a Program,
     start: State,
-    /// Whoever knows what goroutines do that are written outside.
+    /// Executes the goroutines that are written in another language, such as Python.
     host: Option<Mutex<&'a mut (dyn Host + Send + 'a)>>,
-    /// How often a goroutine may be interrupted that could go on.
+    /// Maximum number of preemptions in a schedule; `None` for no bound.
     interruptions: Option<u32>,
     found: Mutex<Findings>,
 }
 
-/// A state, and how it was reached.
+/// A program state, and the schedule that reached it.
 #[derive(Clone)]
 struct Reached {
     state: State,
-    way: Way,
-    /// Who made the last step, and how often somebody was interrupted; told only if that matters.
+    schedule: Schedule,
+    /// The goroutine that took the last step, and the number of preemptions so far. Both are 0 unless
+    /// preemptions are bounded.
     last: u32,
     interrupted: u32,
 }
 
-/// All that an exploration has found.
+/// The result of exploring a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explored {
-    /// What the program can do.
+    /// The outcomes, races, deadlocks and leaks that were found.
     pub shown: Shown,
-    /// Distinct states.
+    /// Number of distinct states.
     pub distinct: u64,
-    /// States generated, known ones too.
+    /// Number of generated states, including duplicates.
     pub generated: u64,
-    /// The length of the longest of the shortest ways to a state, in states.
+    /// Length in states of the longest path by which a state was first reached.
     pub depth: u32,
-    /// Why it ended early; none: every order was tried.
+    /// The reason for stopping early; `None` if every interleaving was tried.
     pub stopped: Option<Stopped>,
 }
 
-/// An exploration that could not go on, and the steps that lead there.
+/// A runtime error that aborted the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// What went wrong.
+    /// The error.
     pub error: Error,
-    /// The steps.
+    /// The schedule that leads to the error.
     pub steps: Vec<Step>,
 }
 
-/// Visits every state that a program can come to from `start`.
+/// Visits every state that `program` can reach from `start`, with at most `interruptions` preemptions if
+/// given.
 ///
 /// # Errors
-/// If the program cannot go on somewhere: a goroutine goes round for ever without a step, or there is not enough of
-/// something.
+/// Fails if a goroutine loops forever without reaching a scheduling point, or if a resource limit is
+/// exceeded.
 pub fn explore<'a>(
     program: &'a Program,
     start: State,
@@ -95,8 +97,8 @@ impl Goroutines<'_> {
     }
 }
 
-/// Whose step it is; 0: a timer's.
-fn who(step: Step) -> u32 {
+/// Returns the number of the goroutine that takes `step`, or 0 for a timer.
+fn goroutine(step: Step) -> u32 {
     if let Step::Go(number, _) = step { number } else { 0 }
 }
 
@@ -106,22 +108,28 @@ impl Model for Goroutines<'_> {
     type Error = Error;
 
     fn initial(&self) -> Result<Vec<Reached>, Error> {
-        Ok(vec![Reached { state: self.start.clone(), way: Way::default(), last: 0, interrupted: 0 }])
+        Ok(vec![Reached {
+            state: self.start.clone(),
+            schedule: Schedule::default(),
+            last: 0,
+            interrupted: 0,
+        }])
     }
 
     fn actions(&self, it: &Reached, actions: &mut Vec<Step>) -> Result<(), Error> {
         let mut steps = it.state.steps(self.program)?;
         if steps.is_empty() {
             let mut found = self.found();
-            found.end(self.program, &it.state, &it.way);
-            if found.outcomes() > MOST_OUTCOMES {
-                return Err(Error::Limit { what: "outcomes", most: MOST_OUTCOMES as u64 });
+            found.end(self.program, &it.state, &it.schedule);
+            if found.outcomes() > MAX_OUTCOMES {
+                return Err(Error::Limit { what: "outcomes", most: MAX_OUTCOMES as u64 });
             }
         } else if it.state.spins(self.program, &steps)? {
-            self.found().spin(&it.state, &it.way);
+            self.found().spin(&it.state, &it.schedule);
         }
-        if self.interruptions == Some(it.interrupted) && steps.iter().any(|step| who(*step) == it.last) {
-            steps.retain(|step| who(*step) == it.last);
+        if self.interruptions == Some(it.interrupted) && steps.iter().any(|step| goroutine(*step) == it.last)
+        {
+            steps.retain(|step| goroutine(*step) == it.last);
         }
         actions.extend(steps);
         Ok(())
@@ -130,19 +138,21 @@ impl Model for Goroutines<'_> {
     fn next(&self, it: &Reached, step: &Step) -> Result<Option<Reached>, Error> {
         let mut state = it.state.clone();
         let found = self.go(&mut state, *step)?;
-        let way = it.way.and(*step);
+        let schedule = it.schedule.and(*step);
         if !found.races.is_empty() || !found.deadlocks.is_empty() {
-            self.found().note(found, &way);
+            self.found().note(found, &schedule);
         }
         let (mut last, mut interrupted) = (0, 0);
         if self.interruptions.is_some() {
-            last = who(*step);
-            let could = || {
-                it.state.steps(self.program).is_ok_and(|them| them.iter().any(|step| who(*step) == it.last))
+            last = goroutine(*step);
+            let was_runnable = || {
+                it.state
+                    .steps(self.program)
+                    .is_ok_and(|steps| steps.iter().any(|step| goroutine(*step) == it.last))
             };
-            interrupted = it.interrupted + u32::from(it.last != 0 && last != it.last && could());
+            interrupted = it.interrupted + u32::from(it.last != 0 && last != it.last && was_runnable());
         }
-        Ok(Some(Reached { state, way, last, interrupted }))
+        Ok(Some(Reached { state, schedule, last, interrupted }))
     }
 
     fn fingerprint(&self, it: &Reached, lane: u64) -> u64 {
@@ -151,7 +161,7 @@ impl Model for Goroutines<'_> {
     }
 
     fn kind(&self, step: &Step) -> u32 {
-        who(*step).min(1)
+        goroutine(*step).min(1)
     }
 
     fn kind_name(&self, kind: u32) -> String {
@@ -171,7 +181,7 @@ impl Model for Goroutines<'_> {
     }
 }
 
-/// The outcome of a state, if it has one.
+/// Returns the outcome of `state` if it is terminal.
 pub(super) fn outcome_of(program: &Program, state: &State) -> Result<Option<Outcome>, Error> {
     Ok(state.steps(program)?.is_empty().then(|| Outcome::of(state)))
 }

@@ -1,59 +1,61 @@
-//! Some orders by lot, for programs that have too many.
+//! Random schedules, for programs with too many interleavings to try them all.
 //!
-//! A plain lot gives every step that is possible the same chance. With priorities, the goroutine with the highest one goes
-//! on for as long as it can, and a few times it loses it: so each fault that takes `d` steps in an order is found with a
-//! chance that does not vanish (Burckhardt, Kothari, Musuvathi and Nagarakatte 2010).
+//! The uniform scheduler picks each enabled step with equal probability. The priority scheduler (PCT) runs
+//! the goroutine with the highest priority as long as it can, and lowers that goroutine's priority at a few
+//! random steps. This gives a guaranteed minimum probability of finding any bug that needs `d` ordering
+//! constraints (Burckhardt, Kothari, Musuvathi and Nagarakatte 2010).
 
 use distlab_go::runtime::{Error, Host, Program, State, Step};
 use distlab_sim::{Fingerprint, SortedMap};
 
 use super::findings::{Findings, Outcome, Shown};
-use super::way::Way;
+use super::schedule::Schedule;
 
-/// How steps are chosen.
+/// The random scheduler that picks each step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lots {
-    /// All alike.
+pub enum Scheduler {
+    /// Picks uniformly among the enabled steps.
     Plain,
-    /// By priorities that change so many times, less one.
+    /// Probabilistic concurrency testing (PCT) with this bug depth `d`, which makes `d - 1` priority changes.
     Priorities(u32),
 }
 
-/// What came of it.
+/// The result of sampling schedules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sampled {
-    /// What the program did.
+    /// The outcomes, races, deadlocks and leaks that were found.
     pub shown: Shown,
-    /// How often each outcome came, in the same order.
+    /// Number of schedules that led to each outcome, in the order of `shown.outcomes`.
     pub counts: Vec<u64>,
-    /// How many orders were tried.
+    /// Number of schedules that were tried.
     pub orders: u64,
-    /// How many of them were given up because they were too long.
+    /// Number of schedules that were abandoned at the length limit.
     pub unfinished: u64,
-    /// The longest one, in steps.
+    /// Length of the longest schedule, in steps.
     pub longest: u64,
 }
 
-/// Numbers from a seed and the number of an order: the same order of one seed is always the same.
-struct Chance(u64, u64);
+/// The random stream of one schedule, derived from the seed and the schedule's number.
+struct Rng(u64, u64);
 
-impl Chance {
+impl Rng {
     fn below(&mut self, n: usize) -> usize {
         self.1 += 1;
         ((u128::from(Fingerprint::of(&(self.0, self.1))) * n as u128) >> 64) as usize
     }
 }
 
-/// Tries orders number `from` to `until` of a seed, each of at most `length` steps.
+/// Runs `orders` random schedules of at most `length` steps each. `watch` is called with the number of each
+/// schedule before it runs, and stops the sampling by returning `false`.
 ///
 /// # Errors
-/// If the program cannot go on somewhere.
+/// Returns the runtime error and the schedule that leads to it.
 #[allow(clippy::too_many_arguments)]
 pub fn sample(
     program: &Program,
     start: &State,
     host: &mut dyn Host,
-    lots: Lots,
+    scheduler: Scheduler,
     seed: u64,
     orders: u64,
     length: u64,
@@ -66,13 +68,18 @@ pub fn sample(
         if !watch(number) {
             break;
         }
-        let chance = Chance(Fingerprint::of(&(seed, number)), 0);
-        let mut walk =
-            Walk { state: start.clone(), way: Way::default(), chance, ranks: SortedMap::new(), low: 0 };
-        let ended = walk.go(program, host, lots, (longest, length), &mut findings);
-        let ended = ended.map_err(|error| (error, walk.way.steps()))?;
+        let rng = Rng(Fingerprint::of(&(seed, number)), 0);
+        let mut walk = Walk {
+            state: start.clone(),
+            schedule: Schedule::default(),
+            rng,
+            priorities: SortedMap::new(),
+            low: 0,
+        };
+        let ended = walk.go(program, host, scheduler, (longest, length), &mut findings);
+        let ended = ended.map_err(|error| (error, walk.schedule.steps()))?;
         made += 1;
-        longest = longest.max(walk.way.len().into());
+        longest = longest.max(walk.schedule.len().into());
         match ended {
             Some(outcome) => *counts.entry(outcome).or_default() += 1,
             None => unfinished += 1,
@@ -89,45 +96,45 @@ pub fn sample(
 
 struct Walk {
     state: State,
-    way: Way,
-    chance: Chance,
-    /// The priority of each goroutine, and the lowest that was given to one that lost it.
-    ranks: SortedMap<u32, i64>,
+    schedule: Schedule,
+    rng: Rng,
+    /// The priority of each goroutine. `low` is the lowest priority assigned by a priority change.
+    priorities: SortedMap<u32, i64>,
     low: i64,
 }
 
 impl Walk {
-    /// Goes on to the end, and says what came of it. None: it was too long.
+    /// Runs the program to its end and returns the outcome, or `None` if it exceeds the length limit.
     fn go(
         &mut self,
         program: &Program,
         host: &mut dyn Host,
-        lots: Lots,
+        scheduler: Scheduler,
         (known, length): (u64, u64),
         findings: &mut Findings,
     ) -> Result<Option<Outcome>, Error> {
-        let changes: Vec<usize> = match lots {
-            Lots::Plain => Vec::new(),
-            Lots::Priorities(depth) => {
-                (1..depth).map(|_| self.chance.below(known.max(20) as usize)).collect()
+        let changes: Vec<usize> = match scheduler {
+            Scheduler::Plain => Vec::new(),
+            Scheduler::Priorities(depth) => {
+                (1..depth).map(|_| self.rng.below(known.max(20) as usize)).collect()
             }
         };
-        for place in 0..length as usize {
+        for index in 0..length as usize {
             let steps = self.state.steps(program)?;
             if steps.is_empty() {
-                return Ok(Some(findings.end(program, &self.state, &self.way)));
+                return Ok(Some(findings.end(program, &self.state, &self.schedule)));
             }
-            let step = match lots {
-                Lots::Plain => steps[self.chance.below(steps.len())],
-                Lots::Priorities(_) => self.highest(&steps, changes.contains(&place)),
+            let step = match scheduler {
+                Scheduler::Plain => steps[self.rng.below(steps.len())],
+                Scheduler::Priorities(_) => self.highest(&steps, changes.contains(&index)),
             };
             let found = self.state.go(program, host, step)?;
-            self.way = self.way.and(step);
-            findings.note(found, &self.way);
+            self.schedule = self.schedule.and(step);
+            findings.note(found, &self.schedule);
         }
         let steps = self.state.steps(program)?;
         Ok(if self.state.spins(program, &steps)? {
-            Some(findings.spin(&self.state, &self.way))
+            Some(findings.spin(&self.state, &self.schedule))
         } else {
             None
         })
@@ -135,22 +142,26 @@ impl Walk {
 
     fn highest(&mut self, steps: &[Step], changes: bool) -> Step {
         for step in steps {
-            let rank = self.chance.below(1 << 30) as i64;
-            self.ranks.entry(who(*step)).or_insert(rank);
+            let priority = self.rng.below(1 << 30) as i64;
+            self.priorities.entry(goroutine(*step)).or_insert(priority);
         }
-        let first = steps.iter().map(|it| who(*it)).max_by_key(|it| self.ranks[it]).expect("there is a step");
+        let first = steps
+            .iter()
+            .map(|it| goroutine(*it))
+            .max_by_key(|it| self.priorities[it])
+            .expect("there is a step");
         if changes {
             self.low -= 1;
-            self.ranks.insert(first, self.low);
+            self.priorities.insert(first, self.low);
             return self.highest(steps, false);
         }
-        let own: Vec<Step> = steps.iter().copied().filter(|it| who(*it) == first).collect();
-        own[self.chance.below(own.len())]
+        let own: Vec<Step> = steps.iter().copied().filter(|it| goroutine(*it) == first).collect();
+        own[self.rng.below(own.len())]
     }
 }
 
-/// Whose step it is; timers have a priority, too.
-fn who(step: Step) -> u32 {
+/// Returns the number of the goroutine that takes `step`, or 0 for timers, which share one priority.
+fn goroutine(step: Step) -> u32 {
     match step {
         Step::Go(number, _) => number,
         Step::Timer(_) => 0,

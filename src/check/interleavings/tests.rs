@@ -1,11 +1,11 @@
-//! All that programs can do, compared with what is known of them, and with single runs.
+//! Compares the outcomes of programs with known answers, and with single runs.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use distlab_go::runtime::{Nobody, Program, Run, Settings, State};
 use serde_json::Value;
 
-use super::{Explored, Lots, Outcome, explore, sample, simplify};
+use super::{Explored, Outcome, Scheduler, explore, sample, simplify};
 use crate::explore::Options;
 
 fn run_of(text: &str, settings: Settings) -> Run {
@@ -54,7 +54,7 @@ fn all_outcomes_races_and_deadlocks_are_found() {
 }
 
 #[test]
-fn whoever_does_not_look_for_races_finds_the_same_outcomes_among_fewer_states() {
+fn without_race_detection_the_same_outcomes_need_fewer_states() {
     for case in cases() {
         let go = case["go"].as_str().unwrap();
         let (_, _, found) = explored(go, false, false);
@@ -63,7 +63,7 @@ fn whoever_does_not_look_for_races_finds_the_same_outcomes_among_fewer_states() 
     }
 }
 
-/// Follows an order to its end.
+/// Executes a schedule and returns its outcome.
 fn follow(program: &Program, start: &State, steps: &[distlab_go::runtime::Step]) -> Outcome {
     let mut state = start.clone();
     for step in steps {
@@ -74,7 +74,7 @@ fn follow(program: &Program, start: &State, steps: &[distlab_go::runtime::Step])
 }
 
 #[test]
-fn every_order_leads_where_it_says_also_when_it_is_simpler() {
+fn schedules_reproduce_their_outcome_also_when_simplified() {
     for case in cases() {
         let (run, start, found) = explored(case["go"].as_str().unwrap(), false, true);
         for (outcome, steps) in found.shown.outcomes.iter().take(10) {
@@ -86,19 +86,20 @@ fn every_order_leads_where_it_says_also_when_it_is_simpler() {
 }
 
 #[test]
-fn single_runs_and_samples_do_nothing_that_is_not_found() {
+fn exploration_covers_all_single_runs_and_samples() {
     for case in cases() {
         let (run, start, found) = explored(case["go"].as_str().unwrap(), false, true);
         let known: BTreeSet<&Outcome> = found.shown.outcomes.iter().map(|it| &it.0).collect();
-        for lots in [Lots::Plain, Lots::Priorities(3)] {
-            let some = sample(run.program(), &start, &mut Nobody, lots, 7, 50, 1_000, &mut |_| true).unwrap();
+        for scheduler in [Scheduler::Plain, Scheduler::Priorities(3)] {
+            let some =
+                sample(run.program(), &start, &mut Nobody, scheduler, 7, 50, 1_000, &mut |_| true).unwrap();
             assert!(some.shown.outcomes.iter().all(|it| known.contains(&it.0)), "{}", case["name"]);
         }
         for seed in 0..20 {
             let processors = 1 + seed as u32 % 4;
             let mut run =
                 run_of(case["go"].as_str().unwrap(), Settings { processors, seed, ..Settings::default() });
-            // A loop that asks again and again on one processor, at one instant.
+            // Skip a run that busy-waits on one processor without advancing time.
             if run.go_on(&mut Nobody, None, None, &mut || true).is_err() {
                 continue;
             }

@@ -1,12 +1,13 @@
-//! The fault model that a plan shows: its kinds of faults, its time span, and its numbers of simultaneous faults.
+//! The fault model that a plan implies: its kinds of faults, its time span, and its numbers of simultaneous
+//! faults.
 //!
-//! A plan does not record the limits under which it was drawn. A plan that stays within what the original did is within
-//! those limits too, whatever they were.
+//! A plan does not record the limits under which it was generated. But a shrunk plan that never exceeds the
+//! original is within those limits too, whatever they were.
 use std::collections::{BTreeMap, BTreeSet};
 
 use distlab_sim::{Fault, How, NodeId, Time};
 
-use crate::plans::strikes::{repair_key, strikes};
+use crate::plans::episodes::{episodes, repair_key};
 
 /// The limits that every candidate of a shrink must respect.
 pub(crate) struct Limits {
@@ -103,7 +104,8 @@ impl Peaks {
         *peak = value.max(*peak);
     }
 
-    /// Follows the state of each node as the simulator does, in which a crash also ends a pause.
+    /// Counts the down and Byzantine nodes, tracking each node as the simulator does: a crash also ends a
+    /// pause.
     fn count_nodes(&mut self, plan: &[(Time, Fault)]) {
         let (mut crashed, mut paused) = (BTreeSet::new(), BTreeSet::new());
         let mut lies: BTreeMap<(Option<&str>, NodeId), BTreeSet<_>> = BTreeMap::new();
@@ -118,7 +120,7 @@ impl Peaks {
                 Fault::Resume { node } => _ = paused.remove(&(role, *node)),
                 Fault::Lie { node, how: How::Truth, peer, kind, .. } => {
                     lies.entry((role, *node)).or_default().remove(&(peer, kind));
-                    lies.retain(|_, told| !told.is_empty());
+                    lies.retain(|_, active| !active.is_empty());
                 }
                 Fault::Lie { node, peer, kind, .. } => {
                     lies.entry((role, *node)).or_default().insert((peer, kind));
@@ -132,14 +134,14 @@ impl Peaks {
 
     fn count_unrepaired(&mut self, plan: &[(Time, Fault)]) {
         let mut changes: Vec<(usize, isize, Gauge)> = Vec::new();
-        for strike in strikes(plan) {
-            let Some(repair) = strike.fault.repair() else { continue };
+        for episode in episodes(plan) {
+            let Some(repair) = episode.fault.repair() else { continue };
             let is_outage = matches!(aimed(&repair).1, Fault::Recover { .. } | Fault::Resume { .. });
             let key = match repair {
                 Fault::ClockJump { node, .. } => repair_key(&Fault::ClockJump { node, by: 0 }),
                 _ => repair_key(&repair),
             };
-            let (begin, end) = strike.places();
+            let (begin, end) = episode.indices();
             for gauge in is_outage.then_some(Gauge::Outages).into_iter().chain([Gauge::Overlapping(key)]) {
                 changes.extend(end.map(|end| (end, -1, gauge.clone())));
                 changes.push((begin, 1, gauge));

@@ -1,13 +1,14 @@
-//! What does a little less than a fault.
+//! Weaker variants of a fault, for shrinking.
 use distlab_sim::{Fault, NodeId, Probability, Time, Weather};
 
-use crate::plans::strikes::Strike;
+use crate::plans::episodes::Episode;
 
-/// Strikes that do a little less than this one, the weakest first; none where it cannot be less without being nothing.
-pub fn weaker(strike: &Strike) -> Vec<Strike> {
-    let faults = weaker_faults(&strike.fault);
+/// Returns slightly weaker variants of `episode`, weakest first. The list is empty if any weaker fault would
+/// have no effect.
+pub fn weaker(episode: &Episode) -> Vec<Episode> {
+    let faults = weaker_faults(&episode.fault);
     let with = |fault: Fault| {
-        let repair = strike.repair.clone().map(|(at, repair)| match (&fault, repair) {
+        let repair = episode.repair.clone().map(|(at, repair)| match (&fault, repair) {
             (Fault::ClockJump { node, by }, Fault::ClockJump { .. }) => {
                 (at, Fault::ClockJump { node: *node, by: -by })
             }
@@ -15,7 +16,7 @@ pub fn weaker(strike: &Strike) -> Vec<Strike> {
             (Fault::Lie { .. }, repair) => (at, fault.repair().unwrap_or(repair)),
             (_, repair) => (at, repair),
         });
-        Strike { fault, repair, ..strike.clone() }
+        Episode { fault, repair, ..episode.clone() }
     };
     faults.into_iter().map(with).collect()
 }
@@ -60,7 +61,8 @@ fn weaker_faults(fault: &Fault) -> Vec<Fault> {
     }
 }
 
-/// A process that dies is less than a machine that does, and a disk that keeps all it has less than one that does not.
+/// Returns the weaker crashes: a process crash is weaker than a power loss, and an intact disk than a torn or
+/// corrupt one.
 fn weaker_crashes(node: NodeId, lose_unsynced: bool, torn: bool, corrupt: bool) -> Vec<Fault> {
     let crash = |lose_unsynced, torn, corrupt| Fault::Crash { node, lose_unsynced, torn, corrupt };
     let mut found = Vec::new();
@@ -76,13 +78,13 @@ fn weaker_crashes(node: NodeId, lose_unsynced: bool, torn: bool, corrupt: bool) 
     found
 }
 
-/// The same groups with one node less: it reaches everybody then.
+/// Returns the partitions that omit one node from `groups`. The omitted node can then reach all nodes.
 fn smaller(groups: &[Vec<NodeId>]) -> Vec<Fault> {
     let mut found = Vec::new();
     for (group, nodes) in groups.iter().enumerate().filter(|(_, nodes)| nodes.len() > 1) {
-        for place in 0..nodes.len() {
+        for index in 0..nodes.len() {
             let mut groups = groups.to_vec();
-            groups[group].remove(place);
+            groups[group].remove(index);
             found.push(Fault::Partition { groups });
         }
     }
@@ -121,7 +123,7 @@ fn rarer_pairs(one: Probability, other: Probability) -> Vec<(Probability, Probab
     found
 }
 
-/// Half as often, down to one in a hundred.
+/// Returns half of `probability`, or `None` if that is below 0.01.
 fn rarer(probability: Probability) -> Option<Probability> {
     let half = probability.get() / 2.0;
     if half < 0.01 { None } else { half.try_into().ok() }
@@ -144,11 +146,11 @@ fn faster(factor: f64, extra: Time) -> Vec<(f64, Time)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plans::strikes::strikes;
+    use crate::plans::episodes::episodes;
 
-    /// Weakening comes to an end, and never makes nothing of a fault.
+    /// Repeated weakening terminates, and the repair always matches the weakened fault.
     #[test]
-    fn whatever_is_weakened_ends_as_the_least_of_its_kind() {
+    fn weakening_terminates_and_keeps_the_repair_valid() {
         let node = NodeId(0);
         let p = |p: f64| p.try_into().unwrap();
         let weather = Weather {
@@ -174,13 +176,13 @@ mod tests {
             (Fault::DiskLie { node, probability: p(1.0) }, Fault::DiskLie { node, probability: p(0.0) }),
         ];
         for (fault, repair) in cases {
-            let mut strike = strikes(&[(1, fault), (2, repair)]).remove(0);
+            let mut episode = episodes(&[(1, fault), (2, repair)]).remove(0);
             for steps in 0.. {
-                assert!(steps < 100, "{strike:?}");
-                let (at, repair) = strike.repair.clone().unwrap();
-                assert!(at == 2 && crate::plans::ends(&repair, &strike.fault), "{strike:?}");
-                match weaker(&strike).pop() {
-                    Some(next) => strike = next,
+                assert!(steps < 100, "{episode:?}");
+                let (at, repair) = episode.repair.clone().unwrap();
+                assert!(at == 2 && crate::plans::ends(&repair, &episode.fault), "{episode:?}");
+                match weaker(&episode).pop() {
+                    Some(next) => episode = next,
                     None => break,
                 }
             }

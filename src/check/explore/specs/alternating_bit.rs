@@ -1,11 +1,13 @@
-//! Values sent over a line that loses messages, one bit numbering them (Bartlett, Scantlebury and Wilkinson, 1969).
+//! The alternating bit protocol: reliable transfer over a lossy channel with one-bit sequence numbers
+//! (Bartlett, Scantlebury and Wilkinson, 1969).
 //!
-//! The system of `MCAlternatingBit.tla` in the TLA+ examples (Specifying Systems, chapter 14). At the published
-//! constants, two values and at most two messages and two acknowledgements under way: 240 distinct states, depth
+//! The model follows `MCAlternatingBit.tla` in the TLA+ examples (Specifying Systems, chapter 14). With the
+//! published constants (two values, and at most two messages and two acknowledgements in flight) it has 240
+//! distinct states and depth 10. An action that would exceed the bound is listed but has no successor.
 //! 10. A step that would put more under way is tried, and leads nowhere.
 //!
-//! The published liveness needs *strong* fairness of receiving; under weak fairness the line may lose everything,
-//! and exploration shows how. Without loss, weak fairness is enough.
+//! The published liveness property needs *strong* fairness of receiving. Under weak fairness the channel may
+//! lose every message, and the model checker finds that behavior. Without loss, weak fairness is enough.
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
@@ -16,62 +18,65 @@ use super::packed::{mix, word};
 use crate::explore::{Model, Property};
 
 const KINDS: [&str; 7] = ["SndNewValue", "ReSndMsg", "RcvMsg", "SndAck", "RcvAck", "LoseMsg", "LoseAck"];
-const MOST: usize = 4;
+const MAX_IN_FLIGHT: usize = 4;
 
-/// The system.
+/// A model of the alternating bit protocol.
 #[derive(Clone, Debug)]
 pub struct AlternatingBit {
     values: u8,
-    under_way: usize,
+    in_flight: usize,
     loss: bool,
     flaw: Option<Flaw>,
     properties: Vec<Property>,
 }
 
-/// What can be wrong with it.
+/// A deliberate bug in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Flaw {
-    /// The sender takes any acknowledgement for the one it waits for.
+    /// The sender accepts any acknowledgement, whatever its bit.
     TrustsAnyAcknowledgement,
-    /// The receiver acknowledges the bit it waits for, not the one it has got.
+    /// The receiver acknowledges the bit that it expects next instead of the bit that it received.
     AcknowledgesAhead,
 }
 
-/// A line: what is under way, the oldest first. A message is a value and, in its lowest bit, the bit.
+/// A FIFO channel, oldest item first. A message holds the sequence bit in its lowest bit and the value above
+/// it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Line {
+struct Channel {
     length: u8,
-    items: [u8; MOST],
+    items: [u8; MAX_IN_FLIGHT],
 }
 
-impl Line {
+impl Channel {
     fn as_slice(&self) -> &[u8] {
         &self.items[..self.length.into()]
     }
-    /// With one more, if there is room.
-    fn with(mut self, item: u8, most: usize) -> Option<Self> {
+    /// Returns the channel with `item` appended, or `None` if it is full.
+    fn with(mut self, item: u8, capacity: usize) -> Option<Self> {
         let length = usize::from(self.length);
-        (length < most).then(|| {
+        (length < capacity).then(|| {
             self.items[length] = item;
             self.length += 1;
             self
         })
     }
-    /// Without the one at `index`; places that are not used stay zero, so that equal lines are equal.
+    /// Returns the channel without the item at `index`. Unused slots stay zero, so that equal channels
+    /// compare equal.
     fn without(mut self, index: u8) -> Self {
         self.items[index.into()..].rotate_left(1);
-        self.items[MOST - 1] = 0;
+        self.items[MAX_IN_FLIGHT - 1] = 0;
         self.length -= 1;
         self
     }
 }
 
-/// Both lines; the sender's bit and the one last acknowledged; the receiver's bit; the values sent and received.
+/// The two channels, the sender's current and last acknowledged bit, the receiver's bit, and the values last
+/// sent and received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
-    messages: Line,
-    acknowledgements: Line,
+    messages: Channel,
+    acknowledgements: Channel,
     sender_bit: u8,
     acknowledged_bit: u8,
     receiver_bit: u8,
@@ -79,36 +84,36 @@ pub struct State {
     received: u8,
 }
 
-/// What may happen.
+/// An action of the protocol or of the channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// The sender sends the next value.
     SendNew(u8),
-    /// The sender sends the value once more.
+    /// The sender retransmits the current value.
     SendAgain,
-    /// The receiver takes a message.
+    /// The receiver receives a message.
     Receive,
-    /// The receiver acknowledges what it has.
+    /// The receiver acknowledges the last bit that it received.
     Acknowledge,
-    /// The sender takes an acknowledgement.
+    /// The sender receives an acknowledgement.
     TakeAcknowledgement,
-    /// The message at this place of the line is lost.
+    /// The message at this index of the channel is lost.
     LoseMessage(u8),
-    /// The acknowledgement at this place of the line is lost.
+    /// The acknowledgement at this index of the channel is lost.
     LoseAcknowledgement(u8),
 }
 
 impl AlternatingBit {
-    /// A sender of so many different values, and lines that hold so many messages.
+    /// Creates a model with `values` distinct values and channels that hold `in_flight` items each.
     ///
     /// # Errors
-    /// If there are none or too many.
-    pub fn new(values: u8, under_way: u8, loss: bool, flaw: Option<Flaw>) -> Result<Self, Invalid> {
+    /// Fails if `values` or `in_flight` is not between 1 and 4.
+    pub fn new(values: u8, in_flight: u8, loss: bool, flaw: Option<Flaw>) -> Result<Self, Invalid> {
         if !(1..=4).contains(&values) {
             return Err(Invalid::new("values", values, "1 to 4"));
         }
-        if !(1..=MOST).contains(&usize::from(under_way)) {
-            return Err(Invalid::new("under_way", under_way, "1 to 4"));
+        if !(1..=MAX_IN_FLIGHT).contains(&usize::from(in_flight)) {
+            return Err(Invalid::new("under_way", in_flight, "1 to 4"));
         }
         let properties = vec![
             Property::always("what is received is what was sent"),
@@ -116,7 +121,7 @@ impl AlternatingBit {
             Property::sometimes("a value is received"),
             Property::sometimes("a value is acknowledged by way of a new one"),
         ];
-        Ok(Self { values, under_way: under_way.into(), loss, flaw, properties })
+        Ok(Self { values, in_flight: in_flight.into(), loss, flaw, properties })
     }
 }
 
@@ -130,8 +135,8 @@ impl Model for AlternatingBit {
         for bit in 0..2 {
             for sent in 0..self.values {
                 states.extend((0..self.values).map(|received| State {
-                    messages: Line::default(),
-                    acknowledgements: Line::default(),
+                    messages: Channel::default(),
+                    acknowledgements: Channel::default(),
                     sender_bit: bit,
                     acknowledged_bit: bit,
                     receiver_bit: bit,
@@ -179,8 +184,8 @@ impl Model for AlternatingBit {
             }
             Action::Acknowledge => {
                 let ahead = u8::from(self.flaw == Some(Flaw::AcknowledgesAhead));
-                let line = state.acknowledgements.with(state.receiver_bit ^ ahead, self.under_way);
-                return Ok(line.map(|acknowledgements| State { acknowledgements, ..next }));
+                let channel = state.acknowledgements.with(state.receiver_bit ^ ahead, self.in_flight);
+                return Ok(channel.map(|acknowledgements| State { acknowledgements, ..next }));
             }
             Action::TakeAcknowledgement => {
                 next.acknowledgements = state.acknowledgements.without(0);
@@ -200,12 +205,12 @@ impl Model for AlternatingBit {
     fn fingerprint(&self, state: &State, lane: u64) -> u64 {
         let bits = [state.sender_bit, state.acknowledged_bit, state.receiver_bit].map(|it| (it.into(), 1));
         let values = [state.sent, state.received].map(|it| (it.into(), 2));
-        let lines =
-            [(state.messages, 3), (state.acknowledgements, 1)].into_iter().flat_map(|(line, width)| {
-                let items = line.items.map(|it| (it.into(), width));
-                items.into_iter().chain([(line.length.into(), 3)])
+        let channels =
+            [(state.messages, 3), (state.acknowledgements, 1)].into_iter().flat_map(|(channel, width)| {
+                let items = channel.items.map(|it| (it.into(), width));
+                items.into_iter().chain([(channel.length.into(), 3)])
             });
-        mix(word(lines.chain(bits).chain(values)), lane)
+        mix(word(channels.chain(bits).chain(values)), lane)
     }
 
     fn kind(&self, action: &Action) -> u32 {
@@ -223,11 +228,11 @@ impl Model for AlternatingBit {
         KINDS[kind as usize].to_owned()
     }
     fn fairness(&self, _: &State, action: &Action) -> Option<u64> {
-        let promised = matches!(
+        let fair = matches!(
             action,
             Action::SendAgain | Action::Receive | Action::Acknowledge | Action::TakeAcknowledgement
         );
-        promised.then(|| self.kind(action).into())
+        fair.then(|| self.kind(action).into())
     }
     fn properties(&self) -> &[Property] {
         &self.properties
@@ -247,8 +252,8 @@ impl Model for AlternatingBit {
 
 impl AlternatingBit {
     fn send(&self, state: State) -> Option<State> {
-        let line = state.messages.with((state.sent << 1) | state.sender_bit, self.under_way);
-        line.map(|messages| State { messages, ..state })
+        let channel = state.messages.with((state.sent << 1) | state.sender_bit, self.in_flight);
+        channel.map(|messages| State { messages, ..state })
     }
 }
 
@@ -301,9 +306,9 @@ mod tests {
         }
     }
 
-    /// `SentLeadsToRcvd`: whatever state the system is in, what is sent is received some day.
+    /// `SentLeadsToRcvd`: from every reachable state, the value that was sent is eventually received.
     #[test]
-    fn what_is_sent_arrives_unless_the_line_loses_everything() {
+    fn sent_values_arrive_unless_the_channel_is_lossy() {
         let avoided = |loss| {
             let received = |state: &State| {
                 let waits = state.acknowledged_bit != state.sender_bit;

@@ -1,6 +1,6 @@
-//! Any of the specifications behind one type, so that the search is compiled once for all of them.
+//! A sum type of all specifications, so that the search is compiled only once for them.
 //!
-//! A state takes 16 bytes, whosever it is; only that of Paxos is larger and lies apart.
+//! A state takes 16 bytes for every specification. The larger state of Paxos is boxed.
 use std::convert::Infallible;
 
 use distlab_sim::Value;
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::explore::{Model, Options, Progress, Property, Report, explore};
 
-/// One of the specifications: they differ in type, this does not.
+/// One of the built-in specifications.
 ///
 /// ```
 /// use distlab_check::explore::Options;
@@ -36,7 +36,7 @@ pub enum Any {
     PrimaryBackup(PrimaryBackup),
 }
 
-/// Does the same with whichever specification it is.
+/// Evaluates the same expression for whichever specification an [`Any`] holds.
 macro_rules! each {
     ($any:expr, $spec:ident => $what:expr) => {
         match $any {
@@ -53,36 +53,36 @@ macro_rules! each {
     };
 }
 
-/// What can keep a value of one of several types.
-trait Keeps<T> {
-    fn keep(value: T) -> Self;
-    fn kept(&self) -> &T;
+/// An enum that can wrap a value of type `T`.
+trait Wraps<T> {
+    fn wrap(value: T) -> Self;
+    fn inner(&self) -> &T;
 }
 
-macro_rules! keeper {
-    ($keeper:ident { $($of:ident($kept:ty): $value:ty,)+ }) => {
-        /// Of one of the specifications; which one, those who have it know.
+macro_rules! wrapper {
+    ($wrapper:ident { $($of:ident($stored:ty): $value:ty,)+ }) => {
+        /// A state or action of one of the specifications. It is only valid for the model that created it.
         #[derive(Clone, Debug, PartialEq)]
-        pub enum $keeper {
-            $($of($kept)),+
+        pub enum $wrapper {
+            $($of($stored)),+
         }
-        $(impl Keeps<$value> for $keeper {
+        $(impl Wraps<$value> for $wrapper {
             #[inline]
-            fn keep(value: $value) -> Self {
+            fn wrap(value: $value) -> Self {
                 Self::$of(value.into())
             }
             #[inline]
-            fn kept(&self) -> &$value {
+            fn inner(&self) -> &$value {
                 match self {
                     Self::$of(it) => it,
-                    _ => unreachable!("it belongs to another specification"),
+                    _ => unreachable!("the value belongs to another specification"),
                 }
             }
         })+
     };
 }
 
-keeper!(State {
+wrapper!(State {
     TwoPhase(u64): u64,
     Peterson(peterson::State): peterson::State,
     Philosophers(philosophers::State): philosophers::State,
@@ -94,7 +94,7 @@ keeper!(State {
     PrimaryBackup(primary_backup::State): primary_backup::State,
 });
 
-keeper!(Action {
+wrapper!(Action {
     TwoPhase(two_phase::Action): two_phase::Action,
     Peterson(peterson::Step): peterson::Step,
     Philosophers(philosophers::Step): philosophers::Step,
@@ -106,27 +106,27 @@ keeper!(Action {
     PrimaryBackup(primary_backup::Action): primary_backup::Action,
 });
 
-const _: () = assert!(size_of::<State>() == 16, "a state takes as little as promised");
+const _: () = assert!(size_of::<State>() == 16, "a state must take 16 bytes");
 
 impl Any {
-    /// Shows it to `visitor` as what it is.
+    /// Calls `visitor` with the concrete specification.
     pub fn with<V: Visitor>(&self, visitor: V) -> V::Out {
         each!(self, spec => visitor.visit(spec))
     }
 
-    /// As [`explore`], which here never fails.
+    /// Calls [`explore`], which cannot fail for a specification.
     pub fn explore(&self, options: &Options, watch: &mut dyn FnMut(&Progress) -> bool) -> Report<Self> {
         explore(self, options, watch).unwrap_or_else(|failed| match failed.error {})
     }
 
-    /// As [`Spec::show_state`].
+    /// Forwards to [`Spec::show_state`].
     pub fn show_state(&self, state: &State) -> Vec<(&'static str, Value)> {
-        each!(self, spec => spec.show_state(state.kept()))
+        each!(self, spec => spec.show_state(state.inner()))
     }
 
-    /// As [`Spec::show_action`].
+    /// Forwards to [`Spec::show_action`].
     pub fn show_action(&self, action: &Action) -> String {
-        each!(self, spec => spec.show_action(action.kept()))
+        each!(self, spec => spec.show_action(action.inner()))
     }
 }
 
@@ -136,35 +136,35 @@ impl Model for Any {
     type Error = Infallible;
 
     fn initial(&self) -> Result<Vec<State>, Infallible> {
-        each!(self, spec => Ok(spec.initial()?.into_iter().map(State::keep).collect()))
+        each!(self, spec => Ok(spec.initial()?.into_iter().map(State::wrap).collect()))
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) -> Result<(), Infallible> {
         each!(self, spec => {
-            let mut own = Vec::with_capacity(USUAL);
-            spec.actions(state.kept(), &mut own)?;
-            actions.extend(own.into_iter().map(Action::keep));
+            let mut own = Vec::with_capacity(TYPICAL_ACTIONS);
+            spec.actions(state.inner(), &mut own)?;
+            actions.extend(own.into_iter().map(Action::wrap));
         });
         Ok(())
     }
 
     #[inline]
     fn next(&self, state: &State, action: &Action) -> Result<Option<State>, Infallible> {
-        each!(self, spec => Ok(spec.next(state.kept(), action.kept())?.map(State::keep)))
+        each!(self, spec => Ok(spec.next(state.inner(), action.inner())?.map(State::wrap)))
     }
 
     #[inline]
     fn fingerprint(&self, state: &State, lane: u64) -> u64 {
-        each!(self, spec => spec.fingerprint(state.kept(), lane))
+        each!(self, spec => spec.fingerprint(state.inner(), lane))
     }
 
     fn canonical(&self, state: &State, lane: u64) -> Result<u64, Infallible> {
-        each!(self, spec => spec.canonical(state.kept(), lane))
+        each!(self, spec => spec.canonical(state.inner(), lane))
     }
 
     #[inline]
     fn kind(&self, action: &Action) -> u32 {
-        each!(self, spec => spec.kind(action.kept()))
+        each!(self, spec => spec.kind(action.inner()))
     }
 
     fn kind_name(&self, kind: u32) -> String {
@@ -172,11 +172,11 @@ impl Model for Any {
     }
 
     fn fairness(&self, state: &State, action: &Action) -> Option<u64> {
-        each!(self, spec => spec.fairness(state.kept(), action.kept()))
+        each!(self, spec => spec.fairness(state.inner(), action.inner()))
     }
 
     fn put_off(&self, state: &State, classes: &mut Vec<u64>) {
-        each!(self, spec => spec.put_off(state.kept(), classes));
+        each!(self, spec => spec.put_off(state.inner(), classes));
     }
 
     fn properties(&self) -> &[Property] {
@@ -185,16 +185,16 @@ impl Model for Any {
 
     #[inline]
     fn holds(&self, property: usize, state: &State) -> Result<bool, Infallible> {
-        each!(self, spec => spec.holds(property, state.kept()))
+        each!(self, spec => spec.holds(property, state.inner()))
     }
 
     fn heap_bytes(&self, state: &State) -> usize {
         match state {
-            State::Paxos(apart) => size_of_val(&**apart),
+            State::Paxos(boxed) => size_of_val(&**boxed),
             _ => 0,
         }
     }
 }
 
-/// How many actions most states have at the most.
-const USUAL: usize = 16;
+/// Initial capacity of an action list; enough for most states.
+const TYPICAL_ACTIONS: usize = 16;

@@ -1,8 +1,8 @@
-//! Electing the node with the smallest name on a one-way ring (Chang and Roberts, CACM 22(5), 1979).
+//! Leader election on a unidirectional ring, won by the smallest id (Chang and Roberts, CACM 22(5), 1979).
 //!
-//! The system of `MCChangRoberts.tla` in the TLA+ examples: node `i` is named `i`, any set of nodes may start the
-//! election, and every node goes on whenever it can. At the published constant, N = 3: 137 distinct states, depth
-//! 10.
+//! The model follows `MCChangRoberts.tla` in the TLA+ examples: node `i` has id `i`, any subset of the nodes
+//! may initiate the election, and each node is weakly fair. With the published constant N = 3 it has 137
+//! distinct states and depth 10.
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
@@ -13,9 +13,9 @@ use super::packed::{has, mix, with_bit, word};
 use crate::explore::{Model, Property};
 
 const KINDS: [&str; 2] = ["n0", "n1"];
-const MOST: usize = 6;
+const MAX_NODES: usize = 6;
 
-/// The system.
+/// A model of the Chang-Roberts election.
 #[derive(Clone, Debug)]
 pub struct ChangRoberts {
     nodes: u8,
@@ -23,48 +23,48 @@ pub struct ChangRoberts {
     properties: Vec<Property>,
 }
 
-/// What can be wrong with it.
+/// A deliberate bug in the algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Flaw {
-    /// A candidate lets names larger than its own pass: their owners win too.
+    /// A candidate forwards ids larger than its own, so their owners win too.
     ForwardsLarger,
-    /// A candidate that learns of a smaller name keeps it to itself: nobody wins.
+    /// A candidate does not forward ids smaller than its own, so no node wins.
     SwallowsSmaller,
 }
 
-/// One bit for each node or name: what is under way to each node, who has begun, who started the election, who is
-/// a candidate still, and who has won.
+/// Bit sets of ids: those in flight to each node, and the nodes that have started, are initiators, are still
+/// candidates, and have won.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
-    inbox: [u8; MOST],
+    inbox: [u8; MAX_NODES],
     begun: u8,
     initiator: u8,
     candidate: u8,
     won: u8,
 }
 
-/// What may happen.
+/// An action of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// A node begins: if it starts the election, it sends its own name.
+    /// A node starts, and sends its own id if it is an initiator.
     Begin(u8),
-    /// A node takes one of the names that have come in.
+    /// A node receives one of the ids in its inbox.
     Take {
-        /// The node.
+        /// The receiving node.
         node: u8,
-        /// The name.
+        /// The received id.
         name: u8,
     },
 }
 
 impl ChangRoberts {
-    /// A ring of `nodes`.
+    /// Creates a ring of `nodes` nodes.
     ///
     /// # Errors
-    /// If there are none or too many.
+    /// Fails if `nodes` is not between 1 and 6.
     pub fn new(nodes: u8, flaw: Option<Flaw>) -> Result<Self, Invalid> {
-        if !(1..=MOST).contains(&usize::from(nodes)) {
+        if !(1..=MAX_NODES).contains(&usize::from(nodes)) {
             return Err(Invalid::new("nodes", nodes, "1 to 6"));
         }
         let properties = vec![
@@ -87,7 +87,8 @@ impl Model for ChangRoberts {
     type Error = Infallible;
 
     fn initial(&self) -> Result<Vec<State>, Infallible> {
-        let state = |initiator| State { inbox: [0; MOST], begun: 0, initiator, candidate: initiator, won: 0 };
+        let state =
+            |initiator| State { inbox: [0; MAX_NODES], begun: 0, initiator, candidate: initiator, won: 0 };
         Ok((0..1 << self.nodes).map(state).collect())
     }
 
@@ -113,7 +114,7 @@ impl Model for ChangRoberts {
             Action::Take { node, name } => {
                 let own = &mut next.inbox[usize::from(node)];
                 *own = with_bit(*own, name, false);
-                (node, name, self.take(&mut next, node, name))
+                (node, name, self.receive(&mut next, node, name))
             }
         };
         if forward {
@@ -124,7 +125,7 @@ impl Model for ChangRoberts {
 
     fn fingerprint(&self, state: &State, lane: u64) -> u64 {
         let sets = [state.begun, state.initiator, state.candidate, state.won];
-        mix(word(state.inbox.into_iter().chain(sets).map(|it| (it.into(), MOST as u32))), lane)
+        mix(word(state.inbox.into_iter().chain(sets).map(|it| (it.into(), MAX_NODES as u32))), lane)
     }
 
     fn kind(&self, action: &Action) -> u32 {
@@ -151,13 +152,13 @@ impl Model for ChangRoberts {
 }
 
 impl ChangRoberts {
-    /// What a node does about a name that has come in, and whether it hands it on.
-    fn take(&self, next: &mut State, node: u8, name: u8) -> bool {
+    /// Handles the id `name` at `node`, and returns `true` if the node forwards it.
+    fn receive(&self, next: &mut State, node: u8, name: u8) -> bool {
         let lost = !has(next.candidate, node) && !has(next.won, node);
         lost || self.contend(next, node, name)
     }
 
-    /// A candidate, or a winner, against a name.
+    /// Handles the id `name` at a candidate or winner, and returns `true` if the node forwards it.
     fn contend(&self, next: &mut State, node: u8, name: u8) -> bool {
         let candidate = with_bit(next.candidate, node, false);
         if name < node {
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_swallowed_name_leaves_nobody_to_win() {
+    fn no_node_wins_if_smaller_ids_are_dropped() {
         let found = explore(&ChangRoberts::new(3, Some(Flaw::SwallowsSmaller)).unwrap()).found;
         assert_eq!(found.violated, [""; 0]);
         assert_eq!(found.avoided, ["somebody wins if anybody started"]);

@@ -1,7 +1,8 @@
-//! Detecting that a computation on a ring has terminated (Dijkstra, Feijen and van Gasteren, EWD 840).
+//! Termination detection on a ring (Dijkstra, Feijen and van Gasteren, EWD 840).
 //!
-//! The system of `EWD840.tla` in the TLA+ examples, fair to the token but not to the computation. At the published
-//! constant, N = 3: 302 distinct states, depth 9 (TLC, whose depth is not exact if it has several workers, says 10).
+//! The model follows `EWD840.tla` in the TLA+ examples: fairness applies to the token, not to the underlying
+//! computation. With the published constant N = 3 it has 302 distinct states and depth 9. (TLC reports 10,
+//! because its depth is inexact with several workers.)
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ use crate::explore::{Model, Property};
 
 const KINDS: [&str; 4] = ["InitiateProbe", "PassToken", "SendMsg", "Deactivate"];
 
-/// The system.
+/// A model of the EWD 840 algorithm.
 #[derive(Clone, Debug)]
 pub struct Ewd840 {
     nodes: u8,
@@ -21,17 +22,18 @@ pub struct Ewd840 {
     properties: Vec<Property>,
 }
 
-/// What can be wrong with it.
+/// A deliberate bug in the algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Flaw {
-    /// A node that wakes one behind the token stays white: termination is announced too early.
+    /// A node stays white after activating a node that the token has passed, so termination is announced too
+    /// early.
     StaysWhite,
-    /// A node that passes the token stays black: termination is never announced.
+    /// A node stays black after passing the token, so termination is never announced.
     StaysBlack,
 }
 
-/// Which nodes are active and which black (one bit each), where the token is and whether it is black.
+/// Bit sets of the active and the black nodes, and the position and color of the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
     active: u8,
@@ -40,18 +42,18 @@ pub struct State {
     token_black: bool,
 }
 
-/// What may happen.
+/// An action of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Node 0 sends the token around once more, white.
+    /// Node 0 starts a new probe with a white token.
     InitiateProbe,
-    /// The node that has the token hands it to the one before.
+    /// The node that holds the token passes it to the node with the next lower number.
     PassToken(u8),
-    /// An active node makes another active.
+    /// An active node activates another node.
     SendMsg {
-        /// The one.
+        /// The sender.
         from: u8,
-        /// The other.
+        /// The receiver.
         to: u8,
     },
     /// A node becomes passive.
@@ -59,10 +61,10 @@ pub enum Action {
 }
 
 impl Ewd840 {
-    /// A ring of `nodes`.
+    /// Creates a ring of `nodes` nodes.
     ///
     /// # Errors
-    /// If there are none or too many.
+    /// Fails if `nodes` is not between 1 and 8.
     pub fn new(nodes: u8, flaw: Option<Flaw>) -> Result<Self, Invalid> {
         if !(1..=8).contains(&nodes) {
             return Err(Invalid::new("nodes", nodes, "1 to 8"));
@@ -80,7 +82,8 @@ impl Ewd840 {
         state.token_at == 0 && !state.token_black && !has(state.black, 0) && !has(state.active, 0)
     }
 
-    /// Everyone the token has passed is passive, unless it will meet a black node or is black itself.
+    /// Dijkstra's invariant: all nodes that the token has passed are passive, or the token is black or will
+    /// reach a black node.
     fn invariant(state: &State) -> bool {
         let passed_active = u32::from(state.active) >> (state.token_at + 1) != 0;
         let ahead_black = u32::from(state.black) & ((2 << state.token_at) - 1) != 0;
@@ -222,10 +225,10 @@ mod tests {
         assert_eq!(found.avoided, ["what has terminated is announced"]);
     }
 
-    /// TLC counts a step of the token once for each of the reasons why it may move: by that rule, and by distinct
-    /// states, the counts of the collection (of its `EWD840_json`, too) are met.
+    /// TLC counts a token step once for each disjunct that enables it. Counted that way, the generated and
+    /// distinct states match those in the TLA+ examples (including `EWD840_json`).
     #[test]
-    fn counts_are_those_of_tlc() {
+    fn state_counts_match_tlc() {
         for (nodes, distinct, generated) in [(3, 302, 2_001), (4, 1_566, 15_986)] {
             let model = Ewd840::new(nodes, None).unwrap();
             let reasons = |state: &State| -> u64 {

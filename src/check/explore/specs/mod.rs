@@ -1,9 +1,8 @@
-//! Specifications: systems written down as a model, with what others have counted in them.
+//! Specifications: small systems that implement [`Model`] directly.
 //!
-//! Each is a system that somebody has published and explored, written anew; what they count is what an exploration
-//! here has to count.
+//! Most are reimplementations of published models, so the published state counts test the model checker.
 //!
-//! | file | system | where it is from | constants | distinct | depth |
+//! | file | system | source | constants | distinct | depth |
 //! |---|---|---|---|---|---|
 //! | `two_phase` | two-phase commit | Gray and Lamport, Consensus on Transaction Commit | 3 resource managers | 288 | 11 |
 //! | | | | 5 | 8,832 | 17 |
@@ -16,12 +15,12 @@
 //! | `ewd840` | termination detection | TLA+ examples, `ewd840/EWD840` | N = 3 | 302 | 9 |
 //! | | | TLA+ examples, `ewd840/EWD840_json` | N = 4 | 1,566 | 12 |
 //! | `chang_roberts` | election on a ring | TLA+ examples, `chang_roberts/MCChangRoberts` | N = 3 | 137 | 10 |
-//! | `alternating_bit` | a line with loss | TLA+ examples, `MCAlternatingBit` | 2 values, 2 + 2 under way | 240 | 10 |
+//! | `alternating_bit` | transfer over a lossy channel | TLA+ examples, `MCAlternatingBit` | 2 values, 2 + 2 in flight | 240 | 10 |
 //! | `pings` | k clients with m pings each | arithmetic | | (2m + 1)^k | 2mk + 1 |
 //! | | | | with loss | (3m + 1)^k | |
-//! | `primary_backup` | fail-over with and without an arbiter | here | | | |
+//! | `primary_backup` | failover with and without an arbiter | this project | | | |
 //!
-//! Each can also be built with a flaw, which an exploration finds.
+//! All but `pings` can also be built with a deliberate bug, which the model checker finds.
 pub mod alternating_bit;
 mod any;
 pub mod chang_roberts;
@@ -56,11 +55,11 @@ pub use two_phase::TwoPhase;
 
 use super::model::Model;
 
-/// A model that never fails, and whose states and actions can be read.
+/// An infallible model whose states and actions can be displayed.
 pub trait Spec: Model<Error = Infallible, State: Copy + Ord> {
-    /// The variables of a state, by name.
+    /// Returns the names and values of the variables of `state`.
     fn show_state(&self, state: &Self::State) -> Vec<(&'static str, Value)>;
 
-    /// An action, as the publication would write it.
+    /// Formats `action` in the notation of the published model.
     fn show_action(&self, action: &Self::Action) -> String;
 }

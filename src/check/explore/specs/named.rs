@@ -1,4 +1,4 @@
-//! Specifications by name, with their constants: the way in for whoever does not know their types.
+//! Selects a specification by name and constants, for callers such as the Python bindings.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -10,7 +10,7 @@ use super::{
     alternating_bit, chang_roberts, ewd840, paxos, peterson, philosophers, primary_backup, two_phase,
 };
 
-/// A specification, its constants, and what is wrong with it if anything is.
+/// The name of a specification, its constants, and an optional deliberate bug.
 ///
 /// ```
 /// use distlab_check::explore::specs::Named;
@@ -22,76 +22,76 @@ use super::{
 pub enum Named {
     /// Two-phase commit.
     TwoPhase {
-        /// How many resource managers: 1 to 15.
+        /// Number of resource managers: 1 to 15.
         managers: u32,
-        /// What is wrong.
+        /// The deliberate bug, if any.
         #[serde(default)]
         flaw: Option<two_phase::Flaw>,
     },
     /// Mutual exclusion of two processes.
     Peterson {
-        /// What is wrong.
+        /// The deliberate bug, if any.
         #[serde(default)]
         flaw: Option<peterson::Flaw>,
     },
-    /// Dining philosophers who hand each other forks.
+    /// The dining philosophers of Chandy and Misra.
     Philosophers {
-        /// How many: 2 to 8.
+        /// Number of philosophers: 2 to 8.
         seats: u8,
-        /// What is wrong.
+        /// The deliberate bug, if any.
         #[serde(default)]
         flaw: Option<philosophers::Flaw>,
     },
     /// Termination detection on a ring.
     Ewd840 {
-        /// How many: 1 to 8.
+        /// Number of nodes: 1 to 8.
         nodes: u8,
-        /// What is wrong.
+        /// The deliberate bug, if any.
         #[serde(default)]
         flaw: Option<ewd840::Flaw>,
     },
-    /// Election on a ring.
+    /// Leader election on a ring.
     ChangRoberts {
-        /// How many: 1 to 6.
+        /// Number of nodes: 1 to 6.
         nodes: u8,
-        /// What is wrong.
+        /// The deliberate bug, if any.
         #[serde(default)]
         flaw: Option<chang_roberts::Flaw>,
     },
-    /// Values over a line with loss.
+    /// The alternating bit protocol.
     AlternatingBit {
-        /// How many different ones: 1 to 4.
+        /// Number of distinct values: 1 to 4.
         values: u8,
-        /// How many messages, and how many acknowledgements, may be under way: 1 to 4.
+        /// Maximum number of messages in flight, and of acknowledgements in flight: 1 to 4.
         under_way: u8,
-        /// Whether the line loses any.
+        /// Whether the channels can lose messages and acknowledgements.
         #[serde(default = "yes")]
         loss: bool,
-        /// What is wrong.
+        /// The deliberate bug, if any.
         #[serde(default)]
         flaw: Option<alternating_bit::Flaw>,
     },
     /// Clients that ping a server.
     Pings {
-        /// How many: 1 to 8.
+        /// Number of clients: 1 to 8.
         clients: u8,
-        /// How many each: 1 to 80.
+        /// Number of pings per client: 1 to 80.
         pings: u8,
-        /// Whether pings and answers may be lost.
+        /// Whether pings and responses can be lost.
         #[serde(default)]
         loss: bool,
     },
     /// Single-decree Paxos as a register.
     Paxos {
-        /// How many clients write and read: 1 to 3.
+        /// Number of clients, each of which writes and then reads: 1 to 3.
         clients: u8,
-        /// What is wrong.
+        /// The deliberate bug, if any.
         #[serde(default)]
         flaw: Option<paxos::Flaw>,
     },
-    /// A primary and a backup that lose sight of each other.
+    /// Failover between a primary and a backup that can be partitioned.
     PrimaryBackup {
-        /// Who says which of the two goes on.
+        /// The mechanism that decides which server continues alone.
         #[serde(default)]
         arbiter: primary_backup::Arbiter,
     },
@@ -101,11 +101,11 @@ fn yes() -> bool {
     true
 }
 
-/// Something to do with a specification whose type is not known.
+/// An operation that is generic over the type of a specification.
 pub trait Visitor {
-    /// What comes of it.
+    /// The result of the operation.
     type Out;
-    /// Does it.
+    /// Applies the operation to `spec`.
     fn visit<S: Spec>(self, spec: &S) -> Self::Out;
 }
 
@@ -113,7 +113,7 @@ impl Named {
     /// Builds the specification.
     ///
     /// # Errors
-    /// If a constant is outside of what is allowed.
+    /// Fails if a constant is out of range.
     pub fn build(&self) -> Result<Any, Invalid> {
         Ok(match *self {
             Self::TwoPhase { managers, flaw } => Any::TwoPhase(TwoPhase::flawed(managers, flaw)?),
@@ -130,29 +130,29 @@ impl Named {
         })
     }
 
-    /// Builds the specification and shows it to `visitor` as what it is.
+    /// Builds the specification and calls `visitor` with its concrete type.
     ///
     /// # Errors
-    /// If a constant is outside of what is allowed.
+    /// Fails if a constant is out of range.
     pub fn with<V: Visitor>(&self, visitor: V) -> Result<V::Out, Invalid> {
         Ok(self.build()?.with(visitor))
     }
 }
 
-/// What somebody else has counted in a system.
+/// The published state counts of a specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Published {
-    /// The system.
+    /// The specification and its constants.
     pub named: Named,
-    /// Distinct states.
+    /// Number of distinct states.
     pub distinct: u64,
-    /// States generated, as [`Report::generated`](crate::explore::Report::generated) counts them.
+    /// Number of generated states, counted like [`Report::generated`](crate::explore::Report::generated).
     pub generated: u64,
-    /// The length of the longest of the shortest paths to a state, in states.
+    /// Depth of the state graph: the length in states of the longest shortest path from an initial state.
     pub depth: u32,
 }
 
-/// The published counts, one exploration each.
+/// Returns the published state counts, one entry per specification and choice of constants.
 pub fn published() -> Vec<Published> {
     let row = |named, distinct, generated, depth| Published { named, distinct, generated, depth };
     let two_phase = |managers| Named::TwoPhase { managers, flaw: None };

@@ -1,12 +1,11 @@
-//! Hashes of states that fit in a word or a few.
+//! Bit packing and hash functions for states that fit in a few machine words.
 use std::hash::Hasher;
 
 use distlab_sim::Fingerprint;
 
 const STEP: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// A hash of one word in which no two words are alike, whatever the lane: an exploration of states that fit in a
-/// word takes no two of them for one.
+/// Hashes one word. The function is a bijection for each `lane`, so states that fit in a word never collide.
 pub fn mix(word: u64, lane: u64) -> u64 {
     let mut it = word.wrapping_add(lane.wrapping_add(1).wrapping_mul(STEP));
     it = (it ^ (it >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -14,7 +13,7 @@ pub fn mix(word: u64, lane: u64) -> u64 {
     it ^ (it >> 31)
 }
 
-/// A hash of several words.
+/// Hashes a sequence of words.
 pub fn fold(words: impl IntoIterator<Item = u64>, lane: u64) -> u64 {
     let mut hash = Fingerprint::new(mix(lane, 0));
     for word in words {
@@ -23,7 +22,7 @@ pub fn fold(words: impl IntoIterator<Item = u64>, lane: u64) -> u64 {
     hash.finish()
 }
 
-/// A word made of small fields, the first in its lowest bits: pairs of a value and how many bits it has.
+/// Packs `(value, width in bits)` pairs into a word, starting at the lowest bits.
 pub fn word(fields: impl IntoIterator<Item = (u64, u32)>) -> u64 {
     let (mut word, mut used) = (0, 0);
     for (value, bits) in fields {
@@ -35,12 +34,12 @@ pub fn word(fields: impl IntoIterator<Item = (u64, u32)>) -> u64 {
     word
 }
 
-/// Whether bit `index` of `set` is one.
+/// Returns `true` if bit `index` of `set` is set.
 pub const fn has(set: u8, index: u8) -> bool {
     set & (1 << index) != 0
 }
 
-/// `set` with bit `index` as told.
+/// Returns `set` with bit `index` set to `one`.
 pub const fn with_bit(set: u8, index: u8, one: bool) -> u8 {
     if one { set | (1 << index) } else { set & !(1 << index) }
 }
@@ -61,13 +60,13 @@ mod tests {
     }
 
     #[test]
-    fn several_words_are_told_apart_by_their_order() {
+    fn hash_depends_on_word_order_and_lane() {
         assert_ne!(fold([1, 2], 0), fold([2, 1], 0));
         assert_ne!(fold([1, 2], 0), fold([1, 2], 1));
     }
 
     #[test]
-    fn fields_lie_side_by_side() {
+    fn fields_are_packed_from_the_lowest_bit() {
         assert_eq!(word([(0b11, 2), (0, 1), (0b101, 3)]), 0b101_011);
         assert!(has(with_bit(0, 3, true), 3));
         assert!(!has(with_bit(0xFF, 3, false), 3));

@@ -1,8 +1,8 @@
-//! Mutual exclusion of two processes with shared variables only (Peterson, 1981).
+//! Peterson's mutual exclusion algorithm for two processes with shared variables (1981).
 //!
-//! The system of `Peterson.tla` in the TLA+ examples (`locks_auxiliary_vars`), label by label: two processes, each
-//! at one of six places. 42 distinct states, depth 11. There nothing is said of fairness; here each process goes
-//! on whenever it can, so that starvation freedom can be asked for.
+//! The model follows `Peterson.tla` in the TLA+ examples (`locks_auxiliary_vars`) label by label: each
+//! process is at one of six labels. It has 42 distinct states and depth 11. The original specifies no
+//! fairness; here each process is weakly fair, so that starvation freedom can be checked.
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
@@ -13,29 +13,30 @@ use super::packed::{mix, word};
 use crate::explore::{Model, Property};
 
 const KINDS: [&str; 6] = ["a0", "a1", "a2", "a3", "cs", "a4"];
-/// Where a process waits for its turn, where it has it, and where it is about to give it up.
+/// The labels at which a process waits to enter, is in the critical section, and is about to release the
+/// lock.
 const WAITS: u8 = 3;
 const INSIDE: u8 = 4;
 const LEAVES: u8 = 5;
 
-/// The system.
+/// A model of Peterson's algorithm.
 #[derive(Clone, Debug)]
 pub struct Peterson {
     flaw: Option<Flaw>,
     properties: Vec<Property>,
 }
 
-/// What can be wrong with it.
+/// A deliberate bug in the algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Flaw {
-    /// A process waits until the other does not want to enter, whoever has the turn: both may wait for ever.
+    /// A process ignores `turn` and waits until the other's flag is clear, so the two can deadlock.
     IgnoresTurn,
-    /// A process gives the turn to itself instead of the other: both enter.
+    /// A process sets `turn` to itself instead of the other process, so both can enter.
     KeepsTurn,
 }
 
-/// Where the processes are, which of them want to enter, and whose turn it is.
+/// The program counter and the flag of each process, and the `turn` variable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
     at: [u8; 2],
@@ -43,7 +44,7 @@ pub struct State {
     turn: u8,
 }
 
-/// The process with this number (0 or 1) makes its next step, from a place.
+/// One step of a process (0 or 1) from a given label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
     process: u8,
@@ -51,7 +52,7 @@ pub struct Step {
 }
 
 impl Peterson {
-    /// The system, with or without a flaw.
+    /// Creates the model, optionally with a deliberate bug.
     pub fn new(flaw: Option<Flaw>) -> Self {
         let properties = vec![
             Property::always("mutual exclusion"),
@@ -104,9 +105,9 @@ impl Model for Peterson {
     }
 
     fn fingerprint(&self, state: &State, lane: u64) -> u64 {
-        let places = state.at.map(|it| (it.into(), 3));
-        let wishes = state.wants.map(|it| (it.into(), 1));
-        mix(word(places.into_iter().chain(wishes).chain([(state.turn.into(), 1)])), lane)
+        let labels = state.at.map(|it| (it.into(), 3));
+        let flags = state.wants.map(|it| (it.into(), 1));
+        mix(word(labels.into_iter().chain(flags).chain([(state.turn.into(), 1)])), lane)
     }
 
     fn kind(&self, step: &Step) -> u32 {

@@ -1,8 +1,9 @@
-//! Dining philosophers who hand each other forks (Chandy and Misra, 1984).
+//! The dining philosophers, with the solution of Chandy and Misra (1984).
 //!
-//! The system of `DiningPhilosophers.tla` in the TLA+ examples: a fork is dirty once it was used, and whoever holds
-//! a dirty one cleans it and hands it over; who is hungry eats with two clean forks. Every philosopher goes on
-//! whenever it can. At the published constant, NP = 5: 67 distinct states, depth 29.
+//! The model follows `DiningPhilosophers.tla` in the TLA+ examples. A fork becomes dirty when it is used, and
+//! a philosopher who holds a dirty fork cleans it and passes it to the neighbor. A hungry philosopher eats
+//! with two clean forks. Each philosopher is weakly fair. With the published constant NP = 5 it has 67
+//! distinct states and depth 29.
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
@@ -14,7 +15,7 @@ use crate::explore::{Model, Property};
 
 const KINDS: [&str; 3] = ["Loop", "Eat", "Think"];
 
-/// The system.
+/// A model of the dining philosophers.
 #[derive(Clone, Debug)]
 pub struct Philosophers {
     seats: u8,
@@ -22,21 +23,22 @@ pub struct Philosophers {
     properties: Vec<Property>,
 }
 
-/// What can be wrong with it.
+/// A deliberate bug in the algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Flaw {
-    /// At the beginning everybody holds the left fork, where one should hold two: nobody ever eats.
+    /// Initially every philosopher holds the left fork, although one should hold both. No philosopher ever
+    /// eats.
     EverybodyHoldsLeft,
-    /// Who is hungry eats with dirty forks too, even with one that is just being handed over: neighbours eat
-    /// together.
+    /// A hungry philosopher also eats with dirty forks, even one that is being passed on, so neighbors eat at
+    /// the same time.
     EatsDirty,
 }
 
-/// One bit for each fork or philosopher. Fork `i` lies to the left of philosopher `i`.
+/// Bit sets of forks and philosophers. Fork `i` is the left fork of philosopher `i`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
-    /// Which forks are held by the philosopher to whose left they lie; the others, by the one to whose right.
+    /// Bit `i` is set if philosopher `i` holds fork `i`, and clear if the other neighbor holds it.
     held_as_left: u8,
     clean: u8,
     hungry: u8,
@@ -44,7 +46,7 @@ pub struct State {
     thinking: u8,
 }
 
-/// A philosopher makes the next step, from a place in the program.
+/// One step of a philosopher from a given label of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
     seat: u8,
@@ -52,10 +54,10 @@ pub struct Step {
 }
 
 impl Philosophers {
-    /// A table with so many seats.
+    /// Creates a table with `seats` philosophers.
     ///
     /// # Errors
-    /// If there are too few or too many.
+    /// Fails if `seats` is not between 2 and 8.
     pub fn new(seats: u8, flaw: Option<Flaw>) -> Result<Self, Invalid> {
         if !(2..=8).contains(&seats) {
             return Err(Invalid::new("seats", seats, "2 to 8"));
@@ -80,8 +82,9 @@ impl Philosophers {
         }
     }
 
-    /// Hands over a dirty fork, then looks whether to eat with what was held before.
-    fn go_round(&self, state: &State, seat: u8) -> State {
+    /// Executes the `Loop` label: passes on a dirty fork, and decides whether to eat from the forks held
+    /// before this step.
+    fn loop_step(&self, state: &State, seat: u8) -> State {
         let (right, mut next) = (self.right(seat), *state);
         if has(state.held_as_left, seat) && !has(state.clean, seat) {
             next.held_as_left = with_bit(next.held_as_left, seat, false);
@@ -124,7 +127,7 @@ impl Model for Philosophers {
     fn next(&self, state: &State, step: &Step) -> Result<Option<State>, Infallible> {
         let (seat, mut next) = (step.seat, *state);
         match step.kind {
-            0 => return Ok(Some(self.go_round(state, seat))),
+            0 => return Ok(Some(self.loop_step(state, seat))),
             1 => {
                 next.hungry = with_bit(next.hungry, seat, false);
                 next.clean &= !(1 << seat | 1 << self.right(seat));
@@ -172,7 +175,7 @@ impl Spec for Philosophers {
             let left = (fork + self.seats - 1) % self.seats;
             i64::from(if has(state.held_as_left, fork) { fork } else { left }) + 1
         };
-        let place = |it| match () {
+        let label = |it| match () {
             () if has(state.eating, it) => KINDS[1],
             () if has(state.thinking, it) => KINDS[2],
             () => KINDS[0],
@@ -181,7 +184,7 @@ impl Spec for Philosophers {
             ("holder", seats().map(|it| Value::from(holder(it))).collect()),
             ("clean", seats().map(|it| Value::from(has(state.clean, it))).collect()),
             ("hungry", seats().map(|it| Value::from(has(state.hungry, it))).collect()),
-            ("pc", seats().map(|it| Value::from(place(it))).collect()),
+            ("pc", seats().map(|it| Value::from(label(it))).collect()),
         ]
     }
     fn show_action(&self, step: &Step) -> String {
@@ -204,9 +207,9 @@ mod tests {
         assert_eq!(found(Some(Flaw::EatsDirty)).violated, ["neighbours do not eat together"]);
     }
 
-    /// `NobodyStarves`: whatever state the system is in, every philosopher eats again.
+    /// `NobodyStarves`: from every reachable state, every philosopher eventually eats.
     #[test]
-    fn everybody_eats_again_and_again() {
+    fn no_philosopher_starves() {
         for seat in 0..5 {
             let eats = move |state: &State| !has(state.hungry, seat);
             let model = Starting::anywhere(Philosophers::new(5, None).unwrap(), eats);

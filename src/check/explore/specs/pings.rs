@@ -1,9 +1,10 @@
-//! Clients that ping a server, one ping after the other.
+//! Clients that each send a sequence of pings to a server, one at a time.
 //!
-//! Nothing is published of it but arithmetic: a client is at one of 2m + 1 places on its way through m pings (one
-//! under way, its answer under way, or all done), and clients know nothing of each other, so that k of them have
-//! (2m + 1)^k distinct states and depth 2mk + 1. A client that has lost a ping or an answer waits for ever: with
-//! loss, each ping adds a third place, (3m + 1)^k. Of clients that are all alike only how many are where counts.
+//! The state counts follow from arithmetic. A client with m pings has 2m + 1 local states (a ping in flight,
+//! its response in flight, or finished). Clients are independent, so k clients have (2m + 1)^k distinct
+//! states and depth 2mk + 1. A client whose ping or response is lost waits forever, so loss adds a third
+//! local state per ping: (3m + 1)^k. Under symmetry reduction, only the number of clients in each local state
+//! matters.
 use std::convert::Infallible;
 
 use distlab_sim::{Invalid, Value};
@@ -13,13 +14,13 @@ use super::packed::mix;
 use crate::explore::{Model, Property};
 
 const KINDS: [&str; 3] = ["Ping", "Pong", "Lose"];
-const MOST: usize = 8;
-/// What has become of the current ping.
+const MAX_CLIENTS: usize = 8;
+/// The status of a client's current ping.
 const PING: u8 = 0;
 const PONG: u8 = 1;
 const LOST: u8 = 2;
 
-/// The system.
+/// A model of clients that ping a server.
 #[derive(Clone, Debug)]
 pub struct Pings {
     clients: usize,
@@ -28,11 +29,11 @@ pub struct Pings {
     properties: Vec<Property>,
 }
 
-/// For each client, three times the answers it has, and what has become of the current ping.
+/// For each client: three times the number of responses received, plus the status of the current ping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct State([u8; MOST]);
+pub struct State([u8; MAX_CLIENTS]);
 
-/// What becomes of the ping or answer that is under way from or to a client: as in `KINDS`.
+/// The delivery or loss of a client's in-flight ping or response. `kind` indexes `KINDS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
     client: u8,
@@ -40,12 +41,12 @@ pub struct Step {
 }
 
 impl Pings {
-    /// So many clients, each with so many pings.
+    /// Creates a model of `clients` clients that each send `pings` pings.
     ///
     /// # Errors
-    /// If there are none or too many.
+    /// Fails if `clients` is not between 1 and 8, or `pings` is not between 1 and 80.
     pub fn new(clients: u8, pings: u8, loss: bool) -> Result<Self, Invalid> {
-        if !(1..=MOST).contains(&usize::from(clients)) {
+        if !(1..=MAX_CLIENTS).contains(&usize::from(clients)) {
             return Err(Invalid::new("clients", clients, "1 to 8"));
         }
         if !(1..=80).contains(&pings) {
@@ -67,13 +68,13 @@ impl Model for Pings {
     type Error = Infallible;
 
     fn initial(&self) -> Result<Vec<State>, Infallible> {
-        Ok(vec![State([0; MOST])])
+        Ok(vec![State([0; MAX_CLIENTS])])
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Step>) -> Result<(), Infallible> {
-        for (client, place) in (0..).zip(&state.0[..self.clients]) {
-            let ping = place % 3;
-            if place / 3 < self.pings && ping != LOST {
+        for (client, local) in (0..).zip(&state.0[..self.clients]) {
+            let ping = local % 3;
+            if local / 3 < self.pings && ping != LOST {
                 actions.push(Step { client, kind: ping });
                 if self.loss {
                     actions.push(Step { client, kind: LOST });
@@ -85,11 +86,11 @@ impl Model for Pings {
 
     fn next(&self, state: &State, step: &Step) -> Result<Option<State>, Infallible> {
         let mut next = *state;
-        let place = &mut next.0[usize::from(step.client)];
-        *place = match step.kind {
-            PING => *place + 1,
-            PONG => *place + 2,
-            _ => *place / 3 * 3 + LOST,
+        let local = &mut next.0[usize::from(step.client)];
+        *local = match step.kind {
+            PING => *local + 1,
+            PONG => *local + 2,
+            _ => *local / 3 * 3 + LOST,
         };
         Ok(Some(next))
     }
@@ -123,16 +124,16 @@ impl Model for Pings {
 
 impl Spec for Pings {
     fn show_state(&self, state: &State) -> Vec<(&'static str, Value)> {
-        let places = &state.0[..self.clients];
-        let under_way = |place: &u8| match place % 3 {
-            _ if place / 3 == self.pings => Value::Null,
+        let locals = &state.0[..self.clients];
+        let in_flight = |local: &u8| match local % 3 {
+            _ if local / 3 == self.pings => Value::Null,
             PING => "ping".into(),
             PONG => "pong".into(),
             _ => "lost".into(),
         };
         vec![
-            ("answers", places.iter().map(|it| Value::from(i64::from(it / 3))).collect()),
-            ("under_way", places.iter().map(under_way).collect()),
+            ("answers", locals.iter().map(|it| Value::from(i64::from(it / 3))).collect()),
+            ("under_way", locals.iter().map(in_flight).collect()),
         ]
     }
     fn show_action(&self, step: &Step) -> String {
@@ -146,12 +147,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counts_follow_the_law() {
+    fn state_counts_match_the_formula() {
         for (clients, pings) in [(1, 1), (1, 80), (2, 3), (3, 2), (4, 1)] {
             let count = |loss| explore(&Pings::new(clients, pings, loss).unwrap());
-            let places = |each: u64| (each * u64::from(pings) + 1).pow(clients.into());
+            let locals = |each: u64| (each * u64::from(pings) + 1).pow(clients.into());
             let (safe, lossy) = (count(false), count(true));
-            assert_eq!((safe.distinct, lossy.distinct), (places(2), places(3)));
+            assert_eq!((safe.distinct, lossy.distinct), (locals(2), locals(3)));
             assert_eq!(safe.depth, 2 * u32::from(clients) * u32::from(pings) + 1);
             assert_eq!(safe.found.avoided, [""; 0]);
             assert_eq!(lossy.found.avoided, ["all are answered some day"]);
@@ -159,9 +160,9 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_alike() {
+    fn clients_are_symmetric() {
         let model = Pings::new(3, 2, false).unwrap();
-        let hash = |places: [u8; MOST]| model.canonical(&State(places), 0);
+        let hash = |locals: [u8; MAX_CLIENTS]| model.canonical(&State(locals), 0);
         assert_eq!(hash([3, 0, 1, 0, 0, 0, 0, 0]), hash([0, 1, 3, 0, 0, 0, 0, 0]));
         assert_ne!(hash([3, 0, 1, 0, 0, 0, 0, 0]), hash([0, 1, 4, 0, 0, 0, 0, 0]));
     }

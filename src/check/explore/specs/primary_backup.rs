@@ -1,9 +1,10 @@
-//! A primary and a backup that lose sight of each other, and an arbiter who says which of them goes on.
+//! Failover between a primary and a backup, with an arbiter that prevents split brain.
 //!
-//! Neither can tell a crash of the other from a cut of the line between them. Who suspects the other and simply
-//! goes on alone may not be the only one: two primaries. With an arbiter (a flag that both can reach, to test and
-//! set in one step) one goes on and the other stops; if testing and setting are two steps, it is no arbiter. At
-//! most one crash and one cut. The model is of this project; its counts are nobody else's.
+//! Neither server can distinguish a crash of the other from a partition between them. If a server that
+//! suspects the other simply continues alone, both may become primary. With an arbiter (an atomic
+//! test-and-set flag that both can reach), one server continues and the other stops. If reading and setting
+//! the flag are separate steps, split brain is possible again. The model allows at most one crash and one
+//! partition. It is original to this project, so there are no published state counts.
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
@@ -16,44 +17,44 @@ use crate::explore::{Model, Property};
 const KINDS: [&str; 5] = ["Cut", "Crash", "Suspect", "Ask", "Set"];
 const NAMES: [&str; 2] = ["primary", "backup"];
 
-/// The system.
+/// A model of primary-backup failover.
 #[derive(Clone, Debug)]
 pub struct PrimaryBackup {
     arbiter: Arbiter,
     properties: Vec<Property>,
 }
 
-/// Who says which of the two goes on.
+/// The mechanism that decides which server continues alone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Arbiter {
-    /// A flag that is tested and set in one step.
+    /// A flag with an atomic test-and-set operation.
     #[default]
     TestAndSet,
-    /// A flag that is read first and set then.
+    /// A flag that is read and set in two separate steps.
     ReadThenSet,
-    /// Nobody.
+    /// No arbiter: a server continues alone as soon as it suspects the other.
     Nobody,
 }
 
-/// What a server is doing.
+/// The local state of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Mode {
-    /// It works together with the other.
+    /// The server operates together with the other one.
     Together,
-    /// It has lost sight of the other.
+    /// The server suspects that the other one has crashed.
     Suspects,
-    /// It has seen that the flag is free.
+    /// The server has read that the flag is free.
     SawFree,
-    /// It goes on alone, as the primary.
+    /// The server continues alone, as the primary.
     Alone,
-    /// It does nothing more.
+    /// The server lost the arbitration and has halted.
     Stopped,
-    /// It has crashed.
+    /// The server has crashed.
     Down,
 }
 
-/// The servers, whether the line is cut, and who has set the flag.
+/// The modes of the servers, whether they are partitioned, and which server has set the flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
     modes: [Mode; 2],
@@ -61,23 +62,23 @@ pub struct State {
     flag: Option<u8>,
 }
 
-/// What may happen, to one server or (a cut) to both.
+/// An action of a server, or a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// The line between them is cut.
+    /// The link between the servers is cut.
     Cut,
     /// A server crashes.
     Crash(u8),
-    /// A server loses sight of the other.
+    /// A server starts to suspect the other.
     Suspect(u8),
-    /// A server asks the arbiter, if there is one.
+    /// A server queries the arbiter, if there is one.
     Ask(u8),
-    /// A server that saw the flag free sets it.
+    /// A server that has read a free flag sets it.
     Set(u8),
 }
 
 impl PrimaryBackup {
-    /// The two, with this arbiter.
+    /// Creates the model with the given arbiter.
     pub fn new(arbiter: Arbiter) -> Self {
         let properties = vec![
             Property::always("at most one goes on alone"),
@@ -87,7 +88,7 @@ impl PrimaryBackup {
         Self { arbiter, properties }
     }
 
-    fn answer(&self, state: &State, own: u8) -> Mode {
+    fn arbitrate(&self, state: &State, own: u8) -> Mode {
         match (self.arbiter, state.flag) {
             (Arbiter::Nobody, _) => Mode::Alone,
             (_, Some(winner)) if winner != own => Mode::Stopped,
@@ -114,9 +115,9 @@ impl Model for PrimaryBackup {
             if !state.modes.contains(&Mode::Down) {
                 actions.push(Action::Crash(server));
             }
-            let out_of_sight = state.cut || state.modes[usize::from(1 - server)] == Mode::Down;
+            let peer_unreachable = state.cut || state.modes[usize::from(1 - server)] == Mode::Down;
             match mode {
-                Mode::Together if out_of_sight => actions.push(Action::Suspect(server)),
+                Mode::Together if peer_unreachable => actions.push(Action::Suspect(server)),
                 Mode::Suspects => actions.push(Action::Ask(server)),
                 Mode::SawFree => actions.push(Action::Set(server)),
                 _ => {}
@@ -132,7 +133,7 @@ impl Model for PrimaryBackup {
             Action::Crash(server) => next.modes[usize::from(server)] = Mode::Down,
             Action::Suspect(server) => next.modes[usize::from(server)] = Mode::Suspects,
             Action::Ask(server) => {
-                let mode = self.answer(state, server);
+                let mode = self.arbitrate(state, server);
                 next.modes[usize::from(server)] = mode;
                 if self.arbiter == Arbiter::TestAndSet && mode == Mode::Alone {
                     next.flag = Some(server);

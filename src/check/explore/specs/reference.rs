@@ -1,35 +1,35 @@
-//! The slow, obvious exploration that specifications are tried with.
+//! A slow, simple model checker that serves as the reference in tests of the specifications.
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
 use crate::explore::{Claim, Model};
 
-/// Counts as an exploration reports them, and what was found.
+/// The state counts and the violations that a search found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explored {
     pub distinct: u64,
     pub generated: u64,
-    /// Actions that led nowhere.
+    /// Number of actions without a successor.
     pub refused: u64,
     pub depth: u32,
-    /// How many states have this first fingerprint in common with another.
-    pub alike: u64,
+    /// Number of states whose fingerprint (lane 0) collides with that of an earlier state.
+    pub collisions: u64,
     pub found: Found,
 }
 
-/// What does not hold, by name.
+/// The names of the violated properties, and whether there is a deadlock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
     pub deadlock: bool,
-    /// `always`.
+    /// The `always` properties that some state violates.
     pub violated: Vec<String>,
-    /// `sometimes`.
+    /// The `sometimes` properties that no state satisfies.
     pub unseen: Vec<String>,
-    /// `eventually`, where no state can be left out: the fair lassos are looked for among all.
+    /// The `eventually` properties that some fair behavior never satisfies.
     pub avoided: Vec<String>,
 }
 
-/// States in the order in which they are first reached, and for each what leads where, by which fairness class.
+/// The states in the order of discovery, and for each its successors with their fairness classes.
 struct Graph<S> {
     states: Vec<S>,
     initial: usize,
@@ -82,13 +82,24 @@ where
         }
         level = next_level;
     }
-    let prints: BTreeSet<u64> = graph.states.iter().map(|it| model.fingerprint(it, 0)).collect();
+    let fingerprints: BTreeSet<u64> = graph.states.iter().map(|it| model.fingerprint(it, 0)).collect();
     let distinct = graph.states.len() as u64;
-    let alike = distinct - prints.len() as u64;
-    Explored { distinct, generated, refused, depth, alike, found: judge(model, &graph, deadlock) }
+    let collisions = distinct - fingerprints.len() as u64;
+    Explored {
+        distinct,
+        generated,
+        refused,
+        depth,
+        collisions,
+        found: check_properties(model, &graph, deadlock),
+    }
 }
 
-fn judge<M: Model<Error = Infallible>>(model: &M, graph: &Graph<M::State>, deadlock: bool) -> Found {
+fn check_properties<M: Model<Error = Infallible>>(
+    model: &M,
+    graph: &Graph<M::State>,
+    deadlock: bool,
+) -> Found {
     let mut found = Found { deadlock, ..Found::default() };
     for (index, property) in model.properties().iter().enumerate() {
         let holds: Vec<bool> = graph
@@ -111,9 +122,9 @@ fn judge<M: Model<Error = Infallible>>(model: &M, graph: &Graph<M::State>, deadl
     found
 }
 
-/// Whether some fair behavior never comes to a state that holds. A set of states that all lead to each other can
-/// be gone round for ever, by every one of its edges; that is fair if each class either has an edge in it, or is
-/// impossible in one of its states. A step that changes nothing counts as nothing.
+/// Returns `true` if some fair behavior never reaches a state in which the property holds. A behavior can
+/// cycle forever through all edges of a strongly connected component. That is fair if each class has an edge
+/// in the component or is disabled in one of its states. Self-loops are ignored.
 fn can_avoid<S>(graph: &Graph<S>, holds: &[bool]) -> bool {
     let from = |start: usize| reached(graph, holds, [start]);
     let all = reached(graph, holds, 0..graph.initial);
@@ -133,7 +144,8 @@ fn can_avoid<S>(graph: &Graph<S>, holds: &[bool]) -> bool {
     })
 }
 
-/// The states that do not hold, and can be reached through such states only.
+/// Returns the states that are reachable from `start` without passing through a state in which the property
+/// holds.
 fn reached<S>(graph: &Graph<S>, holds: &[bool], start: impl IntoIterator<Item = usize>) -> BTreeSet<usize> {
     let mut stack: Vec<usize> = start.into_iter().filter(|it| !holds[*it]).collect();
     let mut seen: BTreeSet<usize> = stack.iter().copied().collect();

@@ -1,4 +1,5 @@
-//! A model that starts in any state of another: there `eventually` says that something always comes true again.
+//! A test model that starts in every reachable state of another, which turns `eventually` into "always
+//! eventually".
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
@@ -17,7 +18,8 @@ where
     M::State: Ord,
     F: Fn(&M::State) -> bool + Sync,
 {
-    /// Starts in every state of `model` that can be reached, and claims that each leads to one that is a `goal`.
+    /// Creates a model that starts in every reachable state of `model` and must eventually reach a `goal`
+    /// state.
     pub fn anywhere(model: M, goal: F) -> Self {
         let Ok(mut stack) = model.initial();
         let mut seen: BTreeSet<M::State> = stack.iter().cloned().collect();

@@ -1,13 +1,13 @@
 //! Two-phase commit (Gray and Lamport, Consensus on Transaction Commit, 2006).
 //!
-//! The system of `TwoPhase.tla`. Messages are never lost nor taken away: whoever may receive one may receive it
-//! again. A commit or abort message is there exactly if the transaction manager has decided so, hence it needs no
-//! room of its own. All is packed into one number, four bits for each resource manager. Distinct states for 3, 4,
-//! 5, 6, 7, 8 and 9 of them: 288, 1,568, 8,832, 50,816, 296,448, 1,745,408 and 10,340,352; three levels deeper with
-//! each, from 11 on.
+//! The model follows `TwoPhase.tla`. Messages are never lost or removed, so each can be received repeatedly.
+//! A commit or abort message exists exactly if the transaction manager has made that decision, so it needs no
+//! bits of its own. A state is packed into one integer, with four bits per resource manager. For 3 to 9
+//! resource managers there are 288, 1,568, 8,832, 50,816, 296,448, 1,745,408 and 10,340,352 distinct states.
+//! The depth is 11 for three, and grows by 3 with each further one.
 //!
-//! Of resource managers that are all alike, 5 make 314 different states. Stateright publishes 665: its
-//! representatives are sorted by a part of the state only, so that how many it meets hangs on the order of search.
+//! With symmetry reduction, 5 resource managers have 314 states. Stateright publishes 665: it picks
+//! representatives by sorting on only a part of the state, so its count depends on the search order.
 use std::convert::Infallible;
 
 use distlab_data::{Deserialize, Serialize};
@@ -17,20 +17,22 @@ use super::Spec;
 use super::packed::mix;
 use crate::explore::{Model, Property};
 
-/// The most resource managers that fit.
-pub const MOST: u32 = 15;
+/// Maximum number of resource managers that fit in a state.
+pub const MAX_MANAGERS: u32 = 15;
+#[doc(hidden)]
+pub use MAX_MANAGERS as MOST;
 
 const WORKING: u64 = 0;
 const PREPARED: u64 = 1;
 const COMMITTED: u64 = 2;
 const ABORTED: u64 = 3;
-/// The state of a resource manager.
+/// Mask of the two bits that hold a resource manager's state.
 const MANAGER: u64 = 0b11;
-/// It has said that it is prepared.
-const SAID: u64 = 1 << 2;
-/// The transaction manager has heard that.
-const HEARD: u64 = 1 << 3;
-/// Where the state of the transaction manager begins: `WORKING` (it has not decided), `COMMITTED`, `ABORTED`.
+/// Set once the resource manager has sent `Prepared`.
+const SENT_PREPARED: u64 = 1 << 2;
+/// Set once the transaction manager has received that `Prepared` message.
+const RECEIVED_PREPARED: u64 = 1 << 3;
+/// Bit offset of the transaction manager's state: `WORKING` (undecided), `COMMITTED` or `ABORTED`.
 const DECISION: u32 = 60;
 
 const KINDS: [&str; 7] = [
@@ -43,7 +45,7 @@ const KINDS: [&str; 7] = [
     "RMRcvAbortMsg",
 ];
 
-/// Two-phase commit with a number of resource managers.
+/// A model of two-phase commit.
 #[derive(Clone, Debug)]
 pub struct TwoPhase {
     managers: u32,
@@ -51,31 +53,31 @@ pub struct TwoPhase {
     properties: [Property; 3],
 }
 
-/// What can be wrong with it.
+/// A deliberate bug in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Flaw {
     /// The transaction manager commits as soon as one resource manager is prepared.
     CommitsEarly,
-    /// A resource manager that is prepared may still abort on its own, as if it had lost patience.
+    /// A prepared resource manager can still abort unilaterally, as if it had timed out.
     AbortsPrepared,
 }
 
 impl TwoPhase {
-    /// With this many resource managers, and nothing wrong.
+    /// Creates the correct protocol with `managers` resource managers.
     ///
     /// # Panics
-    /// If there are none, or more than [`MOST`].
+    /// Panics if `managers` is not between 1 and [`MAX_MANAGERS`].
     pub fn new(managers: u32) -> Self {
-        Self::flawed(managers, None).expect("a number of resource managers that is allowed")
+        Self::flawed(managers, None).expect("managers must be between 1 and 15")
     }
 
-    /// With this many resource managers, and something wrong.
+    /// Creates the protocol with `managers` resource managers and an optional deliberate bug.
     ///
     /// # Errors
-    /// If there are none, or more than [`MOST`].
+    /// Fails if `managers` is not between 1 and [`MAX_MANAGERS`].
     pub fn flawed(managers: u32, flaw: Option<Flaw>) -> Result<Self, Invalid> {
-        if !(1..=MOST).contains(&managers) {
+        if !(1..=MAX_MANAGERS).contains(&managers) {
             return Err(Invalid::new("managers", managers, "1 to 15"));
         }
         let properties = [
@@ -86,28 +88,28 @@ impl TwoPhase {
         Ok(Self { managers, flaw, properties })
     }
 
-    /// This bit in every resource manager.
+    /// Returns a mask with `bit` set in the four bits of every resource manager.
     fn all(&self, bit: u64) -> u64 {
         (0x1111_1111_1111_1111 * bit) & ((1 << (4 * self.managers)) - 1)
     }
 }
 
-/// A step of two-phase commit; those of a resource manager with its number.
+/// An action of two-phase commit. The payload is the index of a resource manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// The transaction manager has heard everybody and commits.
+    /// The transaction manager commits, having received `Prepared` from all resource managers.
     Commit,
     /// The transaction manager aborts.
     Abort,
-    /// The transaction manager hears that a resource manager is prepared.
+    /// The transaction manager receives `Prepared` from a resource manager.
     HearPrepared(u8),
-    /// A resource manager prepares, and says so.
+    /// A resource manager prepares and sends `Prepared`.
     Prepare(u8),
-    /// A resource manager decides for itself to abort.
+    /// A resource manager aborts unilaterally.
     ChooseToAbort(u8),
-    /// A resource manager is told to commit.
+    /// A resource manager receives the commit message.
     ObeyCommit(u8),
-    /// A resource manager is told to abort.
+    /// A resource manager receives the abort message.
     ObeyAbort(u8),
 }
 
@@ -124,23 +126,23 @@ impl Model for TwoPhase {
     fn actions(&self, &state: &u64, actions: &mut Vec<Action>) -> Result<(), Infallible> {
         let decision = state >> DECISION;
         if decision == WORKING {
-            let heard = state & self.all(HEARD);
-            let early = self.flaw == Some(Flaw::CommitsEarly) && heard != 0;
-            if heard == self.all(HEARD) || early {
+            let received = state & self.all(RECEIVED_PREPARED);
+            let early = self.flaw == Some(Flaw::CommitsEarly) && received != 0;
+            if received == self.all(RECEIVED_PREPARED) || early {
                 actions.push(Action::Commit);
             }
             actions.push(Action::Abort);
         }
         for number in 0..self.managers as u8 {
             let manager = state >> (4 * number);
-            if decision == WORKING && manager & SAID != 0 {
+            if decision == WORKING && manager & SENT_PREPARED != 0 {
                 actions.push(Action::HearPrepared(number));
             }
             if manager & MANAGER == WORKING {
                 actions.push(Action::Prepare(number));
             }
-            let impatient = manager & MANAGER == PREPARED && self.flaw == Some(Flaw::AbortsPrepared);
-            if manager & MANAGER == WORKING || impatient {
+            let times_out = manager & MANAGER == PREPARED && self.flaw == Some(Flaw::AbortsPrepared);
+            if manager & MANAGER == WORKING || times_out {
                 actions.push(Action::ChooseToAbort(number));
             }
             if decision == COMMITTED {
@@ -159,8 +161,8 @@ impl Model for TwoPhase {
         Ok(Some(match *action {
             Action::Commit => state | COMMITTED << DECISION,
             Action::Abort => state | ABORTED << DECISION,
-            Action::HearPrepared(number) => state | HEARD << (4 * number),
-            Action::Prepare(number) => becomes(number, PREPARED | SAID),
+            Action::HearPrepared(number) => state | RECEIVED_PREPARED << (4 * number),
+            Action::Prepare(number) => becomes(number, PREPARED | SENT_PREPARED),
             Action::ChooseToAbort(number) | Action::ObeyAbort(number) => becomes(number, ABORTED),
             Action::ObeyCommit(number) => becomes(number, COMMITTED),
         }))
@@ -172,7 +174,7 @@ impl Model for TwoPhase {
     }
 
     fn canonical(&self, &state: &u64, lane: u64) -> Result<u64, Infallible> {
-        let mut managers = [0; MOST as usize];
+        let mut managers = [0; MAX_MANAGERS as usize];
         let managers = &mut managers[..self.managers as usize];
         for (number, manager) in managers.iter_mut().enumerate() {
             *manager = state >> (4 * number) & 0xF;
@@ -205,7 +207,7 @@ impl Model for TwoPhase {
 
     #[inline]
     fn holds(&self, property: usize, &state: &u64) -> Result<bool, Infallible> {
-        // Of each resource manager both bits are set if it has aborted, and only the high one if it has committed.
+        // Both state bits of an aborted resource manager are set; a committed one has only the high bit set.
         let (high, low) = (state >> 1 & self.all(1), state & self.all(1));
         Ok(match property {
             0 => high & !low == 0 || high & low == 0,
@@ -218,13 +220,13 @@ impl Model for TwoPhase {
 impl Spec for TwoPhase {
     fn show_state(&self, &state: &u64) -> Vec<(&'static str, Value)> {
         let each = |show: fn(u64) -> Value| (0..self.managers).map(|it| show(state >> (4 * it))).collect();
-        let place = |of: u64| ["working", "prepared", "committed", "aborted"][(of & MANAGER) as usize];
+        let state_name = |of: u64| ["working", "prepared", "committed", "aborted"][(of & MANAGER) as usize];
         let decision = state >> DECISION;
         vec![
-            ("rmState", (0..self.managers).map(|it| Value::from(place(state >> (4 * it)))).collect()),
-            ("tmState", if decision == WORKING { "init" } else { place(decision) }.into()),
-            ("tmPrepared", each(|manager| Value::from(manager & HEARD != 0))),
-            ("prepared", each(|manager| Value::from(manager & SAID != 0))),
+            ("rmState", (0..self.managers).map(|it| Value::from(state_name(state >> (4 * it)))).collect()),
+            ("tmState", if decision == WORKING { "init" } else { state_name(decision) }.into()),
+            ("tmPrepared", each(|manager| Value::from(manager & RECEIVED_PREPARED != 0))),
+            ("prepared", each(|manager| Value::from(manager & SENT_PREPARED != 0))),
         ]
     }
 
@@ -257,10 +259,11 @@ mod tests {
         }
     }
 
-    /// As Stateright does: depth first, last action first, sorted by the states of the resource managers and
-    /// otherwise by their numbers; whole states are followed, and representatives remembered.
+    /// Imitates Stateright: searches depth-first, last action first, and picks representatives by a stable
+    /// sort on the resource managers' states. It expands the original states and stores only the
+    /// representatives.
     #[test]
-    fn what_stateright_counts_with_symmetry_is_no_number_of_classes() {
+    fn stateright_count_with_symmetry_is_not_the_number_of_orbits() {
         let representative = |state: u64, key: u64| {
             let mut managers: Vec<u64> = (0..5).map(|it| state >> (4 * it) & 0xF).collect();
             managers.sort_by_key(|it| it & key);

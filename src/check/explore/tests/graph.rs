@@ -1,14 +1,14 @@
-//! Small random graphs as models, and what is compared of their reports.
+//! Small random graphs as models, and a comparable summary of a report.
 use std::hash::Hasher;
 
 use distlab_sim::Fingerprint;
 
 use crate::explore::*;
 
-/// Numbers without end that hang on a seed.
-pub struct Chance(u64, u64);
+/// A seeded random number generator.
+pub struct Rng(u64, u64);
 
-impl Chance {
+impl Rng {
     pub fn new(seed: u64) -> Self {
         Self(seed, 0)
     }
@@ -21,9 +21,9 @@ impl Chance {
     }
 }
 
-/// An action: which one of its state, its kind and class, and where it leads.
+/// An action: its index in its state, its kind, its fairness class and its successor.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Arrow {
+pub struct Edge {
     pub number: u32,
     pub kind: u32,
     pub class: Option<u64>,
@@ -31,75 +31,75 @@ pub struct Arrow {
     pub fails: bool,
 }
 
-/// States with arrows; each property holds in some of them.
+/// A model given as an explicit graph, with a table of the states in which each property holds.
 #[derive(Clone, Debug)]
-pub struct Drawn {
+pub struct GraphModel {
     pub initial: Vec<u32>,
-    pub arrows: Vec<Vec<Arrow>>,
+    pub arrows: Vec<Vec<Edge>>,
     pub properties: Vec<Property>,
     pub holds: Vec<Vec<bool>>,
-    /// States that cannot be looked at.
-    pub broken: Vec<u32>,
-    /// Of which properties and states it cannot be said whether they hold.
-    pub unclear: Vec<(usize, u32)>,
+    /// States in which listing the actions fails.
+    pub failing_states: Vec<u32>,
+    /// The `(property, state)` pairs for which evaluating the property fails.
+    pub failing_properties: Vec<(usize, u32)>,
 }
 
-impl Drawn {
-    /// A random one with up to `most` states.
-    pub fn random(seed: u64, most: u64, claims: &[Claim]) -> Self {
-        let mut chance = Chance::new(seed);
-        let states = 1 + chance.below(most);
-        let degree = 1 + chance.below(3);
-        let faulty = chance.one_in(4);
-        let initial = (0..1 + chance.below(3)).map(|_| chance.below(states) as u32).collect();
-        let arrow = |chance: &mut Chance, number| Arrow {
+impl GraphModel {
+    /// Generates a random model with up to `max_states` states.
+    pub fn random(seed: u64, max_states: u64, claims: &[Claim]) -> Self {
+        let mut rng = Rng::new(seed);
+        let states = 1 + rng.below(max_states);
+        let degree = 1 + rng.below(3);
+        let faulty = rng.one_in(4);
+        let initial = (0..1 + rng.below(3)).map(|_| rng.below(states) as u32).collect();
+        let arrow = |rng: &mut Rng, number| Edge {
             number,
-            kind: chance.below(4) as u32,
-            class: (!chance.one_in(4)).then(|| chance.below(3)),
-            to: (!chance.one_in(6)).then(|| chance.below(states) as u32),
-            fails: faulty && chance.one_in(40),
+            kind: rng.below(4) as u32,
+            class: (!rng.one_in(4)).then(|| rng.below(3)),
+            to: (!rng.one_in(6)).then(|| rng.below(states) as u32),
+            fails: faulty && rng.one_in(40),
         };
         let arrows = (0..states)
-            .map(|_| (0..chance.below(2 * degree + 1)).map(|it| arrow(&mut chance, it as u32)).collect())
+            .map(|_| (0..rng.below(2 * degree + 1)).map(|it| arrow(&mut rng, it as u32)).collect())
             .collect();
         let name = |(number, claim): (usize, &Claim)| Property { name: number.to_string(), claim: *claim };
-        let rare = [1, 2, 8, 30][chance.below(4) as usize];
+        let rare = [1, 2, 8, 30][rng.below(4) as usize];
         let mut holds = |claim: &Claim| {
-            (0..states).map(|_| (*claim == Claim::Always) != chance.one_in(rare + 1)).collect::<Vec<bool>>()
+            (0..states).map(|_| (*claim == Claim::Always) != rng.one_in(rare + 1)).collect::<Vec<bool>>()
         };
         let holds = claims.iter().map(&mut holds).collect();
-        let mut some = |n| if faulty { (0..chance.below(n)).collect::<Vec<u64>>() } else { vec![] };
-        let (broken, unclear) = (some(2), some(3));
+        let mut some = |n| if faulty { (0..rng.below(n)).collect::<Vec<u64>>() } else { vec![] };
+        let (failing_states, failing_properties) = (some(2), some(3));
         Self {
             initial,
             arrows,
             properties: claims.iter().enumerate().map(name).collect(),
             holds,
-            broken: broken.iter().map(|_| chance.below(states) as u32).collect(),
-            unclear: unclear
+            failing_states: failing_states.iter().map(|_| rng.below(states) as u32).collect(),
+            failing_properties: failing_properties
                 .iter()
-                .map(|_| (chance.below(1 + claims.len() as u64) as usize, chance.below(states) as u32))
+                .map(|_| (rng.below(1 + claims.len() as u64) as usize, rng.below(states) as u32))
                 .collect(),
         }
     }
 }
 
-impl Model for Drawn {
+impl Model for GraphModel {
     type State = u32;
-    type Action = Arrow;
+    type Action = Edge;
     type Error = &'static str;
 
     fn initial(&self) -> Result<Vec<u32>, Self::Error> {
         Ok(self.initial.clone())
     }
-    fn actions(&self, state: &u32, actions: &mut Vec<Arrow>) -> Result<(), Self::Error> {
-        if self.broken.contains(state) {
+    fn actions(&self, state: &u32, actions: &mut Vec<Edge>) -> Result<(), Self::Error> {
+        if self.failing_states.contains(state) {
             return Err("broken");
         }
         actions.extend_from_slice(&self.arrows[*state as usize]);
         Ok(())
     }
-    fn next(&self, _: &u32, action: &Arrow) -> Result<Option<u32>, Self::Error> {
+    fn next(&self, _: &u32, action: &Edge) -> Result<Option<u32>, Self::Error> {
         if action.fails { Err("fails") } else { Ok(action.to) }
     }
     fn fingerprint(&self, state: &u32, lane: u64) -> u64 {
@@ -107,20 +107,20 @@ impl Model for Drawn {
         hasher.write_u32(*state);
         hasher.finish()
     }
-    fn kind(&self, action: &Arrow) -> u32 {
+    fn kind(&self, action: &Edge) -> u32 {
         action.kind
     }
     fn kind_name(&self, kind: u32) -> String {
         format!("kind {kind}")
     }
-    fn fairness(&self, _: &u32, action: &Arrow) -> Option<u64> {
+    fn fairness(&self, _: &u32, action: &Edge) -> Option<u64> {
         action.class
     }
     fn properties(&self) -> &[Property] {
         &self.properties
     }
     fn holds(&self, property: usize, state: &u32) -> Result<bool, Self::Error> {
-        if self.unclear.contains(&(property, *state)) {
+        if self.failing_properties.contains(&(property, *state)) {
             return Err("unclear");
         }
         Ok(self.holds[property][*state as usize])
@@ -130,9 +130,9 @@ impl Model for Drawn {
     }
 }
 
-/// A path, and what it ends in.
+/// A counterexample in comparable form.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Trail<S, A> {
+pub struct Trace<S, A> {
     pub property: Option<usize>,
     pub states: Vec<S>,
     pub actions: Vec<A>,
@@ -140,10 +140,10 @@ pub struct Trail<S, A> {
     pub closing: Option<A>,
 }
 
-/// A graph: its states, how many of them are initial, its edges.
+/// A graph: its states, the number of initial states, and its edges.
 type Shown<S, A> = (Vec<S>, usize, Vec<(u32, u32, A)>);
 
-/// All that a report says, to be compared.
+/// The contents of a report in comparable form.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Summary<S, A> {
     pub distinct: u64,
@@ -154,17 +154,17 @@ pub struct Summary<S, A> {
     pub coverage: Vec<(String, u64, u64)>,
     pub stopped: Option<Stopped>,
     pub outcomes: Vec<Outcome>,
-    pub counterexamples: Vec<Trail<S, A>>,
+    pub counterexamples: Vec<Trace<S, A>>,
     pub graph: Option<Shown<S, A>>,
     pub memory_bytes: u64,
 }
 
-/// A report, or an error with the way to it.
-pub type Told<S, A> = Result<Summary<S, A>, (&'static str, Vec<S>, Vec<A>)>;
+/// A report's summary, or an error with the path to it.
+pub type Summarized<S, A> = Result<Summary<S, A>, (&'static str, Vec<S>, Vec<A>)>;
 
-pub fn told<M: Model<Error = &'static str>>(
+pub fn summarize<M: Model<Error = &'static str>>(
     result: Result<Report<M>, Failed<M>>,
-) -> Told<M::State, M::Action> {
+) -> Summarized<M::State, M::Action> {
     match result {
         Err(failed) => Err((failed.error, failed.states, failed.actions)),
         Ok(report) => Ok(Summary {
@@ -179,7 +179,7 @@ pub fn told<M: Model<Error = &'static str>>(
             counterexamples: report
                 .counterexamples
                 .into_iter()
-                .map(|it| Trail {
+                .map(|it| Trace {
                     property: it.property,
                     states: it.states,
                     actions: it.actions,
@@ -193,15 +193,23 @@ pub fn told<M: Model<Error = &'static str>>(
     }
 }
 
-pub fn explored<M: Model<Error = &'static str>>(model: &M, options: &Options) -> Told<M::State, M::Action> {
-    told(explore(model, options, &mut |_| true))
-}
-
-/// With much smaller batches than usual.
-pub fn explored_by<M: Model<Error = &'static str>>(
+pub fn explored<M: Model<Error = &'static str>>(
     model: &M,
     options: &Options,
-    (handful, handfuls, rounds): (usize, usize, usize),
-) -> Told<M::State, M::Action> {
-    told(explore_by(model, options, breadth::Batch { handful, handfuls, rounds }, &mut |_| true))
+) -> Summarized<M::State, M::Action> {
+    summarize(explore(model, options, &mut |_| true))
+}
+
+/// Searches with the given batch sizes, which the tests set far below the defaults.
+pub fn explored_in_batches<M: Model<Error = &'static str>>(
+    model: &M,
+    options: &Options,
+    (block_len, blocks, chunks_per_thread): (usize, usize, usize),
+) -> Summarized<M::State, M::Action> {
+    summarize(explore_in_batches(
+        model,
+        options,
+        breadth::Batch { block_len, blocks, chunks_per_thread },
+        &mut |_| true,
+    ))
 }

@@ -1,35 +1,38 @@
-//! Options that make no sense, and who watches.
+//! Tests of invalid options, cancellation, the memory limit and panics.
 use crate::explore::specs::TwoPhase;
 use crate::explore::*;
 
-fn complaint(options: Options) -> String {
-    options.check().expect_err("it makes no sense").to_string()
+fn error_message(options: Options) -> String {
+    options.check().expect_err("the options are invalid").to_string()
 }
 
 #[test]
-fn says_which_option_makes_no_sense() {
-    let sound = Options::default();
-    let with = |limits| Options { limits, ..sound };
+fn invalid_option_is_named() {
+    let valid = Options::default();
+    let with = |limits| Options { limits, ..valid };
     let limits = Limits::default();
-    let walks = |count| Options { strategy: Strategy::Walks { count, seed: 0 }, ..sound };
-    assert_eq!(complaint(Options { threads: 0, ..sound }), "threads is 0; allowed: from 1 to 1024");
-    assert_eq!(complaint(Options { threads: 5_000, ..sound }), "threads is 5000; allowed: from 1 to 1024");
+    let walks = |count| Options { strategy: Strategy::Walks { count, seed: 0 }, ..valid };
+    assert_eq!(error_message(Options { threads: 0, ..valid }), "threads is 0; allowed: from 1 to 1024");
+    assert_eq!(
+        error_message(Options { threads: 5_000, ..valid }),
+        "threads is 5000; allowed: from 1 to 1024"
+    );
     let at_least = "at least 1, or no limit";
     let depth = Limits { depth: Some(0), ..limits };
-    assert_eq!(complaint(with(depth)), format!("limits.depth is 0; allowed: {at_least}"));
+    assert_eq!(error_message(with(depth)), format!("limits.depth is 0; allowed: {at_least}"));
     let states = Limits { states: Some(0), ..limits };
-    assert_eq!(complaint(with(states)), format!("limits.states is 0; allowed: {at_least}"));
+    assert_eq!(error_message(with(states)), format!("limits.states is 0; allowed: {at_least}"));
     let memory = Limits { memory_bytes: 0, ..limits };
-    assert_eq!(complaint(with(memory)), "limits.memory_bytes is 0; allowed: at least 1");
-    assert_eq!(complaint(walks(0)), "strategy.count is 0; allowed: at least 1");
-    let graph = complaint(Options { graph: true, ..walks(1) });
+    assert_eq!(error_message(with(memory)), "limits.memory_bytes is 0; allowed: at least 1");
+    assert_eq!(error_message(walks(0)), "strategy.count is 0; allowed: at least 1");
+    let graph = error_message(Options { graph: true, ..walks(1) });
     assert_eq!(graph, "graph is true; allowed: false for random walks, which remember nothing");
-    assert_eq!(sound.check(), Ok(()));
+    assert_eq!(valid.check(), Ok(()));
     assert_eq!(walks(1).check(), Ok(()));
 }
 
 #[test]
-fn ends_when_who_watches_says_so() {
+fn progress_callback_cancels_the_search() {
     let endless = Strategy::Walks { count: u64::MAX, seed: 0 };
     for (strategy, threads) in [
         (Strategy::BreadthFirst, 1),
@@ -38,17 +41,17 @@ fn ends_when_who_watches_says_so() {
         (endless, 1),
         (endless, 2),
     ] {
-        let (mut looks, mut most) = (0, Progress::default());
+        let (mut calls, mut latest) = (0, Progress::default());
         let me = std::thread::current().id();
         let report =
             explore(&TwoPhase::new(9), &Options { strategy, threads, ..Options::default() }, &mut |it| {
                 assert_eq!(std::thread::current().id(), me);
-                assert!(it.generated >= most.generated);
-                (most, looks) = (*it, looks + 1);
-                looks < 3
+                assert!(it.generated >= latest.generated);
+                (latest, calls) = (*it, calls + 1);
+                calls < 3
             });
         let report = report.ok().unwrap();
-        assert_eq!((looks, report.stopped), (3, Some(Stopped::Cancelled)), "{strategy:?}");
+        assert_eq!((calls, report.stopped), (3, Some(Stopped::Cancelled)), "{strategy:?}");
         assert!(report.generated < 100_000_000);
         assert_eq!(report.properties[0].1, Outcome::Unknown);
     }
@@ -65,7 +68,7 @@ fn stays_within_its_memory() {
             let report = explore(&TwoPhase::new(8), &options, &mut |_| true).ok().unwrap();
             assert_eq!(report.stopped, Some(Stopped::Memory));
             assert!(report.memory_bytes <= 1 << 20);
-            // As much as fits was visited.
+            // The search used most of the memory that it was given.
             let bytes = if graph { 1_500 } else { 30 };
             assert!(report.distinct > (1 << 20) / bytes, "{} {strategy:?} {graph}", report.distinct);
         }
@@ -73,7 +76,7 @@ fn stays_within_its_memory() {
 }
 
 #[test]
-fn a_panic_of_the_model_goes_through() {
+fn a_panic_in_the_model_propagates() {
     struct Panics;
     impl Model for Panics {
         type State = u8;

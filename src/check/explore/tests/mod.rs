@@ -1,8 +1,8 @@
-//! The search against published numbers, and against slow and obvious searches on many small models.
+//! Compares the search with published state counts, and with slow reference searches on many small models.
 mod agreement;
-mod behaviors;
 mod graph;
 mod limits;
-mod parts;
+mod liveness;
 mod published;
+mod reductions;
 mod reference;

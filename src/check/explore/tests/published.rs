@@ -1,4 +1,4 @@
-//! Numbers that others have published, or that their programs print.
+//! Compares state counts with those that other model checkers publish or print.
 use std::collections::BTreeSet;
 
 use crate::explore::specs::TwoPhase;
@@ -10,8 +10,8 @@ fn two_phase(managers: u32, options: Options) -> Report<TwoPhase> {
 }
 
 #[test]
-fn two_phase_commit_has_as_many_states_as_elsewhere() {
-    // Resource managers, distinct states, depth; and what Stateright 0.31 says it has generated.
+fn two_phase_commit_has_the_published_state_counts() {
+    // Resource managers, distinct states, depth, and the generated states reported by Stateright 0.31.
     let table = [
         (3, 288, 11, Some(1_146)),
         (4, 1_568, 14, None),
@@ -31,7 +31,7 @@ fn two_phase_commit_has_as_many_states_as_elsewhere() {
     }
 }
 
-/// The states of a model, and how many there are if the order of resource managers does not matter.
+/// Returns the number of states that remain if the order of the resource managers is ignored.
 fn orbits(managers: u32) -> usize {
     let graph = two_phase(managers, Options { graph: true, ..Options::default() }).graph.unwrap();
     let sorted = |state: &u64| {
@@ -43,9 +43,9 @@ fn orbits(managers: u32) -> usize {
 }
 
 #[test]
-fn resource_managers_are_alike() {
-    // Fewer than the 665 of Stateright with 5: it sorts them by a part of their state only, and so takes some states
-    // that are alike for different ones.
+fn symmetry_reduction_counts_the_orbits() {
+    // Stateright reports 665 for 5 managers: it sorts them by only a part of their state, and so counts some
+    // symmetric states separately.
     for (managers, distinct) in [(3, 80), (4, 166), (5, 314), (6, 553)] {
         let report = two_phase(managers, Options { symmetry: true, ..Options::default() });
         assert_eq!(report.distinct, distinct);
@@ -65,8 +65,8 @@ fn wide_fingerprints_and_depth_first_find_the_same() {
 }
 
 #[test]
-fn a_state_takes_as_few_bytes_as_promised() {
-    // Table, log and both frontiers at their largest, for states of 8 bytes.
+fn a_state_takes_less_than_15_bytes() {
+    // The peak size of the visited set, the predecessor log and both frontiers, for states of 8 bytes.
     let report = two_phase(7, Options::default());
     assert!(report.memory_bytes < 15 * report.distinct, "{}", report.memory_bytes);
 }

@@ -1,25 +1,26 @@
-//! Breadth-first search as one would write it down first: one state after the other, everything remembered.
+//! A straightforward breadth-first search, which expands one state at a time and stores every path.
 use std::collections::BTreeMap;
 
-use super::graph::{Arrow, Drawn, Summary, Told, Trail};
+use super::graph::{Edge, GraphModel, Summarized, Summary, Trace};
 use crate::explore::*;
 
-struct Slow<'a> {
-    model: &'a Drawn,
+struct Reference<'a> {
+    model: &'a GraphModel,
     options: &'a Options,
-    /// Each state in the order in which it was found, and the way to it.
-    found: Vec<(u32, Vec<u32>, Vec<Arrow>)>,
+    /// The states in the order of discovery, each with the path to it.
+    found: Vec<(u32, Vec<u32>, Vec<Edge>)>,
     numbers: BTreeMap<u32, usize>,
     kinds: BTreeMap<u32, (u64, u64)>,
-    summary: Summary<u32, Arrow>,
+    summary: Summary<u32, Edge>,
     outcomes: Vec<Option<Outcome>>,
     deadlocked: bool,
-    edges: Vec<(u32, u32, Arrow)>,
+    edges: Vec<(u32, u32, Edge)>,
 }
 
-/// What an exploration without `eventually`, symmetry and reduction should tell (all but its memory).
-pub fn reference(model: &Drawn, options: &Options) -> Told<u32, Arrow> {
-    let mut slow = Slow {
+/// Returns the expected report of a search without liveness properties or reductions, except for its memory
+/// use.
+pub fn reference(model: &GraphModel, options: &Options) -> Summarized<u32, Edge> {
+    let mut search = Reference {
         model,
         options,
         found: Vec::new(),
@@ -42,14 +43,14 @@ pub fn reference(model: &Drawn, options: &Options) -> Told<u32, Arrow> {
         deadlocked: false,
         edges: vec![],
     };
-    slow.run()?;
-    Ok(slow.finish())
+    search.run()?;
+    Ok(search.finish())
 }
 
-type Way = (Vec<u32>, Vec<Arrow>);
-type Flow = Result<(), (&'static str, Vec<u32>, Vec<Arrow>)>;
+type Path = (Vec<u32>, Vec<Edge>);
+type Flow = Result<(), (&'static str, Vec<u32>, Vec<Edge>)>;
 
-impl Slow<'_> {
+impl Reference<'_> {
     fn run(&mut self) -> Flow {
         self.summary.levels.push(Level { distinct: 0, generated: 0 });
         for state in &self.model.initial {
@@ -106,7 +107,7 @@ impl Slow<'_> {
         Ok(())
     }
 
-    fn generate(&mut self, state: u32, way: Way, arrow: Option<&Arrow>) -> Flow {
+    fn generate(&mut self, state: u32, path: Path, arrow: Option<&Edge>) -> Flow {
         self.summary.generated += 1;
         self.summary.levels.last_mut().unwrap().generated += 1;
         if self.numbers.contains_key(&state) {
@@ -122,15 +123,15 @@ impl Slow<'_> {
             self.kinds.get_mut(&arrow.kind).unwrap().1 += 1;
         }
         self.numbers.insert(state, self.found.len());
-        self.found.push((state, way.0.clone(), way.1.clone()));
+        self.found.push((state, path.0.clone(), path.1.clone()));
         for (number, property) in self.model.properties.iter().enumerate() {
             if self.outcomes[number].is_some() || self.summary.stopped.is_some() {
                 continue;
             }
             let holds =
-                self.model.holds(number, &state).map_err(|error| (error, way.0.clone(), way.1.clone()))?;
+                self.model.holds(number, &state).map_err(|error| (error, path.0.clone(), path.1.clone()))?;
             match property.claim {
-                Claim::Always if !holds => self.refute(Some(number), way.clone()),
+                Claim::Always if !holds => self.refute(Some(number), path.clone()),
                 Claim::Sometimes if holds => self.outcomes[number] = Some(Outcome::Seen),
                 _ => {}
             }
@@ -143,19 +144,19 @@ impl Slow<'_> {
         Ok(())
     }
 
-    fn refute(&mut self, property: Option<usize>, (states, actions): Way) {
+    fn refute(&mut self, property: Option<usize>, (states, actions): Path) {
         if let Some(number) = property {
             self.outcomes[number] = Some(Outcome::Fails(Some(self.summary.counterexamples.len())));
         }
-        let trail = Trail { property, states, actions, lasso: None, closing: None };
-        self.summary.counterexamples.push(trail);
+        let trace = Trace { property, states, actions, lasso: None, closing: None };
+        self.summary.counterexamples.push(trace);
         let rest = self.outcomes.iter().any(Option::is_none) || self.options.deadlock && !self.deadlocked;
         if !self.options.all_counterexamples || !rest {
             self.summary.stopped = Some(Stopped::Counterexample);
         }
     }
 
-    fn finish(mut self) -> Summary<u32, Arrow> {
+    fn finish(mut self) -> Summary<u32, Edge> {
         let complete = self.summary.stopped.is_none();
         let claims = self.model.properties.iter().map(|property| property.claim);
         let outcome = |(outcome, claim): (&Option<Outcome>, Claim)| {

@@ -1,81 +1,83 @@
-//! Why a world cannot be explored any further.
+//! The errors that abort the search of a world.
 use thiserror::Error;
 
-/// What went wrong in the middle of an exploration.
+/// An error that aborts the search of a world.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Failure<E> {
-    /// A handler looked at its clock.
+    /// A handler read its clock, with [`Clocks::Refused`](super::Clocks::Refused).
     #[error(
-        "node {node} reads its clock in {handler}, and exploring knows no time: let clocks stand still \
-         (clock: frozen), or do without"
+        "node {node} reads its clock in {handler}, but model checking does not model time: use a frozen clock \
+         (clock: frozen), or do not read the clock"
     )]
     Clock {
-        /// Whose handler.
+        /// The name of the node.
         node: String,
-        /// Which, and for what.
+        /// The handler and the kind of its input.
         handler: String,
     },
-    /// A handler asked more than can be tried.
-    #[error("node {node} makes choices in {handler} with more than {limit} ways to go on")]
+    /// A handler's random choices have too many combinations.
+    #[error("node {node} makes choices in {handler} with more than {limit} possible outcomes")]
     Choices {
-        /// Whose handler.
+        /// The name of the node.
         node: String,
-        /// Which, and for what.
+        /// The handler and the kind of its input.
         handler: String,
-        /// How many ways are tried at most.
+        /// Maximum number of combinations.
         limit: usize,
     },
-    /// A handler did more than the world allows.
+    /// A handler exceeded the world's limit on effects.
     #[error("node {node}: effects of {handler} exceed the limit of {limit}")]
     Effects {
-        /// Whose handler.
+        /// The name of the node.
         node: String,
-        /// Which, and for what.
+        /// The handler and the kind of its input.
         handler: String,
-        /// How many are allowed.
+        /// Maximum number of effects per handler.
         limit: u64,
     },
-    /// A handler watches another node, and nobody counts how often nodes come up.
+    /// A handler subscribed to crash notices, but its protocol does not declare this, so incarnations are not
+    /// tracked.
     #[error(
-        "node {node} watches another node in {handler}, and does not say so: its protocol must (Protocol::watches; in \
-         Python, by an on_down)"
+        "node {node} watches another node in {handler}, but its protocol does not declare this (implement \
+         Protocol::watches; in Python, define on_down)"
     )]
     Watches {
-        /// Whose handler.
+        /// The name of the node.
         node: String,
-        /// Which, and for what.
+        /// The handler and the kind of its input.
         handler: String,
     },
-    /// A node has more timers than can be put in order.
+    /// A node has more armed timers than the model can order.
     #[error("node {node} has more than {limit} timers armed at once after {handler}")]
     Timers {
-        /// Whose.
+        /// The name of the node.
         node: String,
-        /// After which handler.
+        /// The handler that armed them, and the kind of its input.
         handler: String,
-        /// How many there may be.
+        /// Maximum number of armed timers per node.
         limit: usize,
     },
-    /// A crash could take more messages with it than there are subsets to try.
+    /// A node has too many messages in flight to try every subset that its crash could lose.
     #[error(
-        "node {node} has {count} messages under way; a crash tries every subset of at most {limit}: do without \
-         partial_sends"
+        "node {node} has {count} messages in flight, but a crash can try the subsets of at most {limit}: turn \
+         partial_sends off"
     )]
     Subsets {
-        /// Whose.
+        /// The name of the node.
         node: String,
-        /// How many there are.
+        /// Number of its messages in flight.
         count: usize,
-        /// How many there may be.
+        /// Maximum number of messages.
         limit: usize,
     },
-    /// Invariants remember earlier steps, and nodes with them.
+    /// Symmetry reduction was used with an invariant monitor that holds state, which cannot be permuted.
     #[error(
-        "invariants that remember earlier steps cannot tell alike nodes from each other: explore without \
-         symmetry, or look at other invariants"
+        "symmetry reduction cannot be used with invariants that keep state from earlier steps: explore without \
+         symmetry, or select other invariants"
     )]
     Remembers,
-    /// What a user claims could not be looked at, or a handler failed in a way that only the user's side knows.
+    /// An error of the user's [`Checker`](super::Checker): a property could not be evaluated, or a handler in
+    /// user code failed.
     #[error("{0}")]
     Judge(E),
 }

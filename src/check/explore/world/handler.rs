@@ -1,7 +1,7 @@
-//! Runs a handler for the explorer: what it does is written down, what it asks is answered as told.
+//! Runs a handler for the model checker: records its effects, and answers its random choices from a script.
 //!
-//! The order of effects holds as the simulator has it (`sim/world/port.rs`, `sim/disk.rs`): what is sent or answered
-//! after a write that is not durable is held back.
+//! Effects are ordered as in the simulator (`sim/world/port.rs`, `sim/disk.rs`): a message or response that
+//! follows a write is held back until that write is durable.
 use std::collections::BTreeSet;
 
 use distlab_sim::{
@@ -10,32 +10,32 @@ use distlab_sim::{
 
 use super::local::{self, Local};
 
-/// What holds for all handlers of one node.
+/// The environment in which a node's handlers run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Machine {
-    /// What the clock shows.
+    /// The reading of the node's frozen clock.
     pub now: Reading,
     /// Whether writes are durable as soon as they are made.
     pub instant_disk: bool,
-    /// Whether effects wait for the disk.
+    /// Whether messages and responses wait for preceding writes to become durable.
     pub fsync: bool,
-    /// The most effects that count.
+    /// Maximum number of effects per handler. Further effects are counted but discarded.
     pub most_effects: u64,
-    /// Whether anybody wants to see the writes.
+    /// Whether to record writes for the invariant monitor.
     pub keep_writes: bool,
-    /// How often the node has come up; 0: nobody counts.
+    /// The node's incarnation, or 0 if incarnations are not tracked.
     pub boots: u32,
 }
 
-/// What came of a handler.
-pub(super) struct Ran<P: Protocol> {
-    /// What left the node, in order.
-    pub left: Vec<Held<P>>,
-    /// The inverses of the writes that were made.
+/// The effects of one execution of a handler.
+pub(super) struct HandlerRun<P: Protocol> {
+    /// The messages and responses that left the node, in order.
+    pub outputs: Vec<Held<P>>,
+    /// The undo records of the handler's writes.
     pub writes: Vec<<P::Disk as Storage>::Write>,
-    /// For every question, how many answers it had and which one was given.
-    pub asked: Vec<(u32, u32)>,
-    /// Whom it has begun to watch.
+    /// For each random choice: the number of options, and the option taken.
+    pub choices: Vec<(u32, u32)>,
+    /// The nodes that the handler started to watch for crashes.
     pub watched: Vec<NodeId>,
     pub effects: u64,
     pub clock_read: bool,
@@ -47,22 +47,23 @@ struct Recorder<'a, P: Protocol> {
     held: &'a mut Vec<(u32, Held<P>)>,
     timers: &'a mut Vec<local::Armed<P::Timer>>,
     watches: &'a mut BTreeSet<NodeId>,
-    /// What this handler has armed.
+    /// The timers armed by this handler, with their spans.
     armed: Vec<(P::Timer, Span)>,
-    answers: &'a [u32],
-    ran: Ran<P>,
+    script: &'a [u32],
+    run: HandlerRun<P>,
 }
 
-/// Hands `input` to a node. The first questions are answered by `answers`, all others by 0.
+/// Runs the handler for `input`. The first random choices take the options in `script`, and all others take
+/// option 0.
 pub(super) fn run<P: Protocol>(
     local: &mut Local<P>,
     machine: Machine,
     input: Input<P>,
-    answers: &[u32],
-) -> Ran<P> {
-    let mut state = local.state.take().expect("a node that is up");
-    let (left, writes, asked, watched) = (vec![], vec![], vec![], vec![]);
-    let ran = Ran { left, writes, asked, watched, effects: 0, clock_read: false };
+    script: &[u32],
+) -> HandlerRun<P> {
+    let mut state = local.state.take().expect("a handler runs only on a node that is up");
+    let (outputs, writes, choices, watched) = (vec![], vec![], vec![], vec![]);
+    let run = HandlerRun { outputs, writes, choices, watched, effects: 0, clock_read: false };
     let mut recorder = Recorder {
         machine,
         unsynced: &mut local.unsynced,
@@ -70,8 +71,8 @@ pub(super) fn run<P: Protocol>(
         timers: &mut local.timers,
         watches: &mut local.watches,
         armed: Vec::new(),
-        answers,
-        ran,
+        script,
+        run,
     };
     let mut cx = Cx::new(local.node, machine.now, &mut local.disk, &mut recorder);
     match input {
@@ -82,52 +83,52 @@ pub(super) fn run<P: Protocol>(
         Input::Down(node, incarnation) => state.on_down(&mut cx, node, incarnation),
     }
     let clock_read = cx.clock_was_read();
-    let ran = recorder.ran;
+    let run = recorder.run;
     local.state = Some(state);
     local.begin_sync();
-    Ran { clock_read, ..ran }
+    HandlerRun { clock_read, ..run }
 }
 
 impl<P: Protocol> Recorder<'_, P> {
-    fn leave(&mut self, held: Held<P>, order: Order) {
+    fn output(&mut self, held: Held<P>, order: Order) {
         match order {
             Order::AfterWrites if !self.durable() => self.held.push((self.unsynced.len() as u32, held)),
-            _ => self.ran.left.push(held),
+            _ => self.run.outputs.push(held),
         }
     }
 }
 
 impl<P: Protocol> Backend<P> for Recorder<'_, P> {
     fn emit(&mut self, effect: Effect<P>) {
-        self.ran.effects += 1;
-        if self.ran.effects > self.machine.most_effects {
-            return; // the exploration ends as soon as the handler returns
+        self.run.effects += 1;
+        if self.run.effects > self.machine.most_effects {
+            return; // the search fails as soon as the handler returns
         }
         match effect {
-            Effect::Send(to, msg, order) => self.leave(Held::Send(to, msg), order),
-            Effect::Reply(op, reply, order) => self.leave(Held::Reply(op, reply), order),
+            Effect::Send(to, msg, order) => self.output(Held::Send(to, msg), order),
+            Effect::Reply(op, reply, order) => self.output(Held::Reply(op, reply), order),
             Effect::Arm(timer, span) => {
                 let span = Span { min: span.min, max: span.max.max(span.min) };
                 local::arm(self.timers, &mut self.armed, timer, span);
             }
             Effect::Disarm(timer) => local::disarm(self.timers, &mut self.armed, &timer),
-            // However much it is: it may take any time.
+            // Work can take any amount of time, whatever its size.
             Effect::Work(timer, Work::Disk(_)) => {
                 local::await_done(self.timers, &mut self.armed, timer);
             }
             Effect::Watch(node, Some(_)) => {
                 self.watches.insert(node);
-                // Who asks twice is told once.
-                self.ran.watched.retain(|it| *it != node);
-                self.ran.watched.push(node);
+                // Watching a node twice yields only one notice.
+                self.run.watched.retain(|it| *it != node);
+                self.run.watched.push(node);
             }
             Effect::Watch(node, None) => {
                 self.watches.remove(&node);
-                self.ran.watched.retain(|it| *it != node);
+                self.run.watched.retain(|it| *it != node);
             }
             Effect::Wrote(inverse) => {
                 if self.machine.keep_writes {
-                    self.ran.writes.push(inverse.clone());
+                    self.run.writes.push(inverse.clone());
                 }
                 if !(self.unsynced.is_empty() && self.machine.instant_disk) {
                     self.unsynced.push(inverse);
@@ -138,13 +139,13 @@ impl<P: Protocol> Backend<P> for Recorder<'_, P> {
     }
 
     fn choose(&mut self, choice: Choice) -> u32 {
-        let ways = match choice {
+        let options = match choice {
             Choice::OneOf(n) => n,
             Choice::Chance(_) => 2,
         };
-        let answer = self.answers.get(self.ran.asked.len()).copied().unwrap_or(0).min(ways - 1);
-        self.ran.asked.push((ways, answer));
-        answer
+        let option = self.script.get(self.run.choices.len()).copied().unwrap_or(0).min(options - 1);
+        self.run.choices.push((options, option));
+        option
     }
 
     fn durable(&self) -> bool {
@@ -160,15 +161,15 @@ impl<P: Protocol> Backend<P> for Recorder<'_, P> {
     }
 }
 
-/// The answers to try after these; `None`: all have been.
-pub(super) fn next_answers(asked: &[(u32, u32)]) -> Option<Vec<u32>> {
-    let last = asked.iter().rposition(|(ways, answer)| answer + 1 < *ways)?;
-    let mut answers: Vec<u32> = asked[..=last].iter().map(|(_, answer)| *answer).collect();
-    answers[last] += 1;
-    Some(answers)
+/// Returns the next script of choices in lexicographic order, or `None` if all combinations have been tried.
+pub(super) fn next_script(choices: &[(u32, u32)]) -> Option<Vec<u32>> {
+    let last = choices.iter().rposition(|(options, option)| option + 1 < *options)?;
+    let mut script: Vec<u32> = choices[..=last].iter().map(|(_, option)| *option).collect();
+    script[last] += 1;
+    Some(script)
 }
 
-/// How a handler is called in an error.
+/// Returns the name of the handler for `input`, as shown in errors.
 pub(super) fn name<P: Protocol>(input: &Input<P>) -> String {
     use distlab_sim::label;
     match input {

@@ -1,12 +1,12 @@
-//! Hashes of content: two independent lanes at once, equal on every machine.
+//! Platform-independent content hashes, computed in two independent lanes at once.
 use std::hash::{Hash, Hasher};
 
 use distlab_sim::Fingerprint;
 
-/// How many lanes there are.
+/// Number of independent 64-bit hashes in a digest.
 pub(super) const LANES: usize = 2;
 
-/// A hash of content, in every lane.
+/// The hashes of a value, one per lane.
 pub(super) type Digest = [u64; LANES];
 
 struct Lanes([Fingerprint; LANES]);
@@ -50,15 +50,15 @@ impl Hasher for Lanes {
     }
 }
 
-/// The hash of one value. The value is walked once, which counts where that means calling Python.
+/// Hashes `value` in all lanes with a single traversal, which matters if hashing calls into Python.
 pub(super) fn digest<T: Hash + ?Sized>(value: &T) -> Digest {
     let mut lanes = Lanes([1, 2].map(Fingerprint::new));
     value.hash(&mut lanes);
     lanes.0.map(|lane| spread(lane.finish()))
 }
 
-/// Spreads every bit over all (the finalizer of SplitMix64: a bijection). Hashes of parts are spread, each together
-/// with its place, before they are added up.
+/// Mixes the bits of a word with the finalizer of SplitMix64, a bijection. The hash of each part of a state
+/// is mixed with its position before the hashes are summed.
 pub(super) const fn spread(mut bits: u64) -> u64 {
     bits = bits.wrapping_add(0x9e37_79b9_7f4a_7c15);
     bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);

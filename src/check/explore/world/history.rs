@@ -1,17 +1,18 @@
-//! What was asked and answered on the way to a state, as a history that consistency checkers can judge.
+//! Converts the operations of a state to a history for the consistency checkers.
 //!
-//! A state does not know when something happened; it knows of every operation which others had been answered before
-//! it was asked. That is all that counts: the times here are made up to say just that.
+//! A state has no timestamps. For each operation it stores only which others had completed before its
+//! invocation. That is all the checkers need, so the history gets synthetic timestamps that encode exactly
+//! this order.
 use distlab_sim::{History, NO_LOAD, Op, Protocol, Time};
 
 use super::hash::spread;
 use super::state::ANSWERED;
-use super::tables::placed;
+use super::tables::hash_at;
 use super::view::View;
 
 impl<P: Protocol> View<'_, P> {
-    /// Every operation that was asked, those from before the exploration too, as a world would have recorded them.
-    /// `None` unless the setup says that history counts.
+    /// Returns all invoked operations, including those from before the search, in the form that a world
+    /// records. Returns `None` unless [`Setup::history`](super::Setup::history) is set.
     pub fn history(&self) -> Option<History<P>> {
         if !self.history {
             return None;
@@ -19,7 +20,7 @@ impl<P: Protocol> View<'_, P> {
         let mut ops: Vec<Op<P>> = self.past.ops().iter().cloned().collect();
         let past = ops.len() as u64;
         let (called, answered) = self.times();
-        // What happened here came after all that is past.
+        // Event numbers of the search follow those of the earlier history.
         let event = |time: Time| self.past.events().saturating_add(time.saturating_sub(self.now));
         for (at, asked) in self.operations().enumerate() {
             let answer = asked.reply.map(|reply| (answered[at], reply.clone()));
@@ -37,8 +38,7 @@ impl<P: Protocol> View<'_, P> {
         Some(ops.into_iter().collect())
     }
 
-    /// A hash of what [`history`](Self::history) says: states in which it is the same have the same. For remembering
-    /// verdicts.
+    /// Returns a hash of [`history`](Self::history), for caching the verdicts of consistency checks.
     pub fn history_hash(&self) -> u64 {
         let op = |at: usize| {
             let word = self.words[self.layout.op(at)];
@@ -47,12 +47,12 @@ impl<P: Protocol> View<'_, P> {
                 None => [u64::from(word); 2],
             };
             let before = if self.history { self.layout.answered_before(self.words, at) } else { 0 };
-            placed(&answer, 0, at as u64) ^ spread(before)
+            hash_at(&answer, 0, at as u64) ^ spread(before)
         };
         (0..self.layout.ops).fold(0, |hash, at| spread(hash ^ op(at)))
     }
 
-    /// When each operation was asked and answered, made up.
+    /// Returns the synthetic invocation and completion times of each operation.
     fn times(&self) -> (Vec<Time>, Vec<Time>) {
         let count = self.layout.ops;
         let (mut called, mut answered) = (vec![self.now; count], vec![Time::MAX; count]);

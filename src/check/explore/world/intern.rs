@@ -1,6 +1,7 @@
-//! Numbers for values: each different value is kept once, and found by its number without a lock.
+//! Concurrent interning: each distinct value is stored once, and looked up by its id without a lock.
 //!
-//! Numbers hang on which thread came first, so nothing that can be seen may hang on them; hashes of content do not.
+//! Ids depend on thread scheduling, so no observable result may depend on them. Use the content hashes
+//! instead.
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{OnceLock, PoisonError, RwLock};
 
@@ -8,13 +9,13 @@ use hashbrown::HashTable;
 
 use super::hash::{Digest, spread};
 
-/// The first segment holds 2 to this many values, each further one twice as many as the one before.
+/// The first segment holds `2^FIRST_BITS` values, and each further segment twice as many as the previous one.
 const FIRST_BITS: u32 = 8;
 const SEGMENTS: usize = (32 - FIRST_BITS) as usize;
-/// How many locks a table has.
+/// Number of separately locked shards of a table.
 const SHARDS: usize = 64;
 
-/// Values that stay where they are, by number.
+/// Append-only storage whose values never move, indexed by id.
 pub(super) struct Arena<T> {
     segments: [OnceLock<Box<[OnceLock<T>]>>; SEGMENTS],
     next: AtomicU32,
@@ -26,32 +27,32 @@ impl<T> Default for Arena<T> {
     }
 }
 
-fn place(id: u32) -> (usize, usize) {
+fn locate(id: u32) -> (usize, usize) {
     let shifted = id + (1 << FIRST_BITS);
     let segment = shifted.ilog2() - FIRST_BITS;
     (segment as usize, (shifted - (1 << (segment + FIRST_BITS))) as usize)
 }
 
 impl<T> Arena<T> {
-    /// Keeps a value; returns its number.
+    /// Stores `value` and returns its id.
     pub fn push(&self, value: T) -> u32 {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
-        assert!(id < u32::MAX - (1 << FIRST_BITS), "too many different values");
-        let (segment, at) = place(id);
+        assert!(id < u32::MAX - (1 << FIRST_BITS), "too many distinct values");
+        let (segment, at) = locate(id);
         let size = 1_usize << (segment as u32 + FIRST_BITS);
         let slots = self.segments[segment].get_or_init(|| (0..size).map(|_| OnceLock::new()).collect());
-        assert!(slots[at].set(value).is_ok(), "a number is given once");
+        assert!(slots[at].set(value).is_ok(), "each id is assigned once");
         id
     }
 
-    /// The value with a number.
+    /// Returns the value with the given id.
     pub fn get(&self, id: u32) -> &T {
-        let (segment, at) = place(id);
-        let slots = self.segments[segment].get().expect("a number that was given");
-        slots[at].get().expect("a number that was given")
+        let (segment, at) = locate(id);
+        let slots = self.segments[segment].get().expect("the id was assigned by `push`");
+        slots[at].get().expect("the id was assigned by `push`")
     }
 
-    /// How many there are.
+    /// Returns the number of values.
     pub fn len(&self) -> u32 {
         self.next.load(Ordering::Relaxed)
     }
@@ -61,11 +62,11 @@ impl<T> Arena<T> {
 pub(super) struct Interned<T> {
     pub hash: Digest,
     pub value: T,
-    /// The hashes it has where nodes are called otherwise, once somebody wants them.
+    /// The value's hash under each permutation of symmetric nodes, computed on first use.
     pub renamed: OnceLock<Box<[Digest]>>,
 }
 
-/// Different values, each with a number.
+/// A set of distinct values, each with an id.
 pub(super) struct Interner<T> {
     items: Arena<Interned<T>>,
     shards: Vec<RwLock<HashTable<u32>>>,
@@ -79,14 +80,14 @@ impl<T> Default for Interner<T> {
 }
 
 impl<T: Eq> Interner<T> {
-    /// The number of a value.
+    /// Returns the id of `value`, storing it if it is new.
     pub fn intern(&self, hash: Digest, value: T) -> u32 {
         let shard = &self.shards[hash[0] as usize % SHARDS];
         let same = |id: &u32| {
             let known = self.items.get(*id);
             known.hash == hash && known.value == value
         };
-        // A lock is only poisoned by a panic, which ends the exploration; what the table holds is sound.
+        // Only a panic poisons a lock. It ends the search and leaves the table consistent.
         let known = shard.read().unwrap_or_else(PoisonError::into_inner).find(hash[1], same).copied();
         if let Some(id) = known {
             return id;
@@ -100,23 +101,23 @@ impl<T: Eq> Interner<T> {
         id
     }
 
-    /// The value with a number, and its hash.
+    /// Returns the value with the given id, and its hash.
     pub fn get(&self, id: u32) -> &Interned<T> {
         self.items.get(id)
     }
 
-    /// How many there are.
+    /// Returns the number of distinct values.
     pub fn len(&self) -> u32 {
         self.items.len()
     }
 }
 
-/// A pair of numbers, and what is remembered of it.
-type Remembered = (u32, u64, u32);
+/// The two parts of a key, and the cached value.
+type Entry = (u32, u64, u32);
 
-/// What is remembered of pairs of numbers.
+/// A concurrent cache from pairs of integers to ids.
 pub(super) struct Memo {
-    shards: Vec<RwLock<HashTable<Remembered>>>,
+    shards: Vec<RwLock<HashTable<Entry>>>,
 }
 
 impl Default for Memo {
@@ -125,7 +126,7 @@ impl Default for Memo {
     }
 }
 
-/// The hash of a pair, by which its table and its place there are found.
+/// Hashes a key, to select its shard and its slot.
 fn mixed(key: (u32, u64)) -> u64 {
     spread(u64::from(key.0) ^ spread(key.1))
 }
@@ -137,7 +138,7 @@ impl Memo {
         shard.find(hash, |it| (it.0, it.1) == key).map(|it| it.2)
     }
 
-    /// Remembers `value` unless another thread was first; returns what is remembered.
+    /// Stores `value` unless another thread has already stored one for `key`, and returns the stored value.
     pub fn insert(&self, key: (u32, u64), value: u32) -> u32 {
         let hash = mixed(key);
         let mut shard = self.shards[hash as usize % SHARDS].write().unwrap_or_else(PoisonError::into_inner);
@@ -152,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_values_have_one_number_and_numbers_find_their_values() {
+    fn equal_values_get_the_same_id() {
         let interner = Interner::default();
         let ids: Vec<u32> = (0..3_000_u64).map(|it| interner.intern(digest(&it), it)).collect();
         for (it, id) in (0..3_000).zip(&ids) {
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_remembered_first_stays() {
+    fn memo_keeps_the_first_value() {
         let memo = Memo::default();
         for it in 0..500 {
             assert_eq!(memo.get((it, 7)), None);
@@ -174,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_agree_on_numbers() {
+    fn threads_agree_on_ids() {
         let interner: Interner<u64> = Interner::default();
         let all = || (0..2_000_u64).map(|it| interner.intern(digest(&it), it)).collect::<Vec<_>>();
         let (one, other) = rayon::join(all, all);
@@ -183,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn values_with_equal_hashes_are_told_apart() {
+    fn colliding_values_get_different_ids() {
         let interner = Interner::default();
         let ids = ["a", "b", "a"].map(|it| interner.intern([7, 7], it));
         assert_eq!((ids[0] == ids[2], ids[0] == ids[1]), (true, false));

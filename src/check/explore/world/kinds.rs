@@ -1,16 +1,16 @@
-//! Kinds of actions: what happens, and the kind of message, timer or call it happens to.
+//! Action kinds for coverage: the type of event, combined with the label of its message, timer or request.
 use distlab_sim::Protocol;
 
-use super::judge::Judge;
-use super::{Failure, Worlds};
+use super::checker::Checker;
+use super::{Failure, WorldModel};
 
-/// What happens.
+/// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub(super) enum Kind {
     Deliver,
     /// A message arrives at a node that is down.
-    Unheard,
+    DeliverToCrashed,
     Start,
     Sync,
     Call,
@@ -43,13 +43,13 @@ const NAMES: [&str; 14] = [
 ];
 
 impl Kind {
-    /// Together with a label, as one number. The first label is the empty one.
+    /// Combines this type with the id of a label into an action kind. Label 0 is the empty label.
     pub fn of(self, label: u32) -> u32 {
         label << 4 | self as u32
     }
 }
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     pub(super) fn name_of(&self, kind: u32) -> String {
         let name = NAMES[(kind & 15) as usize];
         match self.tables.labels.get(kind >> 4).value {
@@ -58,13 +58,13 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         }
     }
 
-    /// Tells a user that `what` of a node's goes too far.
+    /// Returns the name of `node`, for an error message.
     pub(super) fn name(&self, node: distlab_sim::NodeId) -> String {
         self.names[node.index()].clone()
     }
 
-    /// Whether the handler that has just run went well, as far as only the user's side knows.
-    pub(super) fn went_well(&self) -> Result<(), Failure<J::Error>> {
-        self.judge.after_handler().map_err(Failure::Judge)
+    /// Returns the error of the handler that has just run, if the user's checker reports one.
+    pub(super) fn check_handler(&self) -> Result<(), Failure<J::Error>> {
+        self.checker.after_handler().map_err(Failure::Judge)
     }
 }

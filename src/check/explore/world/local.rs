@@ -1,73 +1,76 @@
-//! One node as the explorer keeps it: its state, its disk with what is not durable, its timers. No time, no names
-//! of events: nodes in the same situation are equal.
+//! The local state of a node in the model: its protocol state, its disk with the unsynced writes, and its
+//! timers. It contains no timestamps or event ids, so that equivalent nodes compare equal.
 use std::collections::BTreeSet;
 
 use distlab_sim::{Held, NodeId, NodeMoment, Protocol, Span, Storage, Time};
 
-/// The most timers of one node: which of them must go off first is a set in one word.
-pub(super) const MOST_TIMERS: usize = 64;
+/// Maximum number of armed timers per node, so that a set of timers fits in a `u64`.
+pub(super) const MAX_TIMERS: usize = 64;
 
-/// A node.
+/// The local state of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Local<P: Protocol> {
     pub node: NodeId,
     pub phase: Phase,
-    /// How often it has come up since the beginning, where nodes watch each other. Otherwise 0 or 1 in turn: invariants can
-    /// tell a restart, and states do not grow by counting them.
+    /// Number of starts since the beginning of the search, if nodes watch each other. Otherwise it alternates
+    /// between 0 and 1, so that invariants can detect a restart while the state space stays finite.
     pub starts: u32,
     pub state: Option<P>,
     pub disk: P::Disk,
-    /// The inverses of the writes that are not durable, oldest first.
+    /// The undo records of the writes that are not durable yet, oldest first.
     pub unsynced: Vec<<P::Disk as Storage>::Write>,
-    /// How many of these the sync under way covers; 0: there is none.
+    /// Number of `unsynced` writes that the sync in progress covers; 0 if there is no such sync.
     pub syncing: u32,
-    /// What waits for the disk, in order, and until how many of these writes are durable.
+    /// The held-back messages and responses in order, each with the number of `unsynced` writes that it waits
+    /// for.
     pub held: Vec<(u32, Held<P>)>,
-    /// Armed timers, by name.
+    /// The armed timers, sorted by name.
     pub timers: Vec<Armed<P::Timer>>,
-    /// Whose crashes it is told of.
+    /// The nodes whose crashes this node is notified of.
     pub watches: BTreeSet<NodeId>,
-    /// Crashes of which it will be told, sorted: of whom, and of which incarnation.
+    /// The pending crash notices as `(node, incarnation)`, sorted.
     pub notices: Vec<(NodeId, u32)>,
 }
 
-/// Whether a node runs.
+/// Whether a node is up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Phase {
-    /// It has yet to start.
+    /// The node has not started yet.
     Waiting,
     Up,
     Down,
 }
 
-/// A timer.
+/// An armed timer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Armed<T> {
     pub name: T,
-    /// After how long it is due at the latest, counted from when it was armed: what orders timers armed later.
+    /// The timer's maximum delay, measured from when it was armed. It orders timers that are armed later.
     pub latest: Time,
-    /// Which of the node's timers go off before it, as a set of their places in the list.
+    /// Bit set of the indices of the timers that must fire before this one.
     pub after: u64,
-    /// Whether it goes off when some work is done: at any time, and no timeout.
+    /// `true` if the timer signals the completion of work. It can then fire at any time, and does not count
+    /// as a timeout.
     pub work: bool,
 }
 
 impl<P: Protocol> Local<P> {
-    /// A node as it is at some moment.
+    /// Converts a snapshot of a simulated node.
     pub fn of(node: NodeId, moment: &NodeMoment<P>) -> Self {
         let phase = match (moment.unstarted, &moment.state) {
             (_, Some(_)) => Phase::Up,
             (true, None) => Phase::Waiting,
             (false, None) => Phase::Down,
         };
-        // Due for sure before the other is due, or at the same time with the lower number.
+        // A timer precedes another if it is certainly due earlier, or at the same time with a lower event
+        // number.
         let before = |at: usize, other: usize| {
             let (one, other) = (&moment.timers[at], &moment.timers[other]);
             one.latest < other.earliest || one.latest == other.earliest && one.number < other.number
         };
         let after = |at: usize| {
             let first = (0..moment.timers.len()).filter(|other| before(*other, at));
-            first.fold(0, |set, other| set | 1 << (other % MOST_TIMERS))
+            first.fold(0, |set, other| set | 1 << (other % MAX_TIMERS))
         };
         let timers = moment.timers.iter().enumerate().map(|(at, timer)| Armed {
             name: timer.name.clone(),
@@ -90,14 +93,15 @@ impl<P: Protocol> Local<P> {
         }
     }
 
-    /// A sync begins if one is needed and none is under way.
+    /// Starts a sync if there are unsynced writes and no sync is in progress.
     pub fn begin_sync(&mut self) {
         if self.syncing == 0 {
             self.syncing = self.unsynced.len() as u32;
         }
     }
 
-    /// The sync under way completes, and the next one begins if one is needed; returns what need not wait any more.
+    /// Completes the sync in progress and starts the next one if needed. Returns the messages and responses
+    /// that it releases.
     pub fn end_sync(&mut self) -> Vec<Held<P>> {
         let durable = std::mem::take(&mut self.syncing);
         self.unsynced.drain(..durable as usize);
@@ -109,7 +113,8 @@ impl<P: Protocol> Local<P> {
         self.held.drain(..free).map(|(_, held)| held).collect()
     }
 
-    /// Power fails. Returns the writes that would undo the undoing, as invariants want to see them.
+    /// Simulates a power failure, which rolls back the unsynced writes. Returns the undo records of the
+    /// rollback, for the invariant monitor.
     pub fn crash(&mut self) -> Vec<<P::Disk as Storage>::Write> {
         self.phase = Phase::Down;
         self.state = None;
@@ -122,42 +127,43 @@ impl<P: Protocol> Local<P> {
         self.unsynced.drain(..).rev().map(|inverse| disk.apply(inverse)).collect()
     }
 
-    /// The notices that may come next: those of one node's crashes come in order.
-    pub fn news(&self) -> impl Iterator<Item = (NodeId, u32)> {
+    /// Returns the crash notices that can be delivered next. Notices about the same node arrive in order.
+    pub fn next_notices(&self) -> impl Iterator<Item = (NodeId, u32)> {
         let first = |at: &usize| *at == 0 || self.notices[at - 1].0 != self.notices[*at].0;
         (0..self.notices.len()).filter(first).map(|at| self.notices[at])
     }
 
-    /// The timers that no other one must precede, as places in the list.
+    /// Returns the indices of the timeouts that can fire next, because no other timer must precede them.
     pub fn due(&self) -> impl Iterator<Item = usize> {
         self.timers.iter().enumerate().filter(|(_, it)| it.after == 0 && !it.work).map(|(at, _)| at)
     }
 
-    /// The work that may be done next, as places in the list of timers.
+    /// Returns the indices of the timers that signal the completion of work.
     pub fn work(&self) -> impl Iterator<Item = usize> {
         self.timers.iter().enumerate().filter(|(_, it)| it.work).map(|(at, _)| at)
     }
 }
 
-/// Arms a timer, replacing an earlier setting. `now`: those armed by the same handler, with their spans.
+/// Arms a timer, replacing an earlier one of the same name. `now` holds the timers that the current handler
+/// has armed, with their spans.
 pub(super) fn arm<T: Ord + Clone>(timers: &mut Vec<Armed<T>>, now: &mut Vec<(T, Span)>, name: T, span: Span) {
     disarm(timers, now, &name);
     let at = timers.binary_search_by(|it| it.name.cmp(&name)).unwrap_or_else(|at| at);
     let mut after = 0;
-    for (place, earlier) in timers.iter_mut().enumerate() {
+    for (index, earlier) in timers.iter_mut().enumerate() {
         if earlier.latest <= span.min {
-            after |= bit(place);
+            after |= bit(index);
         }
-        // Armed at the same time, and due earlier for sure, though armed later.
+        // If one handler armed both, the new timer precedes an earlier one that is certainly due later.
         let same_time = now.iter().find(|(other, _)| *other == earlier.name);
         let precedes = same_time.is_some_and(|(_, other)| span.max < other.min);
-        earlier.after = open(earlier.after, at) | if precedes { bit(at) } else { 0 };
+        earlier.after = insert_bit(earlier.after, at) | if precedes { bit(at) } else { 0 };
     }
     now.push((name.clone(), span));
-    timers.insert(at, Armed { name, latest: span.max, after: open(after, at), work: false });
+    timers.insert(at, Armed { name, latest: span.max, after: insert_bit(after, at), work: false });
 }
 
-/// Arms a timer for when some work is done.
+/// Arms a timer that signals the completion of work.
 pub(super) fn await_done<T: Ord + Clone>(timers: &mut Vec<Armed<T>>, now: &mut Vec<(T, Span)>, name: T) {
     arm(timers, now, name.clone(), Span { min: 0, max: Time::MAX });
     if let Ok(at) = timers.binary_search_by(|it| it.name.cmp(&name)) {
@@ -173,26 +179,27 @@ pub(super) fn disarm<T: Ord>(timers: &mut Vec<Armed<T>>, now: &mut Vec<(T, Span)
     }
 }
 
-/// Takes a timer out; returns its name.
+/// Removes the timer at index `at`, and returns its name.
 pub(super) fn remove<T>(timers: &mut Vec<Armed<T>>, at: usize) -> T {
     let removed = timers.remove(at);
-    timers.iter_mut().for_each(|it| it.after = close(it.after, at));
+    timers.iter_mut().for_each(|it| it.after = remove_bit(it.after, at));
     removed.name
 }
 
-/// The set of one place. Past the last place there is none, and whoever armed so many timers is told.
-fn bit(place: usize) -> u64 {
-    1_u64.checked_shl(place as u32).unwrap_or(0)
+/// Returns the bit set that contains only `index`, or the empty set if `index` is too large. In that case the
+/// search fails with `Failure::Timers` after the handler.
+fn bit(index: usize) -> u64 {
+    1_u64.checked_shl(index as u32).unwrap_or(0)
 }
 
-/// A set of places where a new one comes in at `at`.
-fn open(set: u64, at: usize) -> u64 {
+/// Shifts the members of a bit set to make room for a timer inserted at index `at`.
+fn insert_bit(set: u64, at: usize) -> u64 {
     let low = bit(at).wrapping_sub(1);
     set & low | (set & !low) << 1
 }
 
-/// A set of places where the one at `at` goes.
-fn close(set: u64, at: usize) -> u64 {
+/// Removes index `at` from a bit set, and shifts the higher members down.
+fn remove_bit(set: u64, at: usize) -> u64 {
     let low = bit(at).wrapping_sub(1);
     set & low | set >> 1 & !low
 }
@@ -203,43 +210,43 @@ mod tests {
 
     use super::*;
 
-    fn named<'a>(timers: &[Armed<&'a str>], name: &str) -> Vec<&'a str> {
+    fn predecessors<'a>(timers: &[Armed<&'a str>], name: &str) -> Vec<&'a str> {
         let it = timers.iter().find(|it| it.name == name).unwrap();
         timers.iter().enumerate().filter(|(at, _)| it.after & 1 << at != 0).map(|(_, it)| it.name).collect()
     }
 
     #[test]
-    fn a_timer_waits_for_those_armed_before_it_that_are_due_for_sure() {
+    fn a_timer_waits_for_earlier_timers_that_are_certainly_due_first() {
         let (mut timers, span) = (Vec::new(), |min, max| Span { min, max });
         arm(&mut timers, &mut vec![], "long", span(5, 20));
         arm(&mut timers, &mut vec![], "short", span(1, 5));
-        assert_eq!(named(&timers, "long"), [""; 0], "armed before: nobody knows how long ago");
+        assert_eq!(predecessors(&timers, "long"), [""; 0], "it was armed an unknown time ago");
         arm(&mut timers, &mut vec![], "later", span(5, 9));
-        assert_eq!(named(&timers, "later"), ["short"]);
+        assert_eq!(predecessors(&timers, "later"), ["short"]);
         arm(&mut timers, &mut vec![], "short", span(1, 5));
-        assert_eq!(named(&timers, "later"), [""; 0], "arming it again forgets");
+        assert_eq!(predecessors(&timers, "later"), [""; 0], "arming a timer again resets its order");
         arm(&mut timers, &mut vec![], "last", span(20, 20));
-        assert_eq!(named(&timers, "last"), ["later", "long", "short"]);
+        assert_eq!(predecessors(&timers, "last"), ["later", "long", "short"]);
         disarm(&mut timers, &mut vec![], &"long");
-        assert_eq!(named(&timers, "last"), ["later", "short"]);
+        assert_eq!(predecessors(&timers, "last"), ["later", "short"]);
     }
 
     #[test]
-    fn what_one_handler_arms_is_ordered_both_ways() {
+    fn timers_armed_by_one_handler_are_ordered_by_their_spans() {
         let (mut timers, mut now) = (Vec::new(), Vec::new());
         arm(&mut timers, &mut now, "long", Span::exactly(9));
         arm(&mut timers, &mut now, "short", Span::exactly(3));
         arm(&mut timers, &mut now, "equal", Span::exactly(9));
-        assert_eq!(named(&timers, "long"), ["short"]);
-        assert_eq!(named(&timers, "equal"), ["long", "short"]);
-        assert_eq!(named(&timers, "short"), [""; 0]);
+        assert_eq!(predecessors(&timers, "long"), ["short"]);
+        assert_eq!(predecessors(&timers, "equal"), ["long", "short"]);
+        assert_eq!(predecessors(&timers, "short"), [""; 0]);
     }
 
     proptest! {
-        /// Against time itself: due times are drawn from the spans, and no timer is ever due before one that is said
-        /// to precede it.
+        /// Compares with real time: when due times are drawn from the spans, no timer is due before one that
+        /// is recorded as preceding it.
         #[test]
-        fn never_orders_what_time_may_order_otherwise(
+        fn recorded_order_never_contradicts_real_time(
             script in prop::collection::vec((0u64..5, 0u8..5, 0u64..8, 0u64..8, 0.0f64..1.0), 1..30)
         ) {
             let (mut timers, mut now, mut clock) = (Vec::new(), Vec::new(), 0);
@@ -248,7 +255,7 @@ mod tests {
                 if passes > 0 {
                     now.clear();
                     clock += passes;
-                    // What is due before now has gone off.
+                    // Timers that were due before the current time have fired.
                     let over: Vec<u8> = due.iter().filter(|(_, (at, _))| *at < clock).map(|(it, _)| *it).collect();
                     for name in over {
                         due.remove(&name);
@@ -263,7 +270,7 @@ mod tests {
                         prop_assert!(it.after & 1 << at == 0 || due[&first.name] < due[&it.name]);
                     }
                 }
-                prop_assert!(timers.iter().any(|it| it.after == 0), "something may go off");
+                prop_assert!(timers.iter().any(|it| it.after == 0), "some timer can fire");
             }
         }
     }

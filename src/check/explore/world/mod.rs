@@ -1,27 +1,29 @@
-//! Worlds of any protocol as something to explore: every order of deliveries, timers, starts, calls and syncs, every
-//! answer to a choice, and faults within a budget.
+//! A simulated world of any protocol as a [`Model`]. It covers every order of deliveries, timers, starts,
+//! requests and disk syncs, every outcome of a random choice, and faults up to a budget.
 //!
-//! Time is gone. What is left of it is order: a timer that was armed before another, and is due for sure before it,
-//! goes off first; and where delays are [bounded](Timing::Synchronous), no timer goes off while something is under
-//! way. Everything else that the simulator draws is branched on. The order of effects around the disk holds as it
-//! does in the simulator.
+//! The model has no time, only order. A timer that is certain to be due before another one fires first, and
+//! with [bounded delays](Timing::Synchronous) no timer fires while a message is in flight. The model branches
+//! on everything else that the simulator draws at random. Messages and responses wait for preceding disk
+//! writes, as they do in the simulator.
 //!
-//! A state is a few numbers (`state.rs`): nodes, messages and answers are kept once each (`intern.rs`), and what
-//! comes of an input of a node is worked out once (`tables.rs`, `outcomes.rs`). `actions.rs` says what may happen,
-//! `next.rs` what comes of it; a way through the states is told as [`Step`]s, which `replay.rs` goes in the simulator
-//! itself.
+//! A state is a short array of integers (`state.rs`). Node states, messages and responses are interned
+//! (`intern.rs`), and the result of each input to each node state is memoized (`tables.rs`, `outcomes.rs`).
+//! `actions.rs` lists the enabled actions, and `next.rs` computes their successors. A path is reported as a
+//! list of [`Step`]s, which `replay.rs` executes in the simulator.
 mod actions;
+mod checker;
 mod error;
 mod fingerprint;
 mod handler;
 mod hash;
 mod history;
 mod intern;
-mod judge;
+mod invariants;
 mod kinds;
 mod local;
 mod next;
 mod notices;
+mod old_names;
 mod outcomes;
 mod reduce;
 mod rename;
@@ -34,7 +36,6 @@ mod step;
 mod symmetry;
 mod tables;
 mod view;
-mod watch;
 
 #[cfg(test)]
 mod tests;
@@ -42,79 +43,82 @@ mod tests;
 use std::sync::OnceLock;
 
 pub use actions::Action;
+pub use checker::Checker;
 use distlab_sim::{History, NodeId, OpId, Protocol, Time};
 pub use error::Failure;
 use handler::Machine;
-pub use judge::Judge;
+use invariants::Watched;
 use reduce::Reach;
-pub use replay::{Replay, Stuck};
+pub use replay::{Replay, ReplayError};
 pub use setup::{Budget, Clocks, Messages, Setup, Starts, Timing};
 pub use state::State;
 use state::{Draft, Layout};
 pub use step::Step;
 use symmetry::Symmetry;
 use tables::Tables;
-pub use view::{Asked, View};
-use watch::Watched;
+pub use view::{Operation, View};
+#[doc(hidden)]
+pub use {Checker as Judge, Operation as Asked, ReplayError as Stuck, WorldModel as Worlds};
 
 use crate::explore::{Claim, Model, Property};
 
-/// A world that can be explored, from one of its moments on.
-pub struct Worlds<P: Protocol, J: Judge<P>> {
-    judge: J,
+/// The model of all executions of a world, starting from its current state.
+pub struct WorldModel<P: Protocol, J: Checker<P>> {
+    checker: J,
     setup: Setup<P>,
     names: Vec<String>,
     spawned: Vec<P>,
     machines: Vec<Machine>,
-    /// How often each node had come up before.
+    /// The incarnation of each node at the start of the search.
     incarnations: Vec<u32>,
-    /// Whether nodes may watch each other.
+    /// `true` if nodes can subscribe to crash notices of other nodes.
     watching: bool,
     crashable: Vec<bool>,
-    liars: Vec<bool>,
+    byzantine: Vec<bool>,
     messages: Messages,
     watched: Option<Watched>,
-    /// Whether the world itself looks at invariants.
+    /// `true` if the simulated world was already checking invariants.
     was_watched: bool,
-    ops: Vec<Ask<P>>,
+    ops: Vec<Invocation<P>>,
     scripts: Vec<Script>,
-    /// What had been asked before, and until when.
+    /// The history before the search, which ends at time `now`.
     past: History<P>,
     now: Time,
-    /// Links that were cut before.
+    /// The links that were cut before the search, sorted.
     cut_links: Vec<u32>,
-    /// The ways to cut the network in two.
-    ways: Vec<Way>,
+    /// The allowed partitions of the network.
+    splits: Vec<Partition>,
     symmetry: Symmetry,
-    /// Which nodes may still send to which, once somebody wants to know; `None`: it is not known.
+    /// For partial-order reduction: the nodes that each local state can still send to. Computed on first use;
+    /// `None` if the analysis failed.
     reach: OnceLock<Option<Reach>>,
     properties: Vec<Property>,
     layout: Layout,
     tables: Tables<P>,
-    /// The world at the moment from which it is explored.
+    /// The state of the world at the start of the search, before any pending node starts.
     first: Draft,
 }
 
-/// An operation that is open or will be asked.
-struct Ask<P: Protocol> {
+/// An operation that is in progress at the start of the search, or will be invoked.
+struct Invocation<P: Protocol> {
     id: OpId,
     node: NodeId,
     call: P::Call,
     label: u32,
 }
 
-/// Operations of one node that are asked one after the other.
+/// Operations that one node executes sequentially.
 struct Script {
     node: NodeId,
     ops: std::ops::Range<usize>,
 }
 
-/// A way to cut the network: of every node, which side it is on; 0: it reaches both.
-struct Way {
+/// A partition of the network. `sides` holds the side of each node: 1, 2, or 0 for a node that reaches both.
+struct Partition {
     sides: Vec<u8>,
 }
 
-impl Way {
+impl Partition {
     fn groups(&self) -> [Vec<NodeId>; 2] {
         [1, 2].map(|side| {
             let on_it = self.sides.iter().enumerate().filter(|(_, it)| **it == side);
@@ -123,28 +127,28 @@ impl Way {
     }
 }
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// What the user claims.
-    pub fn judge(&self) -> &J {
-        &self.judge
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
+    /// Returns the user's property checker.
+    pub fn checker(&self) -> &J {
+        &self.checker
     }
 
-    /// What may happen.
+    /// Returns the configuration of the model.
     pub fn setup(&self) -> &Setup<P> {
         &self.setup
     }
 
-    /// The nodes' names, by id.
+    /// Returns the names of the nodes, indexed by id.
     pub fn names(&self) -> &[String] {
         &self.names
     }
 
-    /// A look at a state.
+    /// Returns a read-only view of `state`.
     pub fn view<'a>(&'a self, state: &'a State) -> View<'a, P> {
         View::new(self, state)
     }
 
-    /// Returns the number of operations that are open at the start or will be invoked.
+    /// Returns the number of operations that are in progress at the start or will be invoked.
     pub fn operation_count(&self) -> usize {
         self.ops.len()
     }
@@ -154,19 +158,19 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         (0..self.tables.replies.len()).map(|it| &self.tables.replies.get(it).value)
     }
 
-    /// How many different situations of nodes have been seen, and how many different messages.
-    pub fn remembered(&self) -> (u32, u32) {
+    /// Returns the numbers of distinct node states and distinct messages seen so far.
+    pub fn interned_counts(&self) -> (u32, u32) {
         (self.tables.locals.len(), self.tables.messages.len())
     }
 }
 
-impl<P: Protocol, J: Judge<P>> Model for Worlds<P, J> {
+impl<P: Protocol, J: Checker<P>> Model for WorldModel<P, J> {
     type State = State;
     type Action = Action;
     type Error = Failure<J::Error>;
 
     fn initial(&self) -> Result<Vec<State>, Self::Error> {
-        Ok(self.beginnings()?.into_iter().map(|it| it.state).collect())
+        Ok(self.initial_states()?.into_iter().map(|it| it.state).collect())
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) -> Result<(), Self::Error> {
@@ -182,7 +186,7 @@ impl<P: Protocol, J: Judge<P>> Model for Worlds<P, J> {
     }
 
     fn canonical(&self, state: &State, lane: u64) -> Result<u64, Self::Error> {
-        self.least_hash(&state.0, lane)
+        self.canonical_hash(&state.0, lane)
     }
 
     fn kind(&self, action: &Action) -> u32 {
@@ -198,11 +202,11 @@ impl<P: Protocol, J: Judge<P>> Model for Worlds<P, J> {
     }
 
     fn put_off(&self, state: &State, classes: &mut Vec<u64>) {
-        self.timers_put_off(&state.0, classes);
+        self.deferred_timers(&state.0, classes);
     }
 
     fn reduce(&self, state: &State, actions: &mut Vec<Action>) -> Result<bool, Self::Error> {
-        Ok(self.keep_enough(&state.0, actions))
+        Ok(self.keep_ample_set(&state.0, actions))
     }
 
     fn properties(&self) -> &[Property] {
@@ -210,9 +214,9 @@ impl<P: Protocol, J: Judge<P>> Model for Worlds<P, J> {
     }
 
     fn holds(&self, property: usize, state: &State) -> Result<bool, Self::Error> {
-        let own = self.judge.properties().len();
+        let own = self.checker.properties().len();
         if property < own {
-            return self.judge.holds(property, &self.view(state)).map_err(Failure::Judge);
+            return self.checker.holds(property, &self.view(state)).map_err(Failure::Judge);
         }
         Ok(!self.has_broken(&state.0, property - own))
     }
@@ -222,7 +226,7 @@ impl<P: Protocol, J: Judge<P>> Model for Worlds<P, J> {
     }
 }
 
-/// The properties of a judge, and one for each invariant that is watched.
+/// Returns the checker's properties, followed by a safety property for each monitored invariant.
 fn properties(own: &[Property], watched: Option<&Watched>) -> Vec<Property> {
     let invariants = watched.into_iter().flat_map(|it| &it.names);
     let always = invariants.map(|name| Property { name: (*name).to_owned(), claim: Claim::Always });

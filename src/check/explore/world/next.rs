@@ -1,80 +1,81 @@
-//! What comes of an action: the parts of the state that it touches are replaced.
+//! Computes the successor of a state, by replacing the parts that an action changes.
 use distlab_sim::{NodeId, Protocol, StepKind};
 
-use super::actions::{Action, What, sent_by};
-use super::judge::Judge;
+use super::actions::{Action, Event, sent_by};
+use super::checker::Checker;
 use super::local::Phase;
 use super::state::{ANSWERED, CUT, Draft, NODES, OPEN, Spent, State, ends, left, link, spend};
 use super::tables::Outcome;
-use super::{Messages, Timing, Worlds};
+use super::{Messages, Timing, WorldModel};
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     pub(super) fn after(&self, before: &[u32], action: &Action) -> State {
         let mut words = Draft::from_slice(before);
         words[super::state::BROKEN] = 0;
         let draft = &mut words;
-        match action.what {
-            What::Deliver { at } => {
-                let to = ends(self.take_out(draft, at)[0]).1;
+        match action.event {
+            Event::Deliver { at } => {
+                let to = ends(self.remove_message(draft, at)[0]).1;
                 self.step(draft, to, action, Some(StepKind::Handler));
             }
-            What::Duplicate { at } => {
+            Event::Duplicate { at } => {
                 spend(draft, Spent::Duplicate);
                 let to = ends(self.layout.messages(draft)[at as usize][0]).1;
                 self.step(draft, to, action, Some(StepKind::Handler));
             }
-            What::Unheard { at } | What::DropToCut { at } => {
-                self.take_out(draft, at);
+            Event::DeliverToCrashed { at } | Event::DropToCut { at } => {
+                self.remove_message(draft, at);
             }
-            What::Drop { at } => {
+            Event::Drop { at } => {
                 spend(draft, Spent::Drop);
-                self.take_out(draft, at);
+                self.remove_message(draft, at);
             }
-            What::Lie { at, instead } => {
+            Event::Lie { at, instead } => {
                 spend(draft, Spent::Lie);
                 self.replace(draft, at, instead);
             }
-            What::Fire { node, .. } => {
+            Event::Fire { node, .. } => {
                 spend(draft, Spent::Timeout);
                 self.step(draft, node, action, Some(StepKind::Handler));
             }
-            What::Start { node } => self.step(draft, node, action, Some(StepKind::Handler)),
-            What::Call { op } => {
-                self.ask(draft, op as usize);
+            Event::Start { node } => self.step(draft, node, action, Some(StepKind::Handler)),
+            Event::Call { op } => {
+                self.invoke(draft, op as usize);
                 self.step(draft, self.ops[op as usize].node, action, Some(StepKind::Handler));
             }
-            What::Done { node, .. } => self.step(draft, node, action, Some(StepKind::Handler)),
-            What::Sync { node } => self.step(draft, node, action, None),
-            What::Notice { node, .. } => self.step(draft, node, action, Some(StepKind::Handler)),
-            What::Crash { node, lost } => {
+            Event::Done { node, .. } => self.step(draft, node, action, Some(StepKind::Handler)),
+            Event::Sync { node } => self.step(draft, node, action, None),
+            Event::Notice { node, .. } => self.step(draft, node, action, Some(StepKind::Handler)),
+            Event::Crash { node, lost } => {
                 spend(draft, Spent::Crash);
-                self.lose_own(draft, node, lost);
+                self.drop_on_crash(draft, node, lost);
                 self.step(draft, node, action, Some(StepKind::Crash));
-                self.tell_of_crash(draft, node);
+                self.notify_watchers(draft, node);
                 self.forget_unreachable(draft);
             }
-            What::Recover { node } => {
+            Event::Recover { node } => {
                 spend(draft, Spent::Recovery);
                 self.step(draft, node, action, Some(StepKind::Handler));
                 self.forget_unreachable(draft);
             }
-            What::Cut { way } => {
+            Event::Cut { split } => {
                 spend(draft, Spent::Partition);
-                draft[CUT] |= (way + 1) << 1;
-                self.lose_cut(draft);
+                draft[CUT] |= (split + 1) << 1;
+                self.drop_on_cut_links(draft);
             }
-            What::Heal => draft[CUT] = 0,
+            Event::Heal => draft[CUT] = 0,
         }
         State(words.into_boxed_slice())
     }
 
-    /// A step of a node; `kind`: how invariants see it.
+    /// Applies the outcome that `action` selects to `node`. `kind` is the kind of step for the invariant
+    /// monitor; `None` skips the check.
     fn step(&self, draft: &mut Draft, node: NodeId, action: &Action, kind: Option<StepKind>) {
         let outcome = &self.tables.outcomes.get(action.outcomes)[action.branch as usize];
-        self.carry_out(draft, node, outcome, kind);
+        self.apply_outcome(draft, node, outcome, kind);
     }
 
-    pub(super) fn carry_out(
+    pub(super) fn apply_outcome(
         &self,
         draft: &mut Draft,
         node: NodeId,
@@ -82,7 +83,7 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         kind: Option<StepKind>,
     ) {
         draft[NODES + node.index()] = outcome.local;
-        self.tell_watcher(draft, node, &outcome.watched);
+        self.notify_new_watcher(draft, node, &outcome.watched);
         for &(to, msg) in &outcome.sends {
             self.send(draft, node, to, msg);
         }
@@ -93,11 +94,11 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
             }
         }
         if let Some(kind) = kind {
-            self.look(draft, node, kind, &outcome.writes);
+            self.check_invariants(draft, node, kind, &outcome.writes);
         }
     }
 
-    fn ask(&self, draft: &mut Draft, op: usize) {
+    fn invoke(&self, draft: &mut Draft, op: usize) {
         if self.setup.history {
             let answered = (0..self.layout.ops).filter(|other| draft[self.layout.op(*other)] >= ANSWERED);
             let set = answered.fold(0_u64, |set, other| set | 1 << other);
@@ -107,17 +108,17 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         draft[self.layout.op(op)] = OPEN;
     }
 
-    /// A message leaves its node.
+    /// Sends a message, unless its link is cut or its receiver is permanently down.
     pub(super) fn send(&self, draft: &mut Draft, from: NodeId, to: NodeId, msg: u32) {
         let link = link(from, to);
-        if self.is_cut(draft, link) || self.is_gone(draft, to) {
+        if self.is_cut(draft, link) || self.is_permanently_down(draft, to) {
             return;
         }
-        self.put(draft, link, msg);
+        self.insert_message(draft, link, msg);
     }
 
-    /// A message under way on a link, whatever becomes of it there.
-    fn put(&self, draft: &mut Draft, link: u32, msg: u32) {
+    /// Adds an in-flight message to `link`, at its position in the canonical order.
+    fn insert_message(&self, draft: &mut Draft, link: u32, msg: u32) {
         let messages = self.layout.messages(draft);
         let start = messages.partition_point(|it| it[0] < link);
         let count = messages[start..].partition_point(|it| it[0] == link);
@@ -126,36 +127,36 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         } else {
             let hash = |msg: u32| self.tables.messages.get(msg).hash;
             let own = hash(msg);
-            let place = start + messages[start..start + count].partition_point(|it| hash(it[1]) < own);
-            if self.messages == Messages::Set && messages.get(place) == Some(&[link, msg]) {
+            let index = start + messages[start..start + count].partition_point(|it| hash(it[1]) < own);
+            if self.messages == Messages::Set && messages.get(index) == Some(&[link, msg]) {
                 return;
             }
-            place
+            index
         };
-        draft.insert_from_slice(self.layout.flights() + 2 * at, &[link, msg]);
+        draft.insert_from_slice(self.layout.messages_offset() + 2 * at, &[link, msg]);
     }
 
-    /// Another message in the place of one under way.
+    /// Replaces the in-flight message at index `at` with `instead`.
     fn replace(&self, draft: &mut Draft, at: u32, instead: u32) {
         let [link, _] = self.layout.messages(draft)[at as usize];
         if self.in_order(link) {
-            draft[self.layout.flights() + 2 * at as usize + 1] = instead;
+            draft[self.layout.messages_offset() + 2 * at as usize + 1] = instead;
         } else {
-            self.take_out(draft, at);
-            self.put(draft, link, instead);
+            self.remove_message(draft, at);
+            self.insert_message(draft, link, instead);
         }
     }
 
-    /// Takes out a message under way.
-    fn take_out(&self, draft: &mut Draft, at: u32) -> [u32; 2] {
+    /// Removes the in-flight message at index `at`, and returns it as `[link, message]`.
+    fn remove_message(&self, draft: &mut Draft, at: u32) -> [u32; 2] {
         let taken = self.layout.messages(draft)[at as usize];
-        let place = self.layout.flights() + 2 * at as usize;
-        draft.drain(place..place + 2);
+        let index = self.layout.messages_offset() + 2 * at as usize;
+        draft.drain(index..index + 2);
         taken
     }
 
-    fn keep_messages(&self, draft: &mut Draft, mut keep: impl FnMut([u32; 2]) -> bool) {
-        let (mut from, mut to) = (self.layout.flights(), self.layout.flights());
+    fn retain_messages(&self, draft: &mut Draft, mut keep: impl FnMut([u32; 2]) -> bool) {
+        let (mut from, mut to) = (self.layout.messages_offset(), self.layout.messages_offset());
         while from < draft.len() {
             let message = [draft[from], draft[from + 1]];
             if keep(message) {
@@ -167,37 +168,39 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         draft.truncate(to);
     }
 
-    /// A crash takes what the node has sent to itself, and some of what it has sent to others.
-    fn lose_own(&self, draft: &mut Draft, node: NodeId, lost: u32) {
-        let mut place = 0;
-        self.keep_messages(draft, |[message, _]| {
+    /// Removes the messages that a crash loses: all that `node` sent to itself, and those to other nodes that
+    /// are in the bit set `lost`.
+    fn drop_on_crash(&self, draft: &mut Draft, node: NodeId, lost: u32) {
+        let mut index = 0;
+        self.retain_messages(draft, |[message, _]| {
             let taken = sent_by(message, node) && {
-                place += 1;
-                lost >> (place - 1) & 1 != 0
+                index += 1;
+                lost >> (index - 1) & 1 != 0
             };
             !taken && message != link(node, node)
         });
     }
 
-    /// With bounded delays, nothing outlasts a cut.
-    fn lose_cut(&self, draft: &mut Draft) {
+    /// With bounded delays, drops the in-flight messages on cut links, since they cannot be delayed until the
+    /// partition heals.
+    fn drop_on_cut_links(&self, draft: &mut Draft) {
         if self.setup.timing == Timing::Synchronous {
             let copy = draft.clone();
-            self.keep_messages(draft, |[link, _]| !self.is_cut(&copy, link));
+            self.retain_messages(draft, |[link, _]| !self.is_cut(&copy, link));
         }
     }
 
-    /// Whether a node is down for ever: what is sent to it makes no difference.
-    fn is_gone(&self, words: &[u32], node: NodeId) -> bool {
+    /// Returns `true` if `node` has crashed and can never recover, so that messages to it have no effect.
+    fn is_permanently_down(&self, words: &[u32], node: NodeId) -> bool {
         left(words, Spent::Recovery) == 0
             && self.tables.node(self.layout.local(words, node)).local.phase == Phase::Down
     }
 
-    /// Takes out messages to nodes that will never come up again.
+    /// Removes the messages to nodes that can never recover.
     pub(super) fn forget_unreachable(&self, draft: &mut Draft) {
         if left(draft, Spent::Recovery) == 0 {
             let copy = draft.clone();
-            self.keep_messages(draft, |[link, _]| !self.is_gone(&copy, ends(link).1));
+            self.retain_messages(draft, |[link, _]| !self.is_permanently_down(&copy, ends(link).1));
         }
     }
 }

@@ -1,88 +1,92 @@
-//! What comes of an input of a node: worked out once, then remembered.
+//! Computes and memoizes the outcomes of an input to a node.
 use distlab_sim::{Held, Input, NodeId, Protocol, Storage};
 
-use super::handler::{self, Machine, Ran, next_answers};
-use super::judge::Judge;
-use super::local::{Local, MOST_TIMERS, Phase, remove};
-use super::tables::{Happens, Outcome};
-use super::{Clocks, Failure, Worlds};
+use super::checker::Checker;
+use super::handler::{self, HandlerRun, Machine, next_script};
+use super::local::{Local, MAX_TIMERS, Phase, remove};
+use super::tables::{NodeEvent, Outcome};
+use super::{Clocks, Failure, WorldModel};
 
-/// The most ways in which a handler may go on.
-const MOST_OUTCOMES: usize = 10_000;
+/// Maximum number of combinations of random choices in one handler.
+const MAX_OUTCOMES: usize = 10_000;
 
-/// Inverses of writes.
+/// The undo records of a sequence of writes.
 type Writes<P> = Vec<<<P as Protocol>::Disk as Storage>::Write>;
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// The number of the list of all outcomes of what happens to a node.
-    pub(super) fn outcomes(&self, local: u32, happens: Happens) -> Result<u32, Failure<J::Error>> {
-        let key = (local, happens.key());
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
+    /// Returns the id of the list of all outcomes of `event` in the local state `local`.
+    pub(super) fn outcomes(&self, local: u32, event: NodeEvent) -> Result<u32, Failure<J::Error>> {
+        let key = (local, event.key());
         match self.tables.steps.get(key) {
             Some(known) => Ok(known),
             None => {
-                let found = self.work_out(&self.tables.node(local).local, happens)?;
+                let found = self.compute_outcomes(&self.tables.node(local).local, event)?;
                 Ok(self.tables.steps.insert(key, self.tables.outcomes.push(found.into())))
             }
         }
     }
 
-    fn work_out(&self, local: &Local<P>, happens: Happens) -> Result<Vec<Outcome<P>>, Failure<J::Error>> {
+    fn compute_outcomes(
+        &self,
+        local: &Local<P>,
+        event: NodeEvent,
+    ) -> Result<Vec<Outcome<P>>, Failure<J::Error>> {
         let (mut next, node) = (local.clone(), local.node);
-        let input = match happens {
-            Happens::Sync => {
-                let left = next.end_sync();
-                return Ok(vec![self.outcome(next, left, vec![], vec![], &[])]);
+        let input = match event {
+            NodeEvent::Sync => {
+                let outputs = next.end_sync();
+                return Ok(vec![self.outcome(next, outputs, vec![], vec![], &[])]);
             }
-            Happens::Crash => {
+            NodeEvent::Crash => {
                 let undone = next.crash();
                 return Ok(vec![self.outcome(next, vec![], undone, vec![], &[])]);
             }
-            Happens::Start => {
+            NodeEvent::Start => {
                 next.phase = Phase::Up;
                 next.starts = if self.watching { next.starts + 1 } else { 1 - next.starts };
                 next.state = Some(self.spawned[node.index()].clone());
                 Input::Start
             }
-            Happens::Message(from, msg) => {
+            NodeEvent::Message(from, msg) => {
                 Input::Message(from, self.tables.messages.get(msg).value.msg.clone())
             }
-            Happens::Timer(at) => Input::Timer(remove(&mut next.timers, at as usize)),
-            Happens::Call(at) => {
-                let ask = &self.ops[at as usize];
-                Input::Call(ask.id, ask.call.clone())
+            NodeEvent::Timer(at) => Input::Timer(remove(&mut next.timers, at as usize)),
+            NodeEvent::Call(at) => {
+                let invocation = &self.ops[at as usize];
+                Input::Call(invocation.id, invocation.call.clone())
             }
-            Happens::Notice(of, life) => {
-                let at = next.notices.partition_point(|it| *it < (of, life));
+            NodeEvent::Notice(of, incarnation) => {
+                let at = next.notices.partition_point(|it| *it < (of, incarnation));
                 next.notices.remove(at);
-                Input::Down(of, life)
+                Input::Down(of, incarnation)
             }
         };
         self.run_all(&next, &input)
     }
 
-    /// Runs a handler once for every way to answer its questions.
+    /// Runs a handler once for each combination of its random choices.
     fn run_all(&self, before: &Local<P>, input: &Input<P>) -> Result<Vec<Outcome<P>>, Failure<J::Error>> {
         let boots = if self.watching { self.incarnation(before) } else { 0 };
         let machine = Machine { boots, ..self.machines[before.node.index()] };
-        let (mut outcomes, mut answers) = (Vec::new(), Some(Vec::new()));
-        while let Some(given) = answers {
+        let (mut outcomes, mut untried) = (Vec::new(), Some(Vec::new()));
+        while let Some(script) = untried {
             let mut local = before.clone();
-            let Ran { left, writes, asked, watched, effects, clock_read } =
-                handler::run(&mut local, machine, input.clone(), &given);
-            self.went_well()?;
+            let HandlerRun { outputs, writes, choices: made, watched, effects, clock_read } =
+                handler::run(&mut local, machine, input.clone(), &script);
+            self.check_handler()?;
             if !(watched.is_empty() || self.watching) {
                 let (node, handler) = (self.name(before.node), handler::name(input));
                 return Err(Failure::Watches { node, handler });
             }
             self.check(before.node, input, &local, effects, clock_read)?;
-            if outcomes.len() == MOST_OUTCOMES {
+            if outcomes.len() == MAX_OUTCOMES {
                 let (node, handler) = (self.name(before.node), handler::name(input));
-                return Err(Failure::Choices { node, handler, limit: MOST_OUTCOMES });
+                return Err(Failure::Choices { node, handler, limit: MAX_OUTCOMES });
             }
-            answers = next_answers(&asked);
-            let choices: Vec<u32> = asked.iter().map(|(_, answer)| *answer).collect();
-            outcomes.push(self.outcome(local, left, writes, watched, &choices));
-            self.went_well()?;
+            untried = next_script(&made);
+            let choices: Vec<u32> = made.iter().map(|(_, option)| *option).collect();
+            outcomes.push(self.outcome(local, outputs, writes, watched, &choices));
+            self.check_handler()?;
         }
         Ok(outcomes)
     }
@@ -103,8 +107,8 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         if effects > most_effects {
             return Err(Failure::Effects { node: node(), handler: handler(), limit: most_effects });
         }
-        if local.timers.len() > MOST_TIMERS {
-            return Err(Failure::Timers { node: node(), handler: handler(), limit: MOST_TIMERS });
+        if local.timers.len() > MAX_TIMERS {
+            return Err(Failure::Timers { node: node(), handler: handler(), limit: MAX_TIMERS });
         }
         Ok(())
     }
@@ -112,15 +116,15 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
     fn outcome(
         &self,
         local: Local<P>,
-        left: Vec<Held<P>>,
+        outputs: Vec<Held<P>>,
         writes: Writes<P>,
         watched: Vec<NodeId>,
         choices: &[u32],
     ) -> Outcome<P> {
         let (mut sends, mut replies) = (Vec::new(), Vec::new());
-        for held in left {
+        for held in outputs {
             match held {
-                // To a node that does not exist: it never arrives.
+                // A message to a node that does not exist is never delivered.
                 Held::Send(to, _) if to.index() >= self.names.len() => {}
                 Held::Send(to, msg) => sends.push((to, self.tables.message(msg))),
                 Held::Reply(op, reply) => {

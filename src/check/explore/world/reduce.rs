@@ -1,85 +1,87 @@
-//! Partial-order reduction: of steps that cannot matter to each other, only one order is tried.
+//! Partial-order reduction: only one order of independent steps is tried.
 //!
-//! # What is left out, and why nothing is missed
-//! Two steps of different nodes commute: each changes its own node, takes a message that is under way to that node,
-//! and adds messages behind those that are there; neither can make the other impossible. (Where messages are a set
-//! this fails: adding one that is there already and taking it do not commute. So there is no reduction there.) What
-//! they may share is dealt with one by one:
-//! - *Budgets.* Where a fault is still possible, nothing is left out; nor where nodes are down that may come back only
-//!   so and so often, or a cut may heal. While the number of timers that may go off is limited, a part is enough
-//!   only if no timer is in it.
-//! - *Bounded delays.* A timer waits until nothing is under way. A part in which a message arrives (or a sync or a
-//!   start is) keeps all timers waiting until it has happened; no other part is enough.
-//! - *Answers.* The first answer to an operation counts, so all must come from one node. A node that answers what
-//!   another one was asked may let that one go on, as a message would.
-//! - *Histories* tell which operation was over when another began, whatever the node: nothing is left out there.
+//! # Soundness
+//! Steps of two different nodes commute: each changes its own node, consumes a message in flight to that
+//! node, and appends new messages, so neither can disable the other. (This fails if the messages in flight
+//! form a set, because sending a duplicate and receiving the message do not commute. The reduction is then
+//! disabled.) The remaining shared state is handled as follows:
+//! - *Budgets.* Nothing is omitted while a fault is still possible, while a node is down and the number of
+//!   recoveries is limited, or while a partition can heal. If the number of timeouts is limited, a subset of
+//!   the actions is ample only if it contains no timer.
+//! - *Bounded delays.* A timer waits until nothing is in flight. A subset that contains a delivery, a sync or
+//!   a start keeps all timers disabled until that action is taken. No other subset is ample.
+//! - *Responses.* Only the first response to an operation counts, so all its responses must come from one
+//!   node. A response to an operation that was invoked on another node can enable that node's next request,
+//!   so it is treated like a message.
+//! - *Histories* record the real-time order of operations across all nodes, so the reduction is disabled with
+//!   them.
 //!
-//! A set of nodes is *closed* in a state if no node outside may ever again send anything to a node inside. All that
-//! may happen to the nodes of a closed set is a persistent set (Godefroid 1996): whatever happens outside meanwhile, it
-//! stays possible, changes nothing outside that it would have changed otherwise, and nothing is added to it. So an
-//! exploration that looks at a persistent set in each state, and at everything once on each cycle (that is the
-//! engine's part), finds every state in which nothing may happen, and every state of every single node. Properties
-//! that look at one node each are decided by that. One that looks at several could see the order of their steps; it
-//! is safe from a part whose nodes it does not look at. Invariants of protocols look at everything: with them there is no
-//! reduction.
+//! A set of nodes is *closed* in a state if no node outside it can ever again send to a node inside it. The
+//! actions of the nodes in a closed set form a persistent set (Godefroid 1996): steps outside the set neither
+//! disable them, nor change their effect, nor add to them. So a search that expands a persistent set in each
+//! state, and one state of each cycle fully (which `breadth.rs` and `depth.rs` ensure), finds every terminal
+//! state and every local state of each node. That decides the properties that read a single node. A property
+//! that reads several nodes could observe the order of their steps, so a subset is ample only if it contains
+//! none of those nodes. Protocol invariants read all nodes, and disable the reduction.
 //!
-//! # Who may still send to whom
-//! Every node is explored alone: all its situations, given every message that anybody may ever send to it, whatever
-//! the order, until no more are found. That is more than what can happen, so who sends to nobody there never does. It
-//! also means that handlers are tried on inputs that they may never get. If there is too much to try, or a handler
-//! fails, there is no reduction.
+//! # Finding the possible senders
+//! Each node is explored in isolation: its local states receive, in any order, every message that any node
+//! can send to it, until no new states or messages appear. This over-approximates the real behavior, so a
+//! message that is never sent in this analysis is never sent at all. It also means that handlers run on
+//! inputs that they may never receive. If the analysis gets too large or a handler fails, the reduction is
+//! disabled.
 use std::collections::{BTreeMap, BTreeSet};
 
 use distlab_sim::{NodeId, Protocol};
 
-use super::actions::{Action, What};
-use super::judge::Judge;
+use super::actions::{Action, Event};
+use super::checker::Checker;
 use super::local::Phase;
-use super::state::{CUT, ENDLESS, Spent, ends, left};
-use super::tables::Happens;
-use super::{Messages, Timing, Worlds};
+use super::state::{CUT, Spent, UNLIMITED, ends, left};
+use super::tables::NodeEvent;
+use super::{Messages, Timing, WorldModel};
 
-/// The most nodes: a set of them is one word.
-const MOST_NODES: usize = 64;
-/// The most pairs of a situation and an input that are tried.
-const MOST_TRIES: usize = 4_000;
+/// Maximum number of nodes, so that a set of nodes fits in a `u64`.
+const MAX_NODES: usize = 64;
+/// Maximum number of pairs of a local state and an input that the analysis tries.
+const MAX_TRIES: usize = 4_000;
 
-/// Of each situation of a node, by number, to which nodes it may ever send: a set.
+/// For each local state id: the bit set of the nodes that it can ever send to.
 pub(super) type Reach = Vec<u64>;
 
-/// What a node alone can be.
+/// The local states and inputs of one node, explored in isolation.
 #[derive(Default)]
-struct Alone {
+struct Isolated {
     locals: Vec<u32>,
-    /// What may ever arrive, as (from, message).
+    /// The messages that the node can ever receive, as `(from, message)`.
     messages: Vec<(NodeId, u32)>,
 }
 
-/// Nodes explored one by one.
+/// The analysis that explores each node in isolation.
 struct Search {
-    nodes: Vec<Alone>,
-    /// What is known already: situations, and (to, from, message).
+    nodes: Vec<Isolated>,
+    /// The known messages as `(to, from, message)`, and the known local states as `(MAX, MAX, id)`.
     seen: BTreeSet<(u32, u32, u32)>,
-    /// Of each situation, to whom it sends in its next step.
+    /// For each local state: the bit set of the nodes that it can send to in its next step.
     sends: BTreeMap<u32, u64>,
-    /// From which situation to which.
+    /// The transitions between local states.
     edges: Vec<(u32, u32)>,
-    /// Who answers each operation.
+    /// For each operation: the node that responds to it.
     repliers: Vec<Option<NodeId>>,
     tries: usize,
 }
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// Why all orders of steps are tried whatever the options say; `None`: where it is safe, some are left out.
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
+    /// Returns the reason why partial-order reduction cannot be used with this model, or `None` if it can.
     pub fn not_reduced_because(&self) -> Option<&'static str> {
         match () {
-            () if self.watched.is_some() => Some("invariants of protocols look at all nodes"),
-            () if self.watching => Some("nodes are told of each other's crashes"),
-            () if self.setup.history => Some("histories tell the order of steps of different nodes"),
-            () if self.messages == Messages::Set => Some("equal messages under way count once"),
-            () if self.layout.nodes > MOST_NODES => Some("there are more than 64 nodes"),
+            () if self.watched.is_some() => Some("protocol invariants depend on all nodes"),
+            () if self.watching => Some("nodes are notified of each other's crashes"),
+            () if self.setup.history => Some("histories record the order of steps of different nodes"),
+            () if self.messages == Messages::Set => Some("equal messages in flight are merged"),
+            () if self.layout.nodes > MAX_NODES => Some("there are more than 64 nodes"),
             () if self.reach().is_none() => {
-                Some("nodes have too many situations, or fail in one that cannot be")
+                Some("the nodes have too many local states to analyze, or a handler failed in the analysis")
             }
             () => None,
         }
@@ -89,8 +91,9 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         self.reach.get_or_init(|| self.find_reach()).as_ref()
     }
 
-    /// Keeps of `actions` those of a closed set of nodes, if that is enough.
-    pub(super) fn keep_enough(&self, words: &[u32], actions: &mut Vec<Action>) -> bool {
+    /// Reduces `actions` to those of the smallest closed set of nodes that is ample. Returns `false` if there
+    /// is none.
+    pub(super) fn keep_ample_set(&self, words: &[u32], actions: &mut Vec<Action>) -> bool {
         if actions.len() < 2 || self.faults_may_happen(words) || self.not_reduced_because().is_some() {
             return false;
         }
@@ -110,12 +113,12 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
                 continue;
             }
             tried |= 1 << node.0;
-            let closed = close(1 << node.0, &sends);
+            let closed = closure(1 << node.0, &sends);
             let part = || actions.iter().filter(|it| closed >> node_of(it).0 & 1 != 0);
             let size = part().count();
             if size < actions.len()
                 && best.is_none_or(|(least, _)| size < least)
-                && self.is_enough(words, closed, part())
+                && self.is_ample(words, closed, part())
             {
                 best = Some((size, closed));
             }
@@ -127,76 +130,76 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
 
     fn faults_may_happen(&self, words: &[u32]) -> bool {
         let faults = [Spent::Crash, Spent::Drop, Spent::Duplicate, Spent::Partition, Spent::Lie];
-        let counted = !matches!(left(words, Spent::Recovery), 0 | ENDLESS);
+        let counted = !matches!(left(words, Spent::Recovery), 0 | UNLIMITED);
         let is_down = |id: &u32| self.tables.node(*id).local.phase == Phase::Down;
         faults.into_iter().any(|it| left(words, it) > 0)
             || words[CUT] != 0
             || counted && self.layout.locals(words).iter().any(is_down)
     }
 
-    /// Whether all that may happen to some nodes, which nobody else may send to, is enough.
-    fn is_enough<'a>(
+    /// Returns `true` if `part`, the actions of the closed set `nodes`, is an ample set.
+    fn is_ample<'a>(
         &self,
         words: &[u32],
         nodes: u64,
         part: impl Iterator<Item = &'a Action> + Clone,
     ) -> bool {
-        let fires = part.clone().any(|it| matches!(it.what, What::Fire { .. }));
-        if fires && left(words, Spent::Timeout) != ENDLESS {
+        let fires = part.clone().any(|it| matches!(it.event, Event::Fire { .. }));
+        if fires && left(words, Spent::Timeout) != UNLIMITED {
             return false;
         }
         let busy = |it: &Action| {
             matches!(
-                it.what,
-                What::Deliver { .. }
-                    | What::Unheard { .. }
-                    | What::Sync { .. }
-                    | What::Start { .. }
-                    | What::Done { .. }
+                it.event,
+                Event::Deliver { .. }
+                    | Event::DeliverToCrashed { .. }
+                    | Event::Sync { .. }
+                    | Event::Start { .. }
+                    | Event::Done { .. }
             )
         };
         if self.setup.timing == Timing::Synchronous && !part.clone().any(busy) {
             return false;
         }
-        (0..self.judge.properties().len()).all(|property| match self.judge.looks_at(property) {
+        (0..self.checker.properties().len()).all(|property| match self.checker.looks_at(property) {
             None => false,
             Some([] | [_]) => true,
             Some(several) => several.iter().all(|it| nodes >> it.0 & 1 == 0),
         })
     }
 
-    /// The node that a step is one of. Only where no faults happen.
+    /// Returns the node that takes the step. Meaningful only if no faults are possible.
     fn node_of(&self, words: &[u32], action: &Action) -> NodeId {
-        match action.what {
-            What::Deliver { at }
-            | What::Unheard { at }
-            | What::Duplicate { at }
-            | What::Drop { at }
-            | What::Lie { at, .. }
-            | What::DropToCut { at } => ends(self.layout.messages(words)[at as usize][0]).1,
-            What::Fire { node, .. }
-            | What::Start { node }
-            | What::Sync { node }
-            | What::Done { node, .. }
-            | What::Notice { node, .. }
-            | What::Crash { node, .. }
-            | What::Recover { node } => node,
-            What::Call { op } => self.ops[op as usize].node,
-            What::Cut { .. } | What::Heal => NodeId(0),
+        match action.event {
+            Event::Deliver { at }
+            | Event::DeliverToCrashed { at }
+            | Event::Duplicate { at }
+            | Event::Drop { at }
+            | Event::Lie { at, .. }
+            | Event::DropToCut { at } => ends(self.layout.messages(words)[at as usize][0]).1,
+            Event::Fire { node, .. }
+            | Event::Start { node }
+            | Event::Sync { node }
+            | Event::Done { node, .. }
+            | Event::Notice { node, .. }
+            | Event::Crash { node, .. }
+            | Event::Recover { node } => node,
+            Event::Call { op } => self.ops[op as usize].node,
+            Event::Cut { .. } | Event::Heal => NodeId(0),
         }
     }
 
     fn find_reach(&self) -> Option<Reach> {
         let mut search = Search {
-            nodes: (0..self.layout.nodes).map(|_| Alone::default()).collect(),
+            nodes: (0..self.layout.nodes).map(|_| Isolated::default()).collect(),
             seen: BTreeSet::new(),
             sends: BTreeMap::new(),
             edges: Vec::new(),
             repliers: vec![None; self.ops.len()],
             tries: 0,
         };
-        for beginning in self.beginnings().ok()? {
-            let words = &beginning.state.0;
+        for initial in self.initial_states().ok()? {
+            let words = &initial.state.0;
             (0..)
                 .map(NodeId)
                 .zip(self.layout.locals(words))
@@ -212,45 +215,47 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
             done[node] = search.sizes(node);
             for at in 0..done[node].0 {
                 let local = search.nodes[node].locals[at];
-                // Old situations are tried with new messages, new ones with everything.
+                // Try the known local states with the new messages only, and the new local states with all
+                // inputs.
                 let from = if at < locals { messages } else { 0 };
                 let new: Vec<_> = search.nodes[node].messages[from..done[node].1].to_vec();
-                let messages = new.into_iter().map(|(from, msg)| Happens::Message(from, msg));
+                let messages = new.into_iter().map(|(from, msg)| NodeEvent::Message(from, msg));
                 let own = if at < locals { Vec::new() } else { self.own_inputs(local) };
                 let up = self.tables.node(local).local.phase == Phase::Up;
-                for happens in messages.filter(|_| up).chain(own) {
-                    self.try_alone(&mut search, local, happens)?;
+                for event in messages.filter(|_| up).chain(own) {
+                    self.try_in_isolation(&mut search, local, event)?;
                 }
             }
         }
-        Some(search.spread())
+        Some(search.propagate())
     }
 
-    /// What may happen to a node by itself.
-    fn own_inputs(&self, id: u32) -> Vec<Happens> {
-        let situation = self.tables.node(id);
-        let (local, node) = (&situation.local, situation.local.node);
+    /// Returns the inputs of a local state that are not messages.
+    fn own_inputs(&self, id: u32) -> Vec<NodeEvent> {
+        let cached = self.tables.node(id);
+        let (local, node) = (&cached.local, cached.local.node);
         if local.phase != Phase::Up {
-            return vec![Happens::Start];
+            return vec![NodeEvent::Start];
         }
-        let timers = situation.due.iter().map(|it| it.0).chain(local.work().map(|it| it as u32));
-        let timers = timers.map(Happens::Timer);
+        let timers = cached.due.iter().map(|it| it.0).chain(local.work().map(|it| it as u32));
+        let timers = timers.map(NodeEvent::Timer);
         let calls = (0..self.ops.len()).filter(|at| self.ops[*at].node == node);
-        let calls = calls.map(|at| Happens::Call(at as u32));
-        let sync = (local.syncing > 0).then_some(Happens::Sync);
+        let calls = calls.map(|at| NodeEvent::Call(at as u32));
+        let sync = (local.syncing > 0).then_some(NodeEvent::Sync);
         let may_crash = self.setup.budget.crashes != Some(0) && self.crashable[node.index()];
-        let crash = may_crash.then_some(Happens::Crash);
+        let crash = may_crash.then_some(NodeEvent::Crash);
         timers.chain(calls).chain(sync).chain(crash).collect()
     }
 
-    /// `None`: it is too much, or goes wrong.
-    fn try_alone(&self, search: &mut Search, local: u32, happens: Happens) -> Option<()> {
+    /// Records the outcomes of `event` in a local state. Returns `None` if the analysis is too large, the
+    /// handler fails, or two nodes respond to one operation.
+    fn try_in_isolation(&self, search: &mut Search, local: u32, event: NodeEvent) -> Option<()> {
         search.tries += 1;
-        if search.tries > MOST_TRIES {
+        if search.tries > MAX_TRIES {
             return None;
         }
         let node = self.tables.node(local).local.node;
-        for outcome in self.tables.outcomes.get(self.outcomes(local, happens).ok()?) {
+        for outcome in self.tables.outcomes.get(self.outcomes(local, event).ok()?) {
             search.local(node, outcome.local);
             search.edges.push((local, outcome.local));
             for &(to, msg) in &outcome.sends {
@@ -263,9 +268,9 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
                 if *search.repliers[op as usize].get_or_insert(node) != node {
                     return None;
                 }
-                let asked = self.ops[op as usize].node;
-                if asked != node {
-                    *search.sends.entry(local).or_default() |= 1 << asked.0;
+                let invoked_on = self.ops[op as usize].node;
+                if invoked_on != node {
+                    *search.sends.entry(local).or_default() |= 1 << invoked_on.0;
                 }
             }
         }
@@ -291,8 +296,9 @@ impl Search {
         }
     }
 
-    /// From whom one sends next to whom one may ever send: against the edges, until nothing changes.
-    fn spread(self) -> Reach {
+    /// Propagates the sets of receivers backwards along the transitions to a fixed point, which yields the
+    /// nodes that each local state can ever send to.
+    fn propagate(self) -> Reach {
         let Self { mut sends, edges, .. } = self;
         let mut before: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
         for (from, to) in edges {
@@ -309,15 +315,15 @@ impl Search {
                 }
             }
         }
-        // What nobody has found may do anything.
+        // A local state that the analysis did not reach may send to any node.
         let mut reach = vec![u64::MAX; sends.last_key_value().map_or(0, |(last, _)| *last as usize + 1)];
         sends.into_iter().for_each(|(local, nodes)| reach[local as usize] = nodes);
         reach
     }
 }
 
-/// The smallest set with these nodes that no node outside may send to.
-fn close(mut nodes: u64, sends: &[u64]) -> u64 {
+/// Returns the smallest closed set that contains `nodes`.
+fn closure(mut nodes: u64, sends: &[u64]) -> u64 {
     loop {
         let joins = |(node, to): (usize, &u64)| if to & nodes != 0 { 1 << node } else { 0 };
         let wider = sends.iter().enumerate().map(joins).fold(nodes, |all, it| all | it);

@@ -1,8 +1,8 @@
-//! Data in which nodes, and operations, have changed their names: whatever a value is made of, every [`NodeId`] and
-//! [`OpId`] in it is found as it is written down, and what is read back is sorted anew where it is sorted.
+//! Permutes the node and operation ids in a value of any type. The value is serialized, every [`NodeId`] and
+//! [`OpId`] is replaced, and deserializing sorts its sorted collections again.
 //!
-//! A place in a list that stands for a node is no name, and stays where it is: such data is not what it should be
-//! afterwards, and nodes that hold some do not pass for alike (`symmetry.rs`).
+//! A list index that stands for a node is not an id, and is not permuted. Nodes that hold such data fail the
+//! symmetry check in `symmetry.rs`.
 //!
 //! Each thread reuses one serialization buffer, `DESK`, which does not affect any result. With a new buffer for each value,
 //! `explore(symmetry=...)` of `dl.Rpc` takes 9 to 18 % longer.
@@ -12,17 +12,17 @@ use distlab_data::source::Body;
 use distlab_data::{Desk, aside, take};
 use distlab_sim::{Data, NodeId, OpId};
 
-/// New names for nodes and operations.
+/// A permutation of node and operation ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Renaming {
-    /// By id.
+    /// The new id of each node, indexed by its old id.
     pub nodes: Vec<NodeId>,
-    /// By number; those that are not there keep theirs.
+    /// `(old, new)` pairs of operation ids. Other operations keep their id.
     pub ops: Vec<(OpId, OpId)>,
 }
 
-/// The types whose values are names.
-const NAMES: &[&str] = &["NodeId", "OpId"];
+/// The names of the id types that are permuted.
+const ID_TYPES: &[&str] = &["NodeId", "OpId"];
 
 thread_local! { static DESK: Cell<Option<Desk>> = const { Cell::new(None) } }
 
@@ -42,11 +42,12 @@ impl Renaming {
         }
     }
 
-    /// The value with new names. `None`: it does not read back what it has written.
+    /// Returns `value` with its ids permuted, or `None` if it cannot be deserialized from its own
+    /// serialization.
     pub fn apply<T: Data>(&self, value: &T) -> Option<T> {
         let mut desk = DESK.take().unwrap_or_default();
         let renamed = aside::with(|| {
-            let tokens = desk.mark(value, NAMES)?;
+            let tokens = desk.mark(value, ID_TYPES)?;
             take(&mut Body::new(tokens).renamed(&|mark, id| self.name(mark, id)))
         });
         DESK.set(Some(desk));
@@ -98,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn names_change_wherever_they_are_and_nothing_else_does() {
+    fn ids_are_permuted_everywhere_and_nothing_else_changes() {
         let nodes = vec![NodeId(1), NodeId(0), NodeId(2)];
         let renaming = Renaming { nodes, ops: vec![(OpId(4), OpId(5)), (OpId(5), OpId(4))] };
         assert_eq!(renaming.apply(&value(0, 1, 4)), Some(value(1, 0, 5)));

@@ -1,48 +1,53 @@
-//! What may happen in a world that is explored: budgets of faults, how time and messages behave, who asks what.
+//! The configuration of a world's model: fault budgets, the timing and network model, and the client
+//! requests.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Error, Invariants, NodeId, Protocol};
 
-/// The most of anything that a budget can count.
-pub(super) const MOST: u32 = u16::MAX as u32 - 1;
+/// The largest finite budget.
+pub(super) const MAX_BUDGET: u32 = u16::MAX as u32 - 1;
 
-/// What may happen besides what the nodes do by themselves.
+/// The faults, timing assumptions and requests that the model includes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setup<P: Protocol> {
-    /// How often faults happen at the most.
+    /// The maximum number of faults of each kind.
     pub budget: Budget,
-    /// Which nodes may crash; `None`: all.
+    /// The nodes that can crash; `None` for all nodes.
     pub crashable: Option<Vec<NodeId>>,
-    /// Which nodes may lie; `None`: all.
+    /// The nodes that can be Byzantine; `None` for all nodes.
     pub liars: Option<Vec<NodeId>>,
-    /// Among which nodes the network may be cut in two, in every way; `None`: among all.
+    /// The nodes that a partition splits into two groups, in every possible way; `None` for all nodes.
     pub partitionable: Option<Vec<NodeId>>,
-    /// The only ways in which the network may be cut, each two groups of nodes; empty: every way.
+    /// The allowed partitions, each given as two groups of nodes. If empty, all splits of `partitionable` are
+    /// allowed.
     pub cuts: Vec<[Vec<NodeId>; 2]>,
-    /// Whether crashed nodes are sure to come back, and cuts to be healed: matters for what happens eventually.
+    /// Whether crashed nodes eventually recover and partitions eventually heal. Affects only liveness
+    /// properties.
     pub mending: bool,
-    /// How delays compare with timeouts.
+    /// Whether message delays are bounded relative to timeouts.
     pub timing: Timing,
-    /// Whether a crash may take messages with it that the node has sent and that are under way; `None`: where delays
-    /// are bounded, and only a crash in the middle of sending explains that some arrive and others do not.
+    /// Whether a crash can lose some of the node's in-flight messages. `None` enables this under bounded
+    /// delays, where only a crash in the middle of sending explains that some messages arrive and others do
+    /// not.
     pub partial_sends: Option<bool>,
-    /// How messages are under way; `None`: as the world's network has it.
+    /// The ordering of in-flight messages; `None` follows the world's network (FIFO or unordered).
     pub messages: Option<Messages>,
-    /// What clocks show.
+    /// The behavior of a handler that reads its clock.
     pub clock: Clocks,
-    /// When nodes start that have not yet.
+    /// The point at which nodes start that have not started yet.
     pub starts: Starts,
-    /// What is asked: of each node, one after the other; the next once the one before is answered.
+    /// The client requests for each node. A request is invoked once the previous one in its list has
+    /// completed.
     pub calls: Vec<(NodeId, Vec<P::Call>)>,
-    /// Whether it counts in which order operations were asked and answered, so that histories can be judged.
+    /// Whether states record the real-time order of operations, which consistency checking needs.
     pub history: bool,
-    /// The invariants to look at.
+    /// The protocol invariants to check.
     pub invariants: Invariants,
-    /// Groups of nodes that are alike.
+    /// Groups of interchangeable nodes, for symmetry reduction.
     pub symmetry: Vec<Vec<NodeId>>,
 }
 
 impl<P: Protocol> Default for Setup<P> {
-    /// No faults, nothing asked, delays of any length, all invariants.
+    /// Returns a setup without faults or requests, with unbounded delays and all invariants.
     fn default() -> Self {
         Self {
             budget: Budget::default(),
@@ -64,29 +69,30 @@ impl<P: Protocol> Default for Setup<P> {
     }
 }
 
-/// How often things happen at the most; `None`: as often as they like.
+/// The maximum number of events of each kind on a path; `None` means unlimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Budget {
-    /// Crashes of nodes.
+    /// Maximum number of node crashes.
     pub crashes: Option<u32>,
-    /// Nodes that come up again.
+    /// Maximum number of recoveries of crashed nodes.
     pub recoveries: Option<u32>,
-    /// Messages lost.
+    /// Maximum number of lost messages.
     pub drops: Option<u32>,
-    /// Messages that arrive once more.
+    /// Maximum number of duplicate deliveries.
     pub duplicates: Option<u32>,
-    /// Times that the network is cut in two.
+    /// Maximum number of network partitions.
     pub partitions: Option<u32>,
-    /// Timers that go off.
+    /// Maximum number of timers that fire.
     pub timeouts: Option<u32>,
-    /// Messages in whose place their sender says something slightly else ([`slight`](distlab_sim::lie::slight)): to one
-    /// node this, to another one that.
+    /// Maximum number of Byzantine faults. Each replaces one message with a slightly altered one
+    /// ([`slight`](distlab_sim::lie::slight)), so a node can send conflicting messages to different
+    /// receivers.
     pub lies: Option<u32>,
 }
 
 impl Default for Budget {
-    /// No faults; timers as they like, and what has crashed may come back.
+    /// Returns a budget without faults, and with unlimited timeouts and recoveries.
     fn default() -> Self {
         Self {
             crashes: Some(0),
@@ -101,68 +107,69 @@ impl Default for Budget {
 }
 
 impl Budget {
-    /// In the order of [`Left`](super::state::Spent).
+    /// Returns the limits in the order of [`Spent`](super::state::Spent).
     pub(super) fn counts(&self) -> [Option<u32>; 7] {
         let Self { crashes, recoveries, drops, duplicates, partitions, timeouts, lies } = *self;
         [crashes, recoveries, drops, duplicates, partitions, timeouts, lies]
     }
 }
 
-/// How delays compare with timeouts.
+/// The timing model: whether message delays are bounded relative to timeouts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timing {
-    /// A message may take any time: a timer may go off before or after.
+    /// Delays are unbounded, so a timer can fire before or after any message arrives.
     #[default]
     Asynchronous,
-    /// Timeouts are longer than delays: no timer goes off while something is under way, and a message that meets a
-    /// cut is lost.
+    /// Timeouts are longer than delays: no timer fires while a message is in flight, and a partition drops
+    /// the messages that cross it.
     Synchronous,
 }
 
-/// How messages are under way from one node to another. What a node sends to itself arrives in order, always.
+/// The ordering of the messages in flight on a link. A node's messages to itself are always FIFO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Messages {
-    /// In any order, each as often as it was sent.
+    /// A multiset: messages arrive in any order, each as often as it was sent.
     Bag,
-    /// In any order; of equal ones under way there is one.
+    /// A set: messages arrive in any order, and equal messages in flight are merged.
     Set,
-    /// In the order in which they were sent.
+    /// A queue: messages arrive in the order in which they were sent.
     Fifo,
 }
 
-/// What clocks show: exploring knows no time.
+/// The behavior of clocks in a model, which has no time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Clocks {
-    /// A handler that looks at its clock ends the exploration.
+    /// Reading the clock aborts the search with an error.
     #[default]
     Refused,
-    /// They stand still.
+    /// Each clock keeps the reading that it had at the start of the search.
     Frozen,
 }
 
-/// When nodes start that have not yet.
+/// The point at which nodes start that have not started yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Starts {
-    /// Before anything else, in the order of their ids. Nothing is missed by that: a node that starts late cannot
-    /// be told by others from one whose messages take long and whose timers run late.
+    /// All nodes start before any other event, in the order of their ids. This misses no behavior: other
+    /// nodes cannot distinguish a late start from delayed messages and timers.
     #[default]
     Together,
-    /// At any time; messages to a node wait until it has started.
+    /// Nodes start at any time. Messages to a node wait until it has started.
     AnyTime,
 }
 
 impl<P: Protocol> Setup<P> {
-    /// Whether all of it makes sense for a world of `count` nodes.
+    /// Validates the setup for a world of `count` nodes.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`], [`Error::Parameter`].
+    /// Returns [`Error::UnknownNode`] for a node that does not exist, and [`Error::Parameter`] for an invalid
+    /// value.
     pub fn check(&self, count: usize) -> Result<(), Error> {
         if count > usize::from(u16::MAX) {
-            return Err(Error::parameter("nodes", count, "at most 65,535 to explore"));
+            return Err(Error::parameter("nodes", count, "at most 65,535 for model checking"));
         }
         let named = [&self.crashable, &self.liars, &self.partitionable].into_iter().flatten().flatten();
         let named = named.chain(self.symmetry.iter().flatten()).chain(self.cuts.iter().flatten().flatten());
@@ -173,7 +180,7 @@ impl<P: Protocol> Setup<P> {
         }
         let names = ["crashes", "recoveries", "drops", "duplicates", "partitions", "timeouts", "lies"];
         for (name, limit) in names.into_iter().zip(self.budget.counts()) {
-            if let Some(limit) = limit.filter(|limit| *limit > MOST) {
+            if let Some(limit) = limit.filter(|limit| *limit > MAX_BUDGET) {
                 let allowed = "at most 65,534, or none for no limit";
                 return Err(Error::parameter(format!("budget.{name}"), limit, allowed));
             }
@@ -186,14 +193,14 @@ impl<P: Protocol> Setup<P> {
         let cut_at_all = self.budget.partitions != Some(0);
         let among = self.partitionable.as_ref().map_or(count, Vec::len);
         if cut_at_all && self.cuts.is_empty() && !(2..=10).contains(&among) {
-            let allowed = "2 to 10 nodes, to cut in every way; or name the ways in `cuts`";
+            let allowed = "2 to 10 nodes to try all partitions, or an explicit list of partitions in `cuts`";
             return Err(Error::parameter("partitionable", format!("{among} nodes"), allowed));
         }
         for [one, other] in &self.cuts {
             let mut nodes: Vec<NodeId> = one.iter().chain(other).copied().collect();
             nodes.sort_unstable();
             if one.is_empty() || other.is_empty() || nodes.windows(2).any(|pair| pair[0] == pair[1]) {
-                let allowed = "two groups, none empty, no node twice";
+                let allowed = "two non-empty groups in which no node occurs twice";
                 return Err(Error::parameter("cuts", format!("{one:?}, {other:?}"), allowed));
             }
         }
@@ -204,7 +211,7 @@ impl<P: Protocol> Setup<P> {
         let mut nodes = self.symmetry.concat();
         nodes.sort_unstable();
         if let Some(pair) = nodes.windows(2).find(|pair| pair[0] == pair[1]) {
-            let allowed = "groups of nodes, no node twice";
+            let allowed = "groups in which no node occurs twice";
             return Err(Error::parameter("symmetry", format!("node {} twice", pair[0].0), allowed));
         }
         Ok(())

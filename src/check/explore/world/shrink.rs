@@ -1,34 +1,35 @@
-//! Shorter ways to the same mistake: steps are left out as long as what is wrong stays wrong.
+//! Shrinks a counterexample by removing steps as long as the violation remains.
 use distlab_sim::Protocol;
 
 use super::actions::Action;
-use super::judge::Judge;
+use super::checker::Checker;
 use super::state::State;
 use super::step::Step;
-use super::{Failure, Worlds};
+use super::{Failure, WorldModel};
 use crate::explore::{Claim, Counterexample, Model};
 
-/// States and the actions between them.
-type Way = (Vec<State>, Vec<Action>);
+/// A sequence of states and the actions between them.
+type Path = (Vec<State>, Vec<Action>);
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// A counterexample none of whose steps can be left out: what depth-first search and random walks find is mostly
-    /// detour. The way begins where it did. One that never comes to what it should is left as it is.
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
+    /// Returns a counterexample from the same initial state, from which no single step can be removed. This
+    /// is useful after depth-first search and random walks, whose paths consist mostly of irrelevant steps. A
+    /// liveness counterexample is returned unchanged.
     ///
     /// # Errors
-    /// As [`Model::holds`].
+    /// Fails if a handler or the evaluation of a property fails.
     pub fn shrink(&self, found: &Counterexample<Self>) -> Result<Counterexample<Self>, Failure<J::Error>> {
         let claim = found.property.map(|property| self.properties[property].claim);
         let whole = (found.states.clone(), found.actions.clone());
         let (states, actions) = match claim {
-            Some(Claim::Always) | None => self.shrink_way(whole, found.property)?,
+            Some(Claim::Always) | None => self.shrink_path(whole, found.property)?,
             Some(Claim::Sometimes | Claim::Eventually) => whole,
         };
         let (property, lasso, closing) = (found.property, found.lasso, found.closing);
         Ok(Counterexample { property, states, actions, lasso, closing })
     }
 
-    fn shrink_way(&self, whole: Way, property: Option<usize>) -> Result<Way, Failure<J::Error>> {
+    fn shrink_path(&self, whole: Path, property: Option<usize>) -> Result<Path, Failure<J::Error>> {
         let mut best = whole;
         let mut part = best.1.len().div_ceil(2).max(1);
         loop {
@@ -37,8 +38,8 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
                 let steps: Vec<Step<P>> =
                     best.0.iter().zip(&best.1).map(|(state, action)| self.describe(state, action)).collect();
                 let kept = [&steps[..from], &steps[(from + part).min(steps.len())..]].concat();
-                match self.go(&best.0[0], &kept, property)? {
-                    Some(way) if way.1.len() < best.1.len() => (best, shorter) = (way, true),
+                match self.path_to_violation(&best.0[0], &kept, property)? {
+                    Some(path) if path.1.len() < best.1.len() => (best, shorter) = (path, true),
                     _ => from += part,
                 }
             }
@@ -49,24 +50,25 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         }
     }
 
-    /// Goes the steps that are possible, and leaves out the others, up to where it goes wrong; `None`: it does not.
-    fn go(
+    /// Replays `steps`, skipping those that are not enabled, up to the first violation. Returns `None` if
+    /// there is no violation.
+    fn path_to_violation(
         &self,
         first: &State,
         steps: &[Step<P>],
         property: Option<usize>,
-    ) -> Result<Option<Way>, Failure<J::Error>> {
+    ) -> Result<Option<Path>, Failure<J::Error>> {
         let (mut states, mut taken, mut actions) = (vec![first.clone()], Vec::new(), Vec::new());
         let mut rest = steps.iter();
         loop {
             let state = states.last().unwrap_or(first).clone();
             actions.clear();
             self.actions(&state, &mut actions)?;
-            let wrong = match property {
+            let violated = match property {
                 Some(property) => !self.holds(property, &state)?,
                 None => actions.is_empty(),
             };
-            if wrong {
+            if violated {
                 return Ok(Some((states, taken)));
             }
             let Some(action) = rest.by_ref().find_map(|step| self.matching(&state, &actions, step)) else {
@@ -77,7 +79,8 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         }
     }
 
-    /// The action that does what a step says; of what a crash took, as much as is there.
+    /// Returns the action that matches `step`. For a crash, it picks the action that loses as many of the
+    /// step's lost messages as possible, and no others.
     fn matching(&self, state: &State, actions: &[Action], step: &Step<P>) -> Option<Action> {
         let described = |action: &&Action| self.describe(state, action);
         match step {

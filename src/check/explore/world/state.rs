@@ -1,17 +1,17 @@
-//! A state of the explored world: a few numbers.
+//! The encoding of a model state as an array of 32-bit words.
 //!
 //! ```text
 //! budget left (4 words, two counts each) | cut | monitor | broken | nodes | operations | messages (2 words each)
 //! ```
-//! Messages are sorted by link. On a link that keeps order they stand in that order; on any other one by the hashes
-//! of their content: never by number, because numbers hang on which thread came first.
+//! Messages are sorted by link. Within a FIFO link they are in sending order, and within any other link they
+//! are sorted by content hash. They are never sorted by id, because ids depend on thread scheduling.
 use distlab_sim::NodeId;
 
-/// A state. Only [`Worlds`](super::Worlds) can read it.
+/// An encoded state. Use [`WorldModel::view`](super::Worlds::view) to read it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct State(pub(super) Box<[u32]>);
 
-/// A state that is being made.
+/// A state under construction.
 pub(super) type Draft = smallvec::SmallVec<[u32; 64]>;
 
 pub(super) const CUT: usize = 4;
@@ -19,7 +19,7 @@ pub(super) const MONITOR: usize = 5;
 pub(super) const BROKEN: usize = 6;
 pub(super) const NODES: usize = 7;
 
-/// What a budget limits. The places of the counts in a state.
+/// The kinds of events that a budget limits, in the order of their counters in a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Spent {
     Crash,
@@ -31,46 +31,47 @@ pub(super) enum Spent {
     Lie,
 }
 
-/// A count that has no end.
-pub(super) const ENDLESS: u32 = u16::MAX as u32;
+/// The value of an unlimited counter.
+pub(super) const UNLIMITED: u32 = u16::MAX as u32;
 
-/// How often something may still happen.
-pub(super) fn left(words: &[u32], what: Spent) -> u32 {
-    let place = what as usize;
-    words[place / 2] >> (16 * (place % 2)) & ENDLESS
+/// Returns the remaining budget for `kind`.
+pub(super) fn left(words: &[u32], kind: Spent) -> u32 {
+    let index = kind as usize;
+    words[index / 2] >> (16 * (index % 2)) & UNLIMITED
 }
 
-/// It has happened once.
-pub(super) fn spend(words: &mut [u32], what: Spent) {
-    let left = left(words, what);
-    debug_assert!(left > 0, "{what:?} is not in the budget");
-    if left != ENDLESS {
-        let place = what as usize;
-        words[place / 2] -= 1 << (16 * (place % 2));
+/// Decrements the remaining budget for `kind`, unless it is unlimited.
+pub(super) fn spend(words: &mut [u32], kind: Spent) {
+    let left = left(words, kind);
+    debug_assert!(left > 0, "{kind:?} is not in the budget");
+    if left != UNLIMITED {
+        let index = kind as usize;
+        words[index / 2] -= 1 << (16 * (index % 2));
     }
 }
 
-/// The words of a budget.
+/// Encodes a budget.
 pub(super) fn budget(counts: [Option<u32>; 7]) -> [u32; CUT] {
     let mut words = [0; CUT];
-    for (place, count) in counts.into_iter().enumerate() {
-        words[place / 2] |= count.unwrap_or(ENDLESS) << (16 * (place % 2));
+    for (index, count) in counts.into_iter().enumerate() {
+        words[index / 2] |= count.unwrap_or(UNLIMITED) << (16 * (index % 2));
     }
     words
 }
 
-/// An operation that nobody has asked.
-pub(super) const UNASKED: u32 = 0;
-/// An operation without an answer. Any higher number: that of the answer plus 2.
+/// The status of an operation that has not been invoked.
+pub(super) const NOT_INVOKED: u32 = 0;
+/// The status of an operation in progress. A completed operation has `ANSWERED` plus the id of its response.
 pub(super) const OPEN: u32 = 1;
 pub(super) const ANSWERED: u32 = 2;
 
-/// Where things are in a state.
+/// The offsets of the parts of a state.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Layout {
     pub nodes: usize,
     pub ops: usize,
-    /// Words of an operation: its answer, and with history which operations were answered before it was asked.
+    /// Number of words per operation: its status and, with histories, the set of operations that completed
+    /// before its invocation.
     pub op_words: usize,
 }
 
@@ -78,7 +79,7 @@ impl Layout {
     pub fn op(&self, at: usize) -> usize {
         NODES + self.nodes + at * self.op_words
     }
-    pub fn flights(&self) -> usize {
+    pub fn messages_offset(&self) -> usize {
         self.op(self.ops)
     }
     pub fn locals<'a>(&self, words: &'a [u32]) -> &'a [u32] {
@@ -87,23 +88,23 @@ impl Layout {
     pub fn local(&self, words: &[u32], node: NodeId) -> u32 {
         words[NODES + node.index()]
     }
-    /// Messages under way, as (link, message).
+    /// Returns the in-flight messages as `[link, message]`.
     pub fn messages<'a>(&self, words: &'a [u32]) -> &'a [[u32; 2]] {
-        words[self.flights()..].as_chunks().0
+        words[self.messages_offset()..].as_chunks().0
     }
-    /// The operations that were answered when one was asked, as a set.
+    /// Returns the bit set of the operations that had completed when operation `at` was invoked.
     pub fn answered_before(&self, words: &[u32], at: usize) -> u64 {
         let at = self.op(at);
         u64::from(words[at + 1]) | u64::from(words[at + 2]) << 32
     }
 }
 
-/// A link, as a number that sorts by sender.
+/// Encodes a link as an integer that sorts by sender first.
 pub(super) fn link(from: NodeId, to: NodeId) -> u32 {
     from.0 << 16 | to.0
 }
 
-/// Both ends of a link.
+/// Returns the sender and the receiver of `link`.
 pub(super) fn ends(link: u32) -> (NodeId, NodeId) {
     (NodeId(link >> 16), NodeId(link & 0xffff))
 }
@@ -113,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn budgets_are_spent_one_by_one_and_endless_ones_never() {
+    fn spending_decrements_only_finite_budgets() {
         let mut words = budget([Some(2), None, Some(0), Some(65_534), Some(1), None, Some(3)]);
         assert_eq!(left(&words, Spent::Crash), 2);
         spend(&mut words, Spent::Crash);

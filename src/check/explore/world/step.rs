@@ -1,126 +1,127 @@
-//! What happened on the way to a state, as data that a person can read and that can be saved and replayed.
+//! The steps of a path, as data that can be displayed, saved and replayed.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, OpId, Protocol};
 
-use super::actions::{Action, What, sent_by};
-use super::judge::Judge;
+use super::actions::{Action, Event, sent_by};
+use super::checker::Checker;
 use super::state::{State, ends};
-use super::{Failure, Worlds};
+use super::{Failure, WorldModel};
 
-/// Something that happened. `choices`: how the handler's questions were answered, in order.
+/// One event of a path.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "", rename_all = "snake_case")]
 pub enum Step<P: Protocol> {
-    /// A message arrived (at a node that is down: for nothing).
+    /// A message was delivered. If the receiver was down, the message was discarded.
     Deliver {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
-        /// Where it arrived.
+        /// The receiver.
         to: NodeId,
         /// The message.
         msg: P::Msg,
-        /// How questions were answered.
+        /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
-    /// A message arrived, and will once more.
+    /// A message was delivered, and a duplicate of it stays in flight.
     Duplicate {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
-        /// Where it arrived.
+        /// The receiver.
         to: NodeId,
         /// The message.
         msg: P::Msg,
-        /// How questions were answered.
+        /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
     /// A message was lost.
     Drop {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
-        /// Where it should have arrived.
+        /// The intended receiver.
         to: NodeId,
         /// The message.
         msg: P::Msg,
     },
-    /// In the place of a message its sender has said something else.
+    /// A Byzantine node replaced one of its in-flight messages.
     Lie {
-        /// Who lied.
+        /// The Byzantine sender.
         from: NodeId,
-        /// To whom.
+        /// The receiver.
         to: NodeId,
-        /// What should have been said.
+        /// The correct message.
         msg: P::Msg,
-        /// What was said.
+        /// The message that replaced it.
         instead: P::Msg,
     },
-    /// A timer went off.
+    /// A timer fired.
     Fire {
-        /// Whose.
+        /// The node that armed the timer.
         node: NodeId,
-        /// Which.
+        /// The name of the timer.
         timer: P::Timer,
-        /// How questions were answered.
+        /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
-    /// A node came up for the first time.
+    /// A node started for the first time.
     Start {
-        /// Which.
+        /// The node that started.
         node: NodeId,
-        /// How questions were answered.
+        /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
-    /// A node was asked something.
+    /// A client request was invoked on a node.
     Call {
-        /// Which.
+        /// The node that received the request.
         node: NodeId,
-        /// The operation's number.
+        /// The id of the operation.
         op: OpId,
-        /// What.
+        /// The request.
         call: P::Call,
-        /// How questions were answered.
+        /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
-    /// The sync under way completed.
+    /// A disk sync completed.
     Sync {
-        /// Whose.
+        /// The node that owns the disk.
         node: NodeId,
     },
-    /// A node was told that another one had crashed.
+    /// A node was notified of another node's crash.
     Notice {
-        /// Who was told.
+        /// The notified node.
         node: NodeId,
-        /// Who had crashed.
+        /// The crashed node.
         of: NodeId,
-        /// How questions were answered.
+        /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
     /// A node crashed.
     Crash {
-        /// Which.
+        /// The node that crashed.
         node: NodeId,
-        /// What it had sent, and to whom, that never left after all.
+        /// The node's in-flight messages that were lost in the crash, as `(to, message)`.
         lost: Vec<(NodeId, P::Msg)>,
     },
-    /// A crashed node came up again.
+    /// A crashed node restarted.
     Recover {
-        /// Which.
+        /// The node that restarted.
         node: NodeId,
-        /// How questions were answered.
+        /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
-    /// The network was cut in two.
+    /// The network was partitioned into two groups.
     Cut {
-        /// The two groups.
+        /// The nodes on each side of the partition.
         groups: [Vec<NodeId>; 2],
-        /// What was under way across and was lost at once, as (from, to, message): where delays are bounded.
+        /// The in-flight messages that the partition dropped, as `(from, to, message)`. Always empty unless
+        /// delays are bounded.
         lost: Vec<(NodeId, NodeId, P::Msg)>,
     },
-    /// All cuts ended.
+    /// All partitions and cut links were healed.
     Heal,
 }
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// What `action` does in `state`.
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
+    /// Returns the step that `action` performs in `state`.
     pub fn describe(&self, state: &State, action: &Action) -> Step<P> {
         let words = &state.0;
         let message = |at: u32| {
@@ -132,72 +133,77 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
             Some(outcome) => outcome.choices.to_vec(),
             None => Vec::new(),
         };
-        match action.what {
-            What::Deliver { at } => {
+        match action.event {
+            Event::Deliver { at } => {
                 let (from, to, msg) = message(at);
                 Step::Deliver { from, to, msg, choices: choices() }
             }
-            What::Duplicate { at } => {
+            Event::Duplicate { at } => {
                 let (from, to, msg) = message(at);
                 Step::Duplicate { from, to, msg, choices: choices() }
             }
-            What::Unheard { at } => {
+            Event::DeliverToCrashed { at } => {
                 let (from, to, msg) = message(at);
                 Step::Deliver { from, to, msg, choices: Vec::new() }
             }
-            What::Drop { at } | What::DropToCut { at } => {
+            Event::Drop { at } | Event::DropToCut { at } => {
                 let (from, to, msg) = message(at);
                 Step::Drop { from, to, msg }
             }
-            What::Lie { at, instead } => {
+            Event::Lie { at, instead } => {
                 let (from, to, msg) = message(at);
                 Step::Lie { from, to, msg, instead: self.tables.messages.get(instead).value.msg.clone() }
             }
-            What::Fire { node, timer } | What::Done { node, timer } => {
+            Event::Fire { node, timer } | Event::Done { node, timer } => {
                 let local = &self.tables.node(self.layout.local(words, node)).local;
                 Step::Fire { node, timer: local.timers[timer as usize].name.clone(), choices: choices() }
             }
-            What::Start { node } => Step::Start { node, choices: choices() },
-            What::Call { op } => {
-                let ask = &self.ops[op as usize];
-                Step::Call { node: ask.node, op: ask.id, call: ask.call.clone(), choices: choices() }
+            Event::Start { node } => Step::Start { node, choices: choices() },
+            Event::Call { op } => {
+                let invocation = &self.ops[op as usize];
+                Step::Call {
+                    node: invocation.node,
+                    op: invocation.id,
+                    call: invocation.call.clone(),
+                    choices: choices(),
+                }
             }
-            What::Sync { node } => Step::Sync { node },
-            What::Notice { node, of, .. } => Step::Notice { node, of, choices: choices() },
-            What::Crash { node, lost } => {
+            Event::Sync { node } => Step::Sync { node },
+            Event::Notice { node, of, .. } => Step::Notice { node, of, choices: choices() },
+            Event::Crash { node, lost } => {
                 let own = (0..self.layout.messages(words).len() as u32)
                     .filter(|at| sent_by(self.layout.messages(words)[*at as usize][0], node));
-                let taken = own.enumerate().filter(|(place, _)| lost >> place & 1 != 0);
+                let taken = own.enumerate().filter(|(index, _)| lost >> index & 1 != 0);
                 let lost = taken.map(|(_, at)| (message(at).1, message(at).2)).collect();
                 Step::Crash { node, lost }
             }
-            What::Recover { node } => Step::Recover { node, choices: choices() },
-            What::Cut { way } => self.describe_cut(state, action, way),
-            What::Heal => Step::Heal,
+            Event::Recover { node } => Step::Recover { node, choices: choices() },
+            Event::Cut { split } => self.describe_cut(state, action, split),
+            Event::Heal => Step::Heal,
         }
     }
 
-    fn describe_cut(&self, state: &State, action: &Action, way: u32) -> Step<P> {
+    fn describe_cut(&self, state: &State, action: &Action, split: u32) -> Step<P> {
         let after = self.after(&state.0, action);
-        let under_way = self.view(state).messages();
-        let mut still: Vec<_> = self.view(&after).messages().collect();
+        let in_flight = self.view(state).messages();
+        let mut remaining: Vec<_> = self.view(&after).messages().collect();
         let mut lost = Vec::new();
-        for message in under_way {
-            match still.iter().position(|it| *it == message) {
-                Some(at) => drop(still.remove(at)),
+        for message in in_flight {
+            match remaining.iter().position(|it| *it == message) {
+                Some(at) => drop(remaining.remove(at)),
                 None => lost.push((message.0, message.1, message.2.clone())),
             }
         }
-        Step::Cut { groups: self.ways[way as usize].groups(), lost }
+        Step::Cut { groups: self.splits[split as usize].groups(), lost }
     }
 
-    /// A way through the states as steps: the nodes that start together, then the actions from `initial` on.
+    /// Converts a path to steps: first the starts of the nodes that start together, then one step per action.
     ///
     /// # Errors
-    /// As [`initial`](crate::explore::Model::initial).
+    /// Fails like [`Model::initial`](crate::explore::Model::initial).
     pub fn steps(&self, states: &[State], actions: &[Action]) -> Result<Vec<Step<P>>, Failure<J::Error>> {
-        let beginnings = self.beginnings()?;
-        let begun = beginnings.into_iter().find(|it| states.first() == Some(&it.state));
+        let initial_states = self.initial_states()?;
+        let begun = initial_states.into_iter().find(|it| states.first() == Some(&it.state));
         let starts = begun.into_iter().flat_map(|it| it.starts);
         let starts = starts.map(|(node, choices)| Step::Start { node, choices });
         let rest = states.iter().zip(actions).map(|(state, action)| self.describe(state, action));

@@ -1,39 +1,40 @@
-//! Nodes that are alike: states that differ only in which of them is which count as one.
+//! Symmetry reduction: states that differ only by a permutation of interchangeable nodes count as one.
 //!
-//! The fingerprint that such states have in common is the least one of all the states that renaming gives. Renaming
-//! needs no new states: a hash of a state is a sum over its parts, and the hash of each part under each renaming is
-//! worked out once.
+//! The canonical fingerprint of a state is the minimum over the fingerprints of all its permutations. The
+//! permuted states are never built: a fingerprint is a sum over the parts of a state, and the hash of each
+//! part under each permutation is computed once.
 //!
-//! Sound where handlers treat alike nodes alike, whatever they are called: they may compare names for equality, but
-//! not choose by their order. What can be checked is checked before: under every renaming the nodes restart from the
-//! same values, are asked the same, may crash and be cut off alike. Invariants that remember earlier steps know nodes
-//! by places in lists, so they are refused as soon as they remember anything.
+//! The reduction is sound if handlers treat interchangeable nodes equally: they may compare ids for equality,
+//! but must not depend on their order. The conditions that can be checked are checked up front: under every
+//! permutation, the nodes restart from the same state, get the same requests, and can crash and be
+//! partitioned in the same ways. Invariant monitors refer to nodes by list index, so the search fails as soon
+//! as a monitor holds any state.
 use distlab_sim::{Error, Held, NodeId, Protocol};
 
+use super::checker::Checker;
 use super::hash::{Digest, digest};
 use super::intern::Interned;
-use super::judge::Judge;
 use super::local::{Armed, Local};
 use super::rename::Renaming;
 use super::state::{MONITOR, ends, link};
-use super::{Failure, Worlds};
+use super::{Failure, WorldModel};
 
-/// The most renamings.
-const MOST: usize = 5_040;
+/// Maximum number of permutations (7!).
+const MAX_PERMUTATIONS: usize = 5_040;
 
-/// All ways to rename nodes that are alike; none if no nodes are.
+/// All permutations of the interchangeable nodes; empty without symmetry.
 #[derive(Default)]
 pub(super) struct Symmetry {
     pub renamings: Vec<Permuted>,
 }
 
-/// A renaming, and what becomes of the numbers that a state is made of.
+/// A permutation of nodes, and its effect on the indices stored in a state.
 pub(super) struct Permuted {
     pub renaming: Renaming,
-    /// The place of every operation's new name.
+    /// The new index of each operation.
     pub ops: Vec<usize>,
-    /// The way to cut the network that every way becomes.
-    pub ways: Vec<usize>,
+    /// The new index of each allowed partition.
+    pub splits: Vec<usize>,
 }
 
 impl Permuted {
@@ -43,15 +44,15 @@ impl Permuted {
     }
 }
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// Works out the renamings, and whether they leave everything as it is.
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
+    /// Generates the permutations, and checks that the setup is invariant under each of them.
     pub(super) fn find_symmetry(&self) -> Result<Symmetry, Error> {
         let groups = &self.setup.symmetry;
         let sizes = groups.iter().map(|group| (1..=group.len()).fold(1, usize::saturating_mul));
         let count = sizes.fold(1, usize::saturating_mul);
-        if count > MOST {
-            let allowed = "groups of nodes that can be renamed in at most 5,040 ways";
-            return Err(Error::parameter("symmetry", format!("groups with {count} ways"), allowed));
+        if count > MAX_PERMUTATIONS {
+            let allowed = "groups with at most 5,040 permutations in total";
+            return Err(Error::parameter("symmetry", format!("groups with {count} permutations"), allowed));
         }
         if count == 1 {
             return Ok(Symmetry::default());
@@ -81,67 +82,69 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
             let to = renaming.node(id);
             let same = renaming.apply(&self.spawned[id.index()]).as_ref() == Some(&self.spawned[to.index()])
                 && self.crashable[id.index()] == self.crashable[to.index()]
-                && self.liars[id.index()] == self.liars[to.index()]
+                && self.byzantine[id.index()] == self.byzantine[to.index()]
                 && self.machines[id.index()] == self.machines[to.index()];
             if !same {
-                return Err(self.not_alike(id, to));
+                return Err(self.asymmetry_error(id, to));
             }
         }
         for (from, to) in ops.iter().enumerate() {
             let call = renaming.apply(&self.ops[from].call);
             if call.as_ref() != Some(&self.ops[*to].call) {
-                return Err(self.not_alike(self.ops[from].node, self.ops[*to].node));
+                return Err(self.asymmetry_error(self.ops[from].node, self.ops[*to].node));
             }
         }
-        let unlike = |what: &str| {
-            let allowed = "groups of nodes that are alike, also in what cuts them off";
-            Error::parameter("symmetry", format!("groups that {what} tells apart"), allowed)
+        let asymmetric = |cause: &str| {
+            let allowed = "groups of nodes that all cut links and partitions treat equally";
+            Error::parameter("symmetry", format!("groups whose nodes {cause} distinguishes"), allowed)
         };
-        let permuted = Permuted { renaming, ops, ways: Vec::new() };
+        let permuted = Permuted { renaming, ops, splits: Vec::new() };
         let mut links: Vec<u32> = self.cut_links.iter().map(|it| permuted.link(*it)).collect();
         links.sort_unstable();
         if links != self.cut_links {
-            return Err(unlike("a cut link"));
+            return Err(asymmetric("a cut link"));
         }
-        let ways = self.ways.iter().map(|way| {
-            let mut sides = vec![0; way.sides.len()];
-            for (node, side) in (0..).map(NodeId).zip(&way.sides) {
+        let splits = self.splits.iter().map(|split| {
+            let mut sides = vec![0; split.sides.len()];
+            for (node, side) in (0..).map(NodeId).zip(&split.sides) {
                 sides[permuted.renaming.node(node).index()] = *side;
             }
-            let turned: Vec<u8> = sides.iter().map(|side| [0, 2, 1][usize::from(*side)]).collect();
-            self.ways.iter().position(|it| it.sides == sides || it.sides == turned)
+            let swapped: Vec<u8> = sides.iter().map(|side| [0, 2, 1][usize::from(*side)]).collect();
+            self.splits.iter().position(|it| it.sides == sides || it.sides == swapped)
         });
-        let ways = ways.collect::<Option<Vec<usize>>>().ok_or_else(|| unlike("a way to cut the network"))?;
-        Ok(Permuted { ways, ..permuted })
+        let splits =
+            splits.collect::<Option<Vec<usize>>>().ok_or_else(|| asymmetric("an allowed partition"))?;
+        Ok(Permuted { splits, ..permuted })
     }
 
-    /// What each node is asked in a row, its like is asked too.
+    /// Maps each node's sequence of operations to the corresponding sequence of its image. Fails if there is
+    /// none.
     fn permute_ops(&self, renaming: &Renaming) -> Result<Vec<usize>, Error> {
         let mut ops = vec![0; self.ops.len()];
         for (at, script) in self.scripts.iter().enumerate() {
             let nth = self.scripts[..at].iter().filter(|it| it.node == script.node).count();
             let to = renaming.node(script.node);
-            let like = self.scripts.iter().filter(|it| it.node == to).nth(nth);
-            let like = like.filter(|it| it.ops.len() == script.ops.len());
-            let like = like.ok_or_else(|| self.not_alike(script.node, to))?;
-            script.ops.clone().zip(like.ops.clone()).for_each(|(from, to)| ops[from] = to);
+            let image = self.scripts.iter().filter(|it| it.node == to).nth(nth);
+            let image = image.filter(|it| it.ops.len() == script.ops.len());
+            let image = image.ok_or_else(|| self.asymmetry_error(script.node, to))?;
+            script.ops.clone().zip(image.ops.clone()).for_each(|(from, to)| ops[from] = to);
         }
         Ok(ops)
     }
 
-    fn not_alike(&self, one: NodeId, other: NodeId) -> Error {
+    fn asymmetry_error(&self, one: NodeId, other: NodeId) -> Error {
         if one == other {
-            let value = format!("a group that {} knows in an order", self.names[one.index()]);
-            let allowed = "groups of nodes that the others name in no order: in sets, not in lists";
+            let value = format!("a group whose nodes {} stores in a fixed order", self.names[one.index()]);
+            let allowed = "groups of nodes that the other nodes store in sets, not in lists";
             return Error::parameter("symmetry", value, allowed);
         }
         let names = format!("{} and {}", self.names[one.index()], self.names[other.index()]);
-        let allowed = "groups of nodes that differ in nothing but their names";
+        let allowed = "groups of nodes that differ only in their names";
         Error::parameter("symmetry", format!("a group with {names}"), allowed)
     }
 
-    /// The least fingerprint of all renamed states.
-    pub(super) fn least_hash(&self, words: &[u32], lane: u64) -> Result<u64, Failure<J::Error>> {
+    /// Returns the minimum of the state's fingerprints under all permutations.
+    pub(super) fn canonical_hash(&self, words: &[u32], lane: u64) -> Result<u64, Failure<J::Error>> {
         if self.symmetry.renamings.is_empty() {
             return Ok(self.hash(words, lane));
         }
@@ -154,19 +157,19 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
             .try_fold(u64::MAX, |least, it| Ok(least.min(it?)))
     }
 
-    /// The hashes of a node under all renamings.
+    /// Returns the hash of a local state under each permutation.
     pub(super) fn renamed_local(&self, id: u32) -> Result<&[Digest], Failure<J::Error>> {
         let interned = self.tables.locals.get(id);
         self.all_renamed(interned, |renaming| Some(digest(&rename_local(&interned.value.local, renaming)?)))
     }
 
-    /// The hashes of a message under all renamings.
+    /// Returns the hash of a message under each permutation.
     pub(super) fn renamed_message(&self, id: u32) -> Result<&[Digest], Failure<J::Error>> {
         let interned = self.tables.messages.get(id);
         self.all_renamed(interned, |renaming| Some(digest(&renaming.apply(&interned.value.msg)?)))
     }
 
-    /// The hashes of an answer under all renamings.
+    /// Returns the hash of a response under each permutation.
     pub(super) fn renamed_reply(&self, id: u32) -> Result<&[Digest], Failure<J::Error>> {
         let interned = self.tables.replies.get(id);
         self.all_renamed(interned, |renaming| Some(digest(&renaming.apply(&interned.value)?)))
@@ -182,12 +185,12 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         }
         let all = self.symmetry.renamings.iter().map(|it| hash(&it.renaming));
         let all = all.collect::<Option<Box<[Digest]>>>();
-        self.went_well()?;
-        Ok(interned.renamed.get_or_init(|| all.expect("data reads back what it has written")))
+        self.check_handler()?;
+        Ok(interned.renamed.get_or_init(|| all.expect("data can be deserialized again")))
     }
 }
 
-/// Every order of some nodes, the given one first.
+/// Returns all orders of `group`, starting with the given one.
 fn orders(group: &[NodeId]) -> Vec<Vec<NodeId>> {
     if group.is_empty() {
         return vec![Vec::new()];
@@ -200,7 +203,7 @@ fn orders(group: &[NodeId]) -> Vec<Vec<NodeId>> {
     (0..group.len()).flat_map(first).collect()
 }
 
-/// A node under another name, with everything in it renamed.
+/// Applies a permutation to a local state, including all ids that it contains.
 fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Local<P>> {
     fn each<T: distlab_sim::Data>(items: &[T], renaming: &Renaming) -> Option<Vec<T>> {
         items.iter().map(|it| renaming.apply(it)).collect()
@@ -210,7 +213,8 @@ fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Lo
         None => None,
     };
     let held = local.held.iter().map(|(waits, held)| Some((*waits, renaming.apply::<Held<P>>(held)?)));
-    let mut notices: Vec<_> = local.notices.iter().map(|(of, life)| (renaming.node(*of), *life)).collect();
+    let mut notices: Vec<_> =
+        local.notices.iter().map(|(of, incarnation)| (renaming.node(*of), *incarnation)).collect();
     notices.sort_unstable();
     Some(Local {
         node: renaming.node(local.node),
@@ -227,17 +231,18 @@ fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Lo
     })
 }
 
-/// Timers are sorted by name, and know each other by place.
+/// Applies a permutation to the names of timers. The timers are sorted again, so their bit sets of
+/// predecessors are remapped.
 fn rename_timers<T: distlab_sim::Data>(timers: &[Armed<T>], renaming: &Renaming) -> Option<Vec<Armed<T>>> {
     let mut names: Vec<(T, usize)> = Vec::with_capacity(timers.len());
     for (at, timer) in timers.iter().enumerate() {
         names.push((renaming.apply(&timer.name)?, at));
     }
     names.sort_unstable();
-    let place = |old: usize| names.iter().position(|(_, at)| *at == old).unwrap_or(0);
+    let new_index = |old: usize| names.iter().position(|(_, at)| *at == old).unwrap_or(0);
     let moved = |set: u64| {
         let members = (0..timers.len()).filter(|at| set >> at & 1 != 0);
-        members.fold(0, |moved, at| moved | 1 << place(at))
+        members.fold(0, |moved, at| moved | 1 << new_index(at))
     };
     let renamed = names.iter().map(|(name, at)| Armed {
         name: name.clone(),

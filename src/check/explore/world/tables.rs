@@ -1,28 +1,28 @@
-//! What is remembered while a world is explored: every different node, message, answer and monitor once, under a
-//! number, and what comes of every input of every node.
+//! The tables of a search: the interned local states, messages, responses and monitors, and the memoized
+//! outcomes of each input to each local state.
 //!
-//! A handler is a pure function of the node and the input. So it runs once for each pair of them (and for each way
-//! to answer its questions), however many states of the world the pair occurs in: a step of the world is a look into
-//! a table.
+//! A handler is a pure function of the local state and the input. So it runs once per such pair (and per
+//! combination of its random choices), however many global states contain the pair. Afterwards a step is a
+//! table lookup.
 use distlab_sim::{NodeId, Protocol, Storage, label};
 
 use super::hash::{Digest, digest, spread};
 use super::intern::{Arena, Interner, Memo};
 use super::local::Local;
 
-/// Everything that is remembered.
+/// The interned values and memoized results of a search.
 pub(super) struct Tables<P: Protocol> {
-    pub locals: Interner<Situation<P>>,
+    pub locals: Interner<CachedLocal<P>>,
     pub messages: Interner<Message<P>>,
     pub replies: Interner<P::Reply>,
     pub monitors: Interner<P::Monitor>,
-    /// Sets of invariants that a step has broken.
+    /// The sets of invariants that a step has violated, as indices.
     pub broken: Interner<Vec<u16>>,
     pub labels: Interner<&'static str>,
     pub outcomes: Arena<Box<[Outcome<P>]>>,
-    /// From node and input to outcomes.
+    /// Maps a local state and an event to a list in `outcomes`.
     pub steps: Memo,
-    /// What may be said in the place of a message, by the message's number.
+    /// Maps a message id to the list in `instead` of its Byzantine replacements.
     pub lies: Memo,
     pub instead: Arena<Box<[u32]>>,
 }
@@ -46,22 +46,22 @@ impl<P: Protocol> Default for Tables<P> {
     }
 }
 
-/// A node, with what one would look up time and again.
+/// A local state, with cached data derived from it.
 #[derive(Clone)]
-pub(super) struct Situation<P: Protocol> {
+pub(super) struct CachedLocal<P: Protocol> {
     pub local: Local<P>,
-    /// The timers that may go off: their places, their labels and the hashes of their names.
+    /// The timers that can fire next, as `(index, label id, hash of the name)`.
     pub due: Vec<(u32, u32, u64)>,
 }
 
-impl<P: Protocol> PartialEq for Situation<P> {
+impl<P: Protocol> PartialEq for CachedLocal<P> {
     fn eq(&self, other: &Self) -> bool {
         self.local == other.local
     }
 }
-impl<P: Protocol> Eq for Situation<P> {}
+impl<P: Protocol> Eq for CachedLocal<P> {}
 
-/// A message, with the number of its label.
+/// A message, with the id of its label.
 #[derive(Clone)]
 pub(super) struct Message<P: Protocol> {
     pub msg: P::Msg,
@@ -75,43 +75,44 @@ impl<P: Protocol> PartialEq for Message<P> {
 }
 impl<P: Protocol> Eq for Message<P> {}
 
-/// What comes of an input, to the node and to the world.
+/// One possible result of an input: the node's new state and its effects.
 #[derive(Clone, Debug)]
 pub(super) struct Outcome<P: Protocol> {
-    /// The node afterwards.
+    /// The id of the new local state.
     pub local: u32,
-    /// What left it, in order: to whom, and the message's number.
+    /// The messages sent, in order, as `(to, message id)`.
     pub sends: Box<[(NodeId, u32)]>,
-    /// The places of the operations that it answered, and the numbers of the answers.
+    /// The responses sent, as `(operation index, response id)`.
     pub replies: Box<[(u32, u32)]>,
-    /// The inverses of its writes, for invariants.
+    /// The undo records of the writes, for the invariant monitor.
     pub writes: Box<[<P::Disk as Storage>::Write]>,
-    /// How its questions were answered.
+    /// The options taken in the handler's random choices.
     pub choices: Box<[u32]>,
-    /// Whom it has begun to watch.
+    /// The nodes that the handler started to watch for crashes.
     pub watched: Box<[NodeId]>,
 }
 
-/// What happens to a node, as a key: the kind in the highest bits, then a node, then a number.
+/// An event at a node. Its memoization key packs the kind into the highest bits, then a node id, then a
+/// number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Happens {
-    /// It comes up.
+pub(super) enum NodeEvent {
+    /// The node starts or restarts.
     Start,
-    /// A message from a node arrives.
+    /// The message with this id arrives from a node.
     Message(NodeId, u32),
-    /// The timer at this place goes off.
+    /// The timer with this index fires.
     Timer(u32),
-    /// The operation at this place is asked.
+    /// The operation with this index is invoked.
     Call(u32),
-    /// The sync under way completes.
+    /// The disk sync in progress completes.
     Sync,
-    /// Power fails.
+    /// The node loses power.
     Crash,
-    /// It is told that a node has crashed, in this incarnation.
+    /// The node is notified that this incarnation of another node has crashed.
     Notice(NodeId, u32),
 }
 
-impl Happens {
+impl NodeEvent {
     pub fn key(self) -> u64 {
         let key = |kind: u64, node: u32, number: u32| kind << 56 | u64::from(node) << 32 | u64::from(number);
         match self {
@@ -121,20 +122,20 @@ impl Happens {
             Self::Call(at) => key(3, 0, at),
             Self::Sync => key(4, 0, 0),
             Self::Crash => key(5, 0, 0),
-            Self::Notice(of, life) => key(6, of.0, life),
+            Self::Notice(of, incarnation) => key(6, of.0, incarnation),
         }
     }
 }
 
 impl<P: Protocol> Tables<P> {
-    /// The number of a node in its situation.
+    /// Interns a local state and returns its id.
     pub fn local(&self, local: Local<P>) -> u32 {
         let timer = |at: usize| {
             let name = &local.timers[at].name;
             (at as u32, self.label(label(name)), digest(name)[0])
         };
         let due = local.due().map(timer).collect();
-        self.locals.intern(digest(&local), Situation { local, due })
+        self.locals.intern(digest(&local), CachedLocal { local, due })
     }
 
     pub fn message(&self, msg: P::Msg) -> u32 {
@@ -142,7 +143,7 @@ impl<P: Protocol> Tables<P> {
         self.messages.intern(digest(&msg), Message { msg, label })
     }
 
-    /// What may be said in the place of a message.
+    /// Returns the ids of the messages that a Byzantine sender can substitute for `msg`.
     pub fn lies(&self, msg: u32) -> &[u32] {
         let key = (msg, 0);
         let list = self.lies.get(key).unwrap_or_else(|| {
@@ -169,12 +170,12 @@ impl<P: Protocol> Tables<P> {
         self.labels.intern(digest(name), name)
     }
 
-    pub fn node(&self, id: u32) -> &Situation<P> {
+    pub fn node(&self, id: u32) -> &CachedLocal<P> {
         &self.locals.get(id).value
     }
 }
 
-/// The hash of a part together with its place.
-pub(super) fn placed(hash: &Digest, lane: usize, place: u64) -> u64 {
-    spread(hash[lane] ^ spread(place))
+/// Mixes the hash of a part of a state with the part's position.
+pub(super) fn hash_at(hash: &Digest, lane: usize, position: u64) -> u64 {
+    spread(hash[lane] ^ spread(position))
 }

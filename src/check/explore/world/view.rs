@@ -1,54 +1,54 @@
-//! A state of the explored world, to look at.
+//! Read-only access to a state of the model.
 use distlab_sim::{History, NodeId, OpId, Protocol, Time};
 
-use super::judge::Judge;
+use super::checker::Checker;
 use super::local::{Local, Phase};
-use super::state::{ANSWERED, CUT, Layout, Spent, State, UNASKED, ends, left};
+use super::state::{ANSWERED, CUT, Layout, NOT_INVOKED, Spent, State, ends, left};
 use super::tables::Tables;
-use super::{Ask, Budget, Way, Worlds};
+use super::{Budget, Invocation, Partition, WorldModel};
 
-/// A look at one state of an explored world.
+/// A read-only view of one state of a world's model.
 pub struct View<'a, P: Protocol> {
     pub(super) words: &'a [u32],
     pub(super) layout: Layout,
     pub(super) tables: &'a Tables<P>,
     pub(super) names: &'a [String],
     pub(super) spawned: &'a [P],
-    pub(super) ops: &'a [Ask<P>],
-    pub(super) ways: &'a [Way],
+    pub(super) ops: &'a [Invocation<P>],
+    pub(super) splits: &'a [Partition],
     pub(super) past: &'a History<P>,
     pub(super) now: Time,
     pub(super) history: bool,
 }
 
-/// An operation in a state of the explored world.
+/// A client operation and its status in a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Asked<'a, P: Protocol> {
-    /// Its number.
+pub struct Operation<'a, P: Protocol> {
+    /// The id of the operation.
     pub id: OpId,
-    /// The node that is asked.
+    /// The node that receives the request.
     pub node: NodeId,
-    /// What is asked.
+    /// The request.
     pub call: &'a P::Call,
-    /// Whether it has been asked yet.
+    /// `true` once the operation has been invoked.
     pub asked: bool,
-    /// The answer, once there is one.
+    /// The response, once the operation has completed.
     pub reply: Option<&'a P::Reply>,
 }
 
 impl<'a, P: Protocol> View<'a, P> {
-    pub(super) fn new<J: Judge<P>>(worlds: &'a Worlds<P, J>, state: &'a State) -> Self {
+    pub(super) fn new<J: Checker<P>>(model: &'a WorldModel<P, J>, state: &'a State) -> Self {
         Self {
             words: &state.0,
-            layout: worlds.layout,
-            tables: &worlds.tables,
-            names: &worlds.names,
-            spawned: &worlds.spawned,
-            ops: &worlds.ops,
-            ways: &worlds.ways,
-            past: &worlds.past,
-            now: worlds.now,
-            history: worlds.setup.history,
+            layout: model.layout,
+            tables: &model.tables,
+            names: &model.names,
+            spawned: &model.spawned,
+            ops: &model.ops,
+            splits: &model.splits,
+            past: &model.past,
+            now: model.now,
+            history: model.setup.history,
         }
     }
 
@@ -56,48 +56,48 @@ impl<'a, P: Protocol> View<'a, P> {
         &self.tables.node(self.layout.local(self.words, node)).local
     }
 
-    /// The nodes' names, by id.
+    /// Returns the names of the nodes, indexed by id.
     pub fn names(&self) -> &'a [String] {
         self.names
     }
 
-    /// Every node, by id.
+    /// Returns the ids of all nodes, in ascending order.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<P> {
         (0..self.layout.nodes as u32).map(NodeId)
     }
 
-    /// A node's live state; `None` while it is down, or has yet to start.
+    /// Returns a node's in-memory state, or `None` if it is down or has not started.
     pub fn state(&self, node: NodeId) -> Option<&'a P> {
         self.local(node).state.as_ref()
     }
 
-    /// What a node restarts from.
+    /// Returns the state from which a node restarts.
     pub fn spawned(&self, node: NodeId) -> &'a P {
         &self.spawned[node.index()]
     }
 
-    /// What is on a node's disk, durable or not.
+    /// Returns the contents of a node's disk, including writes that are not durable yet.
     pub fn disk(&self, node: NodeId) -> &'a P::Disk {
         &self.local(node).disk
     }
 
-    /// Whether everything that a node has written is durable.
+    /// Returns `true` if all of a node's writes are durable.
     pub fn is_durable(&self, node: NodeId) -> bool {
         self.local(node).unsynced.is_empty()
     }
 
-    /// Whether a node has crashed and not come up again.
+    /// Returns `true` if a node has crashed and not recovered.
     pub fn has_crashed(&self, node: NodeId) -> bool {
         self.local(node).phase == Phase::Down
     }
 
-    /// A node's armed timers, by name.
+    /// Returns the names of a node's armed timers, sorted.
     pub fn timers(&self, node: NodeId) -> impl Iterator<Item = &'a P::Timer> + use<'a, P> {
         self.local(node).timers.iter().map(|it| &it.name)
     }
 
-    /// Messages under way, as (from, to, message). On a link that keeps order, in that order. A message to a node
-    /// that is down for ever is not there.
+    /// Returns the in-flight messages as `(from, to, message)`, in sending order on FIFO links. Messages to a
+    /// node that can never recover are omitted.
     pub fn messages(&self) -> impl Iterator<Item = (NodeId, NodeId, &'a P::Msg)> + use<'a, P> {
         let tables = self.tables;
         self.layout.messages(self.words).iter().map(move |[link, msg]| {
@@ -106,19 +106,26 @@ impl<'a, P: Protocol> View<'a, P> {
         })
     }
 
-    /// Every operation that is open, was answered, or may yet be asked: in the order of their numbers.
-    pub fn operations(&self) -> impl Iterator<Item = Asked<'a, P>> + use<'a, P> {
+    /// Returns the model's operations, whether completed, in progress or not yet invoked, in the order of
+    /// their ids.
+    pub fn operations(&self) -> impl Iterator<Item = Operation<'a, P>> + use<'a, P> {
         let (words, layout, tables) = (self.words, self.layout, self.tables);
-        self.ops.iter().enumerate().map(move |(at, ask)| {
+        self.ops.iter().enumerate().map(move |(at, invocation)| {
             let word = words[layout.op(at)];
             let reply = word.checked_sub(ANSWERED).map(|reply| &tables.replies.get(reply).value);
-            Asked { id: ask.id, node: ask.node, call: &ask.call, asked: word != UNASKED, reply }
+            Operation {
+                id: invocation.id,
+                node: invocation.node,
+                call: &invocation.call,
+                asked: word != NOT_INVOKED,
+                reply,
+            }
         })
     }
 
-    /// What is left of the budget.
+    /// Returns the remaining budget.
     pub fn budget(&self) -> Budget {
-        let left = |what| Some(left(self.words, what)).filter(|it| *it != super::state::ENDLESS);
+        let left = |kind| Some(left(self.words, kind)).filter(|it| *it != super::state::UNLIMITED);
         Budget {
             crashes: left(Spent::Crash),
             recoveries: left(Spent::Recovery),
@@ -130,10 +137,10 @@ impl<'a, P: Protocol> View<'a, P> {
         }
     }
 
-    /// The two groups between which the network is cut, if it is. (Links that were cut before the exploration began
-    /// are not told.)
+    /// Returns the two sides of the current partition, if there is one. Links that were cut before the search
+    /// are not reported.
     pub fn partition(&self) -> Option<[Vec<NodeId>; 2]> {
-        let way = (self.words[CUT] as usize >> 1).checked_sub(1)?;
-        Some(self.ways[way].groups())
+        let split = (self.words[CUT] as usize >> 1).checked_sub(1)?;
+        Some(self.splits[split].groups())
     }
 }

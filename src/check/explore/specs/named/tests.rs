@@ -1,4 +1,4 @@
-//! What holds of every specification.
+//! Tests that apply to every specification.
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
@@ -6,8 +6,8 @@ use super::super::reference::{Explored, Found, explore};
 use super::*;
 use crate::explore::{Claim, Model, Options, Outcome};
 
-struct Slowly;
-impl Visitor for Slowly {
+struct ReferenceSearch;
+impl Visitor for ReferenceSearch {
     type Out = Explored;
     fn visit<S: Spec>(self, spec: &S) -> Explored {
         explore(spec)
@@ -15,18 +15,18 @@ impl Visitor for Slowly {
 }
 
 #[test]
-fn the_published_counts_are_met() {
+fn state_counts_match_the_published_ones() {
     for Published { named, distinct, generated, depth } in published() {
-        let it = named.with(Slowly).unwrap();
+        let it = named.with(ReferenceSearch).unwrap();
         assert_eq!((it.distinct, it.generated, it.depth), (distinct, generated, depth), "{named:?}");
-        assert_eq!(it.alike, 0, "{named:?}");
+        assert_eq!(it.collisions, 0, "{named:?}");
         assert_eq!(Found { deadlock: false, ..it.found }, Found::default(), "{named:?}");
     }
 }
 
-/// The search proper, by so many threads; what it does not say is how many states have equal fingerprints
-/// and how many actions led nowhere.
-fn quickly(named: &Named, threads: usize) -> Explored {
+/// Runs the real search with `threads` threads. It does not report fingerprint collisions or actions without
+/// a successor, so those counts are zero.
+fn real_search(named: &Named, threads: usize) -> Explored {
     let options = Options { threads, all_counterexamples: true, ..Options::default() };
     let report = named.build().unwrap().explore(&options, &mut |_| true);
     let mut found = Found { deadlock: report.terminal > 0, ..Found::default() };
@@ -43,10 +43,10 @@ fn quickly(named: &Named, threads: usize) -> Explored {
         }
     }
     let (distinct, generated, depth) = (report.distinct, report.generated, report.depth);
-    Explored { distinct, generated, refused: 0, depth, alike: 0, found }
+    Explored { distinct, generated, refused: 0, depth, collisions: 0, found }
 }
 
-/// Everything small, as published and with its flaws.
+/// Returns the small specifications, both as published and with their deliberate bugs.
 fn small() -> Vec<Named> {
     let flawed = [
         r#"{"two_phase": {"managers": 3, "flaw": "commits_early"}}"#,
@@ -76,13 +76,13 @@ fn small() -> Vec<Named> {
     published.chain(flawed.map(|it| serde_json::from_str(it).unwrap())).collect()
 }
 
-/// A search that has found what is wrong with everything need not go on: only then do the counts differ.
+/// The real search stops once every property is decided. Only in that case may its counts differ.
 #[test]
-fn the_search_finds_what_slow_exploration_finds() {
+fn search_agrees_with_the_reference() {
     for named in small() {
-        let slow = Explored { refused: 0, ..named.with(Slowly).unwrap() };
+        let slow = Explored { refused: 0, ..named.with(ReferenceSearch).unwrap() };
         for threads in [1, 2] {
-            let quick = quickly(&named, threads);
+            let quick = real_search(&named, threads);
             let stopped = (quick.distinct, quick.generated) != (slow.distinct, slow.generated);
             if stopped {
                 assert!(quick.distinct <= slow.distinct && !slow.found.violated.is_empty(), "{named:?}");
@@ -107,10 +107,10 @@ fn reachable<M: Model<Error = Infallible, State: Ord>>(model: &M) -> BTreeSet<M:
     seen
 }
 
-struct Shown;
-impl Visitor for Shown {
+struct CheckDisplay;
+impl Visitor for CheckDisplay {
     type Out = ();
-    /// States that differ look different, and so do the actions of a state.
+    /// Asserts that distinct states, and distinct actions of a state, are displayed differently.
     fn visit<S: Spec>(self, spec: &S) {
         let states = reachable(spec);
         let shown: BTreeSet<_> = states.iter().map(|it| spec.show_state(it)).collect();
@@ -133,9 +133,9 @@ impl Visitor for Shown {
 }
 
 #[test]
-fn what_differs_looks_different() {
+fn distinct_states_and_actions_are_displayed_differently() {
     for named in small() {
-        named.with(Shown).unwrap();
+        named.with(CheckDisplay).unwrap();
     }
 }
 
@@ -143,7 +143,7 @@ fn what_differs_looks_different() {
 fn constants_out_of_range_are_refused_by_name() {
     let flaw = |text: &str| {
         let named: Named = serde_json::from_str(text).unwrap();
-        named.with(Shown).unwrap_err().to_string()
+        named.with(CheckDisplay).unwrap_err().to_string()
     };
     assert_eq!(flaw(r#"{"two_phase": {"managers": 16}}"#), "managers is 16; allowed: 1 to 15");
     assert_eq!(flaw(r#"{"philosophers": {"seats": 1}}"#), "seats is 1; allowed: 2 to 8");

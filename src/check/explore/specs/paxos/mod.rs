@@ -1,9 +1,9 @@
-//! Single-decree Paxos, used as a register that is written and read (Lamport, The Part-Time Parliament).
+//! Single-decree Paxos, used as a read/write register (Lamport, The Part-Time Parliament).
 //!
-//! The system of Stateright's `examples/paxos.rs`: three servers, each acceptor and proposer in one; clients that
-//! put a value at one server and, once it is written, get it from the next; an unordered network that neither loses
-//! nor doubles. What a server would ignore it does not receive. Distinct states for 1, 2 and 3 clients: 265,
-//! 16,668 and 1,194,428.
+//! The model follows Stateright's `examples/paxos.rs`. Each of three servers is both acceptor and proposer. A
+//! client puts a value at one server and, once the write completes, gets the value from the next server. The
+//! network reorders messages but neither loses nor duplicates them. A message that its receiver would ignore
+//! is not delivered. For 1, 2 and 3 clients there are 265, 16,668 and 1,194,428 distinct states.
 mod state;
 
 use std::convert::Infallible;
@@ -17,10 +17,10 @@ use super::Spec;
 use super::packed::{fold, has, with_bit};
 use crate::explore::{Model, Property};
 
-/// More than half of the servers.
+/// The quorum size: more than half of the servers.
 const MAJORITY: usize = SERVERS / 2 + 1;
 
-/// The system.
+/// A model of single-decree Paxos.
 #[derive(Clone, Debug)]
 pub struct Paxos {
     clients: u8,
@@ -28,40 +28,40 @@ pub struct Paxos {
     properties: Vec<Property>,
 }
 
-/// What can be wrong with it.
+/// A deliberate bug in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Flaw {
-    /// A server proposes its own client's value, whatever others have voted for.
+    /// A proposer proposes its own client's value, ignoring the votes reported in the promises.
     IgnoresVotes,
-    /// A server votes in any ballot, also in one it has promised not to.
+    /// An acceptor votes in any ballot, even one lower than it has promised.
     BreaksPromises,
 }
 
-/// Kinds of messages.
+/// The kind of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// A client wants to write.
+    /// A client's write request.
     Put,
-    /// A client wants to read.
+    /// A client's read request.
     Get,
-    /// A server begins a ballot.
+    /// A proposer starts a ballot (phase 1a).
     Prepare,
-    /// Another promises to vote in no earlier one.
+    /// An acceptor promises not to vote in an earlier ballot (phase 1b).
     Prepared,
-    /// The first asks for votes.
+    /// The proposer requests votes for a value (phase 2a).
     Accept,
-    /// Another has voted.
+    /// An acceptor has voted (phase 2b).
     Accepted,
-    /// The first knows of a majority.
+    /// The proposer announces that a majority has voted.
     Decided,
-    /// The value is written.
+    /// The response to a write.
     PutOk,
-    /// The value that is read.
+    /// The response to a read, with the value.
     GetOk,
 }
 
-/// All kinds, in their order.
+/// All message kinds and their names, in declaration order.
 const KINDS: [(Kind, &str); 9] = [
     (Kind::Put, "Put"),
     (Kind::Get, "Get"),
@@ -74,8 +74,8 @@ const KINDS: [(Kind, &str); 9] = [
     (Kind::GetOk, "GetOk"),
 ];
 
-/// The one message of a kind that is under way from one to another is received. Clients and servers are both
-/// numbered from 0.
+/// The delivery of a message, which is identified by its kind, sender and receiver. Clients and servers are
+/// both numbered from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Delivery {
     kind: Kind,
@@ -84,10 +84,10 @@ pub struct Delivery {
 }
 
 impl Paxos {
-    /// A system with so many clients.
+    /// Creates a model with `clients` clients.
     ///
     /// # Errors
-    /// If there are none or too many.
+    /// Fails if `clients` is not between 1 and 3.
     pub fn new(clients: u8, flaw: Option<Flaw>) -> Result<Self, Invalid> {
         if !(1..=SERVERS).contains(&usize::from(clients)) {
             return Err(Invalid::new("clients", clients, "1 to 3"));
@@ -100,14 +100,14 @@ impl Paxos {
         Ok(Self { clients, flaw, properties })
     }
 
-    /// The server that a client puts at, and the one that it gets from.
-    fn asks(kind: Kind, client: u8) -> u8 {
+    /// Returns the server to which `client` sends its `Put` or `Get` request.
+    fn server_for(kind: Kind, client: u8) -> u8 {
         let next = u8::from(kind == Kind::Get);
         (client + next) % SERVERS as u8
     }
 
-    /// What is under way between two servers and not ignored by the second.
-    fn between(&self, state: &State, from: u8, to: u8, actions: &mut Vec<Delivery>) {
+    /// Appends the deliveries from server `from` to server `to` that the receiver would not ignore.
+    fn add_server_deliveries(&self, state: &State, from: u8, to: u8, actions: &mut Vec<Delivery>) {
         let server = &state.servers[usize::from(to)];
         if server.decided {
             return;
@@ -125,11 +125,11 @@ impl Paxos {
         actions.extend(received.map(|(kind, _)| Delivery { kind, from, to }));
     }
 
-    /// What is under way between a client and the servers, and not ignored.
-    fn around(state: &State, client: u8, actions: &mut Vec<Delivery>) {
+    /// Appends the deliveries from and to `client` that the receiver would not ignore.
+    fn add_client_deliveries(state: &State, client: u8, actions: &mut Vec<Delivery>) {
         let Client { completed, asked, put_ok, get_ok, .. } = state.clients[usize::from(client)];
         for (kind, bit) in [(Kind::Put, PUT), (Kind::Get, GET)] {
-            let to = Self::asks(kind, client);
+            let to = Self::server_for(kind, client);
             let server = &state.servers[usize::from(to)];
             let received =
                 if kind == Kind::Get { server.decided } else { !server.decided && server.value == 0 };
@@ -142,7 +142,7 @@ impl Paxos {
             actions.extend(answers.map(|from| Delivery { kind: Kind::PutOk, from, to: client }));
         }
         if completed == 1 && get_ok != 0 {
-            let from = Self::asks(Kind::Get, client);
+            let from = Self::server_for(Kind::Get, client);
             actions.push(Delivery { kind: Kind::GetOk, from, to: client });
         }
     }
@@ -152,7 +152,7 @@ fn others(server: u8) -> impl Iterator<Item = u8> {
     (0..SERVERS as u8).filter(move |it| *it != server)
 }
 
-/// A client's put reaches a server, which begins a ballot.
+/// Handles a client's `Put`: the server starts a new ballot.
 fn put(state: &mut State, client: u8, own: u8) {
     state.clients[usize::from(client)].asked &= !PUT;
     let server = &mut state.servers[usize::from(own)];
@@ -174,7 +174,8 @@ fn prepare(state: &mut State, from: u8, own: u8) {
     state.links[State::link(own, from)].prepared = (ballot, server.vote);
 }
 
-/// A promise; with a majority of them, the server asks to vote for the latest vote they tell of.
+/// Handles a promise. With a majority of promises, the server proposes the value of the latest vote that they
+/// report, or its own value if there is none.
 fn prepared(state: &mut State, from: u8, own: u8, flaw: Option<Flaw>) {
     let (ballot, vote) = std::mem::take(&mut state.links[State::link(from, own)].prepared);
     let server = &mut state.servers[usize::from(own)];
@@ -201,7 +202,8 @@ fn accept(state: &mut State, from: u8, own: u8) {
     state.links[State::link(own, from)].accepted = vote / 4;
 }
 
-/// A vote; with a majority of them, the server tells everybody.
+/// Handles a vote. With a majority of votes, the server announces the decision to the other servers and the
+/// client.
 fn accepted(state: &mut State, from: u8, own: u8) {
     let ballot = std::mem::take(&mut state.links[State::link(from, own)].accepted);
     let server = &mut state.servers[usize::from(own)];
@@ -229,7 +231,7 @@ fn get(state: &mut State, client: u8, own: u8) {
     client.get_ok = state.servers[usize::from(own)].vote % 4;
 }
 
-/// A write is complete; its client reads.
+/// Handles the response to a write: the client then sends its read.
 fn put_ok(state: &mut State, from: u8, own: u8) {
     let mut seen = state.clients.map(|it| it.completed);
     seen[usize::from(own)] = 0;
@@ -263,11 +265,11 @@ impl Model for Paxos {
 
     fn actions(&self, state: &State, actions: &mut Vec<Delivery>) -> Result<(), Infallible> {
         for client in 0..self.clients {
-            Self::around(state, client, actions);
+            Self::add_client_deliveries(state, client, actions);
         }
         for from in 0..SERVERS as u8 {
             for to in others(from) {
-                self.between(state, from, to, actions);
+                self.add_server_deliveries(state, from, to, actions);
             }
         }
         Ok(())
@@ -347,7 +349,7 @@ impl Spec for Paxos {
                     .collect(),
             ),
             ("read", clients.iter().map(|it| letter(it.read)).collect()),
-            ("network", under_way(state).iter().map(|it| Value::from(it.as_str())).collect()),
+            ("network", in_flight(state).iter().map(|it| Value::from(it.as_str())).collect()),
         ]
     }
 
@@ -372,13 +374,13 @@ fn show_vote(it: u8) -> String {
     if it == 0 { "none".to_owned() } else { format!("{} in {}", show_value(it % 4), show_ballot(it / 4)) }
 }
 
-/// Every message on its way, ignored or not.
-fn under_way(state: &State) -> Vec<String> {
+/// Formats every in-flight message, including those that their receivers would ignore.
+fn in_flight(state: &State) -> Vec<String> {
     let mut shown = vec![];
     for (client, it) in (0..).zip(&state.clients) {
         let name = show_value(client + 1);
         let mut show = |is: bool, what: String| is.then(|| shown.push(what));
-        let [put_at, get_at] = [Kind::Put, Kind::Get].map(|kind| Paxos::asks(kind, client));
+        let [put_at, get_at] = [Kind::Put, Kind::Get].map(|kind| Paxos::server_for(kind, client));
         show(it.asked & PUT != 0, format!("Put({name}): client {name} to server {put_at}"));
         show(it.asked & GET != 0, format!("Get: client {name} to server {get_at}"));
         for server in (0..SERVERS as u8).filter(|server| has(it.put_ok, *server)) {

@@ -1,88 +1,88 @@
-//! What a state of Paxos consists of, in bytes.
+//! The state of the Paxos model, encoded in bytes.
 //!
-//! A ballot is a round and the server who began it, `round * 4 + server`; 0 is the one before all. A value is the
-//! number of the client who writes it, from 1 on; 0 is none. A vote is a ballot and a value, `ballot * 4 + value`;
-//! 0 is none. Every message is sent once at the most, so that the network is a set with one place for each.
+//! A ballot is `round * 4 + server`, where `server` started it; 0 is lower than every real ballot. A value is
+//! the number of the client that writes it, starting at 1; 0 means no value. A vote is `ballot * 4 + value`;
+//! 0 means no vote. Every message is sent at most once, so the network has one slot per possible message.
 
-/// How many servers there are, and how many clients at the most: one proposal a server.
+/// Number of servers. It is also the maximum number of clients, since each server makes at most one proposal.
 pub const SERVERS: usize = 3;
 
-/// What a server knows.
+/// The state of a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Server {
     /// The highest ballot seen.
     pub ballot: u8,
-    /// What it proposes.
+    /// The value that the server proposes.
     pub value: u8,
-    /// By server, one more than the vote it has told of; 0: it has told nothing.
+    /// For each server: 1 plus the vote reported in its promise, or 0 if no promise was received.
     pub promises: [u8; SERVERS],
-    /// Who has voted for the proposal, one bit each.
+    /// Bit set of the servers that have voted for the proposal.
     pub votes: u8,
-    /// What it has voted for last.
+    /// The server's own latest vote.
     pub vote: u8,
-    /// Whether its vote is known to be decided.
+    /// `true` once the server has learned that `vote` is decided.
     pub decided: bool,
 }
 
-/// What is under way from one server to another; 0: nothing of the kind.
+/// The messages in flight from one server to another. A field is 0 if there is no message of that kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Link {
-    /// A ballot.
+    /// The ballot of a `Prepare` message.
     pub prepare: u8,
-    /// The ballot that is answered, and the sender's last vote.
+    /// The ballot of a `Prepared` message, and the sender's latest vote.
     pub prepared: (u8, u8),
-    /// A vote.
+    /// The vote requested by an `Accept` message.
     pub accept: u8,
-    /// A ballot.
+    /// The ballot of an `Accepted` message.
     pub accepted: u8,
-    /// A vote.
+    /// The vote announced by a `Decided` message.
     pub decided: u8,
 }
 
-/// A client, and what is under way from and to it.
+/// The state of a client, and the messages in flight from and to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Client {
-    /// How many of its two operations, a write and a read, are complete.
+    /// Number of completed operations: 1 after the write, 2 after the read.
     pub completed: u8,
-    /// By client, how many operations were complete when the read began.
+    /// For each other client: the number of its operations that had completed when this client's read began.
     pub seen: [u8; SERVERS],
-    /// The value read; 0: not yet.
+    /// The value that was read, or 0 before the read completes.
     pub read: u8,
-    /// Whether a put and a get are under way, one bit each.
+    /// Bit set of the requests in flight: [`PUT`] and [`GET`].
     pub asked: u8,
-    /// Which servers have an answer to the put under way, one bit each.
+    /// Bit set of the servers whose `PutOk` response is in flight.
     pub put_ok: u8,
-    /// The value in the answer to the get under way; 0: none.
+    /// The value of the in-flight `GetOk` response, or 0 if there is none.
     pub get_ok: u8,
 }
 
-/// The bit of [`Client::asked`] that is the put.
+/// The bit of [`Client::asked`] for the `Put` request.
 pub const PUT: u8 = 1;
-/// The bit of [`Client::asked`] that is the get.
+/// The bit of [`Client::asked`] for the `Get` request.
 pub const GET: u8 = 2;
 
-/// Everything.
+/// The global state: servers, network and clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
     /// The servers.
     pub servers: [Server; SERVERS],
-    /// What is under way between them: see [`State::link`].
+    /// The messages in flight between servers, indexed by [`State::link`].
     pub links: [Link; SERVERS * (SERVERS - 1)],
-    /// The clients, those that exist first.
+    /// The clients. Unused slots come last.
     pub clients: [Client; SERVERS],
-    /// Whether what the clients have seen is not linearizable. It follows from the rest, and is kept so that it is
-    /// judged only when an operation completes.
+    /// `true` if the clients' history is not linearizable. It is derived from the other fields, and cached so
+    /// that the check runs only when an operation completes.
     pub broken: bool,
 }
 
 impl State {
-    /// The place of the link between two servers.
+    /// Returns the index in `links` of the link from server `from` to server `to`.
     pub fn link(from: u8, to: u8) -> usize {
         debug_assert_ne!(from, to, "a server sends nothing to itself");
         usize::from(from) * (SERVERS - 1) + usize::from(if to > from { to - 1 } else { to })
     }
 
-    /// Everything that tells it apart from other states, in words.
+    /// Returns the words to hash, which together identify the state.
     pub fn words(&self) -> impl Iterator<Item = u64> {
         let servers = self.servers.iter().map(|it| {
             let [a, b, c] = it.promises;
@@ -99,8 +99,8 @@ impl State {
         servers.chain(links).chain(clients)
     }
 
-    /// Whether one order of the clients' operations explains all that they have seen: `done` of each are in their
-    /// places, and leave `value`.
+    /// Returns `true` if the clients' history has a linearization that starts with `done[i]` operations of
+    /// each client `i`, after which the register holds `value`.
     pub fn linearizable(&self, done: [u8; SERVERS], value: u8) -> bool {
         let complete = (0..SERVERS).all(|it| done[it] >= self.clients[it].completed);
         complete

@@ -1,4 +1,5 @@
-//! Paxos against the counts of others, and its judge of histories against a slow one.
+//! Tests that the bugs of the Paxos model are found, and compares its linearizability check with a
+//! brute-force one.
 use super::super::reference::explore;
 use super::*;
 
@@ -10,31 +11,33 @@ fn each_flaw_is_found() {
     }
 }
 
-/// A client that has written and read `value`, having seen so many operations complete before.
+/// Returns a client that has completed its write and has read `read`. `seen` counts the operations that
+/// completed before the read began.
 fn reader(seen: [u8; 3], read: u8) -> Client {
     Client { completed: 2, seen, read, ..Client::default() }
 }
 
 #[test]
-fn a_read_sees_the_last_write_and_no_later_one_goes_back() {
+fn a_read_must_return_the_latest_write() {
     let linearizable = |clients| State { clients, ..State::default() }.linearizable([0; 3], 0);
     let writer = Client { completed: 1, asked: GET, ..Client::default() };
     let pending = Client { asked: PUT, ..Client::default() };
-    let nobody = Client::default();
-    assert!(linearizable([reader([0; 3], 1), writer, nobody]));
-    assert!(linearizable([reader([0; 3], 2), pending, nobody]));
-    assert!(!linearizable([reader([0; 3], 2), nobody, nobody]), "nobody wrote it");
-    assert!(linearizable([reader([0, 1, 0], 1), writer, nobody]));
-    // Both read, one after the other, and each its own write: the second read goes back behind the first.
-    assert!(linearizable([reader([0; 3], 1), reader([1, 0, 0], 2), nobody]));
-    assert!(linearizable([reader([0; 3], 1), reader([2, 0, 0], 2), nobody]));
-    assert!(!linearizable([reader([0, 1, 0], 1), reader([1, 0, 0], 2), nobody]));
+    let unused = Client::default();
+    assert!(linearizable([reader([0; 3], 1), writer, unused]));
+    assert!(linearizable([reader([0; 3], 2), pending, unused]));
+    assert!(!linearizable([reader([0; 3], 2), unused, unused]), "no client wrote the value");
+    assert!(linearizable([reader([0, 1, 0], 1), writer, unused]));
+    // Both clients read their own write. That is not linearizable if each read began after the other client's
+    // write completed.
+    assert!(linearizable([reader([0; 3], 1), reader([1, 0, 0], 2), unused]));
+    assert!(linearizable([reader([0; 3], 1), reader([2, 0, 0], 2), unused]));
+    assert!(!linearizable([reader([0, 1, 0], 1), reader([1, 0, 0], 2), unused]));
 }
 
-/// An operation: whose, and whether it is the read.
+/// An operation: the client's index, and `true` for its read.
 type Operation = (usize, bool);
 
-/// Whether the operations in this order, each once at the most, explain what the clients have seen.
+/// Returns `true` if `order`, in which no operation occurs twice, is a linearization of the clients' history.
 fn explains(order: &[Operation], clients: &[Client; 3]) -> bool {
     let mut done = [0; 3];
     let mut value = 0;
@@ -53,7 +56,7 @@ fn explains(order: &[Operation], clients: &[Client; 3]) -> bool {
     (0..3).all(|it| done[it] >= clients[it].completed)
 }
 
-/// Whether `order`, continued by any of `rest` in any order, explains it.
+/// Returns `true` if `order` can be extended to a linearization with operations from `rest`.
 fn some_order_explains(order: &mut Vec<Operation>, rest: &[Operation], clients: &[Client; 3]) -> bool {
     explains(order, clients)
         || (0..rest.len()).any(|it| {
@@ -66,7 +69,7 @@ fn some_order_explains(order: &mut Vec<Operation>, rest: &[Operation], clients: 
 }
 
 #[test]
-fn histories_are_judged_as_by_trying_all_orders() {
+fn linearizability_check_agrees_with_brute_force() {
     let digit = |number: &mut u32, base: u32| {
         let digit = *number % base;
         *number /= base;

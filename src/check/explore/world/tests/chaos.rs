@@ -1,5 +1,5 @@
-//! A protocol that does a bit of everything, as its state and its input happen to say: sends, writes, answers, arms
-//! and cancels timers, makes choices, watches others.
+//! A test protocol whose effects are a pseudo-random function of its state and input. It sends, writes,
+//! responds, arms and cancels timers, makes random choices and watches other nodes.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, Cx, Fingerprint, NodeId, OpId, Protocol, Span, Step, View, Whole, Work};
 
@@ -7,7 +7,7 @@ use distlab_sim::{Broken, Cx, Fingerprint, NodeId, OpId, Protocol, Span, Step, V
 pub struct Chaos {
     pub count: u32,
     pub mood: u8,
-    /// Whether it watches others, and gives its disk work.
+    /// Whether the node also watches other nodes and schedules disk work.
     pub watchful: bool,
     pub open: Vec<OpId>,
 }
@@ -74,7 +74,8 @@ impl Protocol for Chaos {
     }
 }
 
-/// Remembers a little of every step. Broken where a disk holds a 4 and another node is in mood 3.
+/// A monitor that keeps a small hash of all steps. It reports a violation if a node's disk holds 4 while
+/// another node is in mood 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Watcher {
     pub seen: u8,
@@ -95,7 +96,10 @@ impl distlab_sim::Monitor<Chaos> for Watcher {
         self.seen = (Fingerprint::of(&all) % 5) as u8;
         let moody = view.nodes().any(|(id, it)| id != step.node && it.state.is_some_and(|it| it.mood == 3));
         if node.disk.0 == 4 && moody {
-            report.push(Broken { invariant: "NoFourInMoodThree".into(), detail: "as it says".into() });
+            report.push(Broken {
+                invariant: "NoFourInMoodThree".into(),
+                detail: "a disk holds 4 in mood 3".into(),
+            });
         }
     }
 }

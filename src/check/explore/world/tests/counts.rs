@@ -1,4 +1,4 @@
-//! Numbers of states that can be worked out by hand.
+//! Tests with state counts that can be calculated by hand.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, Span, Whole};
 
@@ -21,7 +21,7 @@ fn budget(change: impl FnOnce(&mut Budget)) -> Budget {
 }
 
 #[test]
-fn clients_that_ping_one_after_the_other() {
+fn ping_state_counts_match_the_formula() {
     for (clients, each) in [(1, 1), (1, 3), (2, 2), (3, 2), (2, 5), (4, 1)] {
         let world = pings(clients, each);
         let (k, m) = (clients, each as usize);
@@ -29,8 +29,8 @@ fn clients_that_ping_one_after_the_other() {
         let lossy = Setup { budget: budget(|it| it.drops = None), ..Setup::default() };
         assert_eq!(count(&world, lossy), (3 * m + 1).pow(k), "k={k} m={m}, with loss");
     }
-    // In a set, what arrives may stay, as often as it likes. Ping and pong are both under way, or one, or (once the
-    // client is done) none.
+    // With unlimited duplicates, a delivered message can stay in the set. While the client waits, the ping,
+    // the pong or both are in flight (3 states); once it is done, there can also be neither (4 states).
     let set = Setup {
         budget: budget(|it| it.duplicates = None),
         messages: Some(Messages::Set),
@@ -40,28 +40,28 @@ fn clients_that_ping_one_after_the_other() {
 }
 
 #[test]
-fn the_longest_way_is_as_long_as_it_should_be() {
-    let worlds = Worlds::new(&pings(2, 3), Setup::default(), ()).unwrap();
+fn depth_matches_the_formula() {
+    let model = WorldModel::new(&pings(2, 3), Setup::default(), ()).unwrap();
     assert_eq!(
-        visit(&worlds, 100).last().unwrap().1,
+        visit(&model, 100).last().unwrap().1,
         13,
         "two clients, three pings, two steps each, and the start"
     );
 }
 
-/// On start: arms timers, sends numbers to a node, writes, asks.
+/// A node that arms timers, writes, sends numbers to a node and makes random choices when it starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Script {
     arm: Vec<(u8, u64, u64)>,
-    tell: Option<NodeId>,
+    receiver: Option<NodeId>,
     send: Vec<u8>,
     write: Vec<u8>,
     choices: Vec<u32>,
     clock: bool,
-    heard: Vec<u8>,
+    received: Vec<u8>,
     fired: Vec<u8>,
     chosen: Vec<u32>,
-    came_up_with: Option<u8>,
+    disk_at_start: Option<u8>,
 }
 
 impl Protocol for Script {
@@ -73,10 +73,10 @@ impl Protocol for Script {
     type Monitor = ();
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
-        self.came_up_with = Some(cx.disk().0);
+        self.disk_at_start = Some(cx.disk().0);
         self.arm.iter().for_each(|(name, min, max)| cx.arm(*name, Span { min: *min, max: *max }));
         self.write.iter().for_each(|it| cx.write(*it));
-        if let Some(to) = self.tell {
+        if let Some(to) = self.receiver {
             self.send.iter().for_each(|it| cx.send(to, *it));
         }
         self.chosen = self.choices.iter().map(|n| cx.choose(*n)).collect();
@@ -85,7 +85,7 @@ impl Protocol for Script {
         }
     }
     fn on_message(&mut self, _: &mut Cx<'_, Self>, _: NodeId, msg: u8) {
-        self.heard.push(msg);
+        self.received.push(msg);
     }
     fn on_timer(&mut self, _: &mut Cx<'_, Self>, timer: u8) {
         self.fired.push(timer);
@@ -104,27 +104,27 @@ fn script(config: Config, nodes: Vec<Script>) -> World<Script> {
     world
 }
 
-/// What `of` shows of every state that can be reached, each once, in order.
+/// Returns the distinct results of `of` over all reachable states, sorted.
 fn all<T: Ord>(
     world: &World<Script>,
     setup: Setup<Script>,
     of: impl Fn(&View<'_, Script>) -> Option<T>,
 ) -> Vec<T> {
-    let worlds = Worlds::new(world, setup, ()).unwrap();
-    let seen = visit(&worlds, 100_000).into_iter().filter_map(|(state, _)| of(&worlds.view(&state)));
+    let model = WorldModel::new(world, setup, ()).unwrap();
+    let seen = visit(&model, 100_000).into_iter().filter_map(|(state, _)| of(&model.view(&state)));
     seen.collect::<std::collections::BTreeSet<T>>().into_iter().collect()
 }
 
-fn heard(view: &View<'_, Script>, most: usize) -> Option<Vec<u8>> {
-    view.state(NodeId(1)).map(|it| it.heard.clone()).filter(|it| it.len() == most)
+fn received(view: &View<'_, Script>, count: usize) -> Option<Vec<u8>> {
+    view.state(NodeId(1)).map(|it| it.received.clone()).filter(|it| it.len() == count)
 }
 
 fn sender(send: Vec<u8>) -> Vec<Script> {
-    vec![Script { tell: Some(NodeId(1)), send, ..Script::default() }, Script::default()]
+    vec![Script { receiver: Some(NodeId(1)), send, ..Script::default() }, Script::default()]
 }
 
 #[test]
-fn timers_go_off_in_every_order_that_their_spans_allow() {
+fn timers_fire_in_every_order_that_their_spans_allow() {
     let arm = vec![(1, 10, 20), (2, 5, 9), (3, 20, 30)];
     let world = script(config(), vec![Script { arm, ..Script::default() }]);
     let fired = |view: &View<'_, Script>| view.state(NodeId(0)).map(|it| it.fired.clone());
@@ -139,7 +139,7 @@ fn timers_go_off_in_every_order_that_their_spans_allow() {
 }
 
 #[test]
-fn no_timer_goes_off_before_messages_have_arrived_where_delays_are_bounded() {
+fn bounded_delays_deliver_messages_before_timers_fire() {
     let mut nodes = sender(vec![7]);
     nodes[1].arm = vec![(1, 0, 1)];
     let world = script(config(), nodes);
@@ -147,7 +147,7 @@ fn no_timer_goes_off_before_messages_have_arrived_where_delays_are_bounded() {
         let setup = Setup { timing, ..Setup::default() };
         let fired_first = |view: &View<'_, Script>| {
             let it = view.state(NodeId(1))?;
-            (!it.fired.is_empty() && it.heard.is_empty()).then_some(())
+            (!it.fired.is_empty() && it.received.is_empty()).then_some(())
         };
         all(&world, setup, fired_first).len()
     };
@@ -155,11 +155,11 @@ fn no_timer_goes_off_before_messages_have_arrived_where_delays_are_bounded() {
 }
 
 #[test]
-fn messages_arrive_in_every_order_or_in_one() {
+fn messages_arrive_in_any_order_unless_links_are_fifo() {
     let world = script(config(), sender(vec![1, 2, 2]));
-    let orders = |messages, most| {
+    let orders = |messages, count| {
         let setup = Setup { messages: Some(messages), ..Setup::default() };
-        all(&world, setup, |view| heard(view, most))
+        all(&world, setup, |view| received(view, count))
     };
     assert_eq!(orders(Messages::Bag, 3), [[1, 2, 2], [2, 1, 2], [2, 2, 1]]);
     assert_eq!(orders(Messages::Fifo, 3), [[1, 2, 2]]);
@@ -167,16 +167,20 @@ fn messages_arrive_in_every_order_or_in_one() {
     assert_eq!(orders(Messages::Set, 3), Vec::<Vec<u8>>::new());
     let fifo = Config { network: Network { fifo: true, ..Network::default() }, ..config() };
     let world = script(fifo, sender(vec![1, 2]));
-    assert_eq!(all(&world, Setup::default(), |view| heard(view, 2)), [[1, 2]], "as the network has it");
+    assert_eq!(
+        all(&world, Setup::default(), |view| received(view, 2)),
+        [[1, 2]],
+        "the default follows the network"
+    );
 }
 
 #[test]
-fn what_is_lost_or_doubled_comes_in_every_way_within_the_budget() {
+fn every_loss_and_duplication_within_the_budget_is_tried() {
     let world = script(config(), sender(vec![1, 2]));
     let ends = |budget: Budget| {
         let setup = Setup { budget, messages: Some(Messages::Fifo), ..Setup::default() };
         let over = |view: &View<'_, Script>| view.messages().next().is_none();
-        all(&world, setup, |view| over(view).then(|| view.state(NodeId(1)).unwrap().heard.clone()))
+        all(&world, setup, |view| over(view).then(|| view.state(NodeId(1)).unwrap().received.clone()))
     };
     assert_eq!(ends(budget(|it| it.drops = Some(1))), [vec![1], vec![1, 2], vec![2]]);
     assert_eq!(ends(budget(|it| it.duplicates = Some(1))), [vec![1, 1, 2], vec![1, 2], vec![1, 2, 2]]);
@@ -184,17 +188,17 @@ fn what_is_lost_or_doubled_comes_in_every_way_within_the_budget() {
 }
 
 #[test]
-fn every_answer_to_every_choice_is_tried() {
+fn every_combination_of_choices_is_tried() {
     let node = Script { choices: vec![2, 3], ..Script::default() };
     let world = script(config(), vec![node.clone(), node]);
-    let worlds = Worlds::new(&world, Setup::default(), ()).unwrap();
-    assert_eq!(worlds.initial().unwrap().len(), 36);
+    let model = WorldModel::new(&world, Setup::default(), ()).unwrap();
+    assert_eq!(model.initial().unwrap().len(), 36);
     let later = Setup { starts: Starts::AnyTime, ..Setup::default() };
     assert_eq!(count(&world, later), 49, "each node: waiting, or up in one of six ways");
 }
 
 #[test]
-fn a_crash_loses_what_is_not_durable_and_what_waits_for_it() {
+fn a_crash_loses_unsynced_writes_and_held_back_messages() {
     let mut nodes = sender(vec![9]);
     nodes[0].write = vec![5];
     let crash = |disk| {
@@ -204,10 +208,10 @@ fn a_crash_loses_what_is_not_durable_and_what_waits_for_it() {
             crashable: Some(vec![NodeId(0)]),
             ..Setup::default()
         };
-        let came_up = all(&world, setup.clone(), |view| view.state(NodeId(0))?.came_up_with);
+        let came_up = all(&world, setup.clone(), |view| view.state(NodeId(0))?.disk_at_start);
         let lost = |view: &View<'_, Script>| {
             let over = view.messages().next().is_none() && view.has_crashed(NodeId(0));
-            over.then(|| (view.disk(NodeId(0)).0, view.state(NodeId(1)).unwrap().heard.len()))
+            over.then(|| (view.disk(NodeId(0)).0, view.state(NodeId(1)).unwrap().received.len()))
         };
         (came_up, all(&world, setup, lost))
     };
@@ -223,7 +227,7 @@ fn a_crash_loses_what_is_not_durable_and_what_waits_for_it() {
 }
 
 #[test]
-fn a_crash_in_the_middle_of_sending_takes_any_part_where_delays_are_bounded() {
+fn with_bounded_delays_a_crash_loses_any_subset_of_sent_messages() {
     let world = script(config(), sender(vec![1, 2, 2]));
     let ends = |timing, messages| {
         let setup = Setup {
@@ -235,9 +239,9 @@ fn a_crash_in_the_middle_of_sending_takes_any_part_where_delays_are_bounded() {
         };
         let over = |view: &View<'_, Script>| view.has_crashed(NodeId(0)) && view.messages().next().is_none();
         let sorted = |view: &View<'_, Script>| {
-            let mut heard = view.state(NodeId(1)).unwrap().heard.clone();
-            heard.sort_unstable();
-            heard
+            let mut received = view.state(NodeId(1)).unwrap().received.clone();
+            received.sort_unstable();
+            received
         };
         all(&world, setup, |view| over(view).then(|| sorted(view)))
     };
@@ -248,33 +252,33 @@ fn a_crash_in_the_middle_of_sending_takes_any_part_where_delays_are_bounded() {
 }
 
 #[test]
-fn a_partition_loses_or_keeps_what_is_under_way_and_heals() {
+fn a_partition_drops_or_delays_in_flight_messages_and_heals() {
     let world = script(config(), sender(vec![1]));
     let ends = |timing| {
         let setup = Setup { budget: budget(|it| it.partitions = Some(1)), timing, ..Setup::default() };
         all(&world, setup, |view| {
             let over = view.messages().next().is_none() && view.partition().is_none();
             let cut = view.budget().partitions == Some(0);
-            (over && cut).then(|| view.state(NodeId(1)).unwrap().heard.len())
+            (over && cut).then(|| view.state(NodeId(1)).unwrap().received.len())
         })
     };
     assert_eq!(ends(Timing::Asynchronous), [0, 1]);
     assert_eq!(ends(Timing::Synchronous), [0, 1], "cut before it arrives, or after");
-    let worlds = Worlds::new(
+    let model = WorldModel::new(
         &script(config(), vec![Script::default(); 4]),
         Setup { budget: budget(|it| it.partitions = None), ..Setup::default() },
         (),
     )
     .unwrap();
-    assert_eq!(visit(&worlds, 100).len(), 1 + 7, "four nodes can be cut in two in seven ways");
+    assert_eq!(visit(&model, 100).len(), 1 + 7, "four nodes can be cut in two in seven ways");
 }
 
 #[test]
-fn calls_are_asked_one_after_the_other_and_in_every_order_among_nodes() {
+fn requests_are_sequential_per_node_and_interleaved_across_nodes() {
     let world = script(config(), vec![Script::default(), Script::default()]);
     let calls = vec![(NodeId(0), vec![1, 2]), (NodeId(1), vec![3])];
     let setup = Setup { calls: calls.clone(), ..Setup::default() };
-    assert_eq!(count(&world, setup.clone()), 6, "three places on the one node, two on the other");
+    assert_eq!(count(&world, setup.clone()), 6, "three local states on one node, two on the other");
     let disks = |view: &View<'_, Script>| {
         let replies: Vec<Option<u8>> = view.operations().map(|it| it.reply.copied()).collect();
         Some((view.disk(NodeId(0)).0, replies))
@@ -282,17 +286,17 @@ fn calls_are_asked_one_after_the_other_and_in_every_order_among_nodes() {
     let seen = all(&world, setup, disks);
     assert!(seen.contains(&(2, vec![Some(1), Some(2), None])));
     assert!(seen.iter().all(|(disk, replies)| (*disk == 2) == replies[1].is_some()), "{seen:?}");
-    // Three operations in three orders; which was over when another began is seen only where history counts.
+    // The three operations have three orders, which states distinguish only if they record histories.
     assert_eq!(count(&world, Setup { calls, history: true, ..Setup::default() }), 9);
 }
 
 #[test]
-fn a_clock_stands_still_or_is_refused() {
+fn reading_the_clock_fails_unless_it_is_frozen() {
     let world = script(config(), vec![Script { clock: true, ..Script::default() }]);
-    let worlds = Worlds::new(&world, Setup::default(), ()).unwrap();
-    let error = worlds.initial().unwrap_err();
+    let model = WorldModel::new(&world, Setup::default(), ()).unwrap();
+    let error = model.initial().unwrap_err();
     assert_eq!(error, Failure::Clock { node: "n0".into(), handler: "on_start".into() });
     assert!(error.to_string().contains("node n0 reads its clock in on_start"), "{error}");
     let setup = Setup { clock: Clocks::Frozen, ..Setup::default() };
-    assert_eq!(Worlds::new(&world, setup, ()).unwrap().initial().unwrap().len(), 1);
+    assert_eq!(WorldModel::new(&world, setup, ()).unwrap().initial().unwrap().len(), 1);
 }

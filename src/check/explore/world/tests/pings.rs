@@ -1,4 +1,4 @@
-//! A client that pings a server a few times, one ping after the other, and a server that remembers nothing.
+//! A client that sends a sequence of pings, one at a time, and a stateless server.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, Protocol};
 

@@ -1,4 +1,5 @@
-//! Reduction against full exploration: the same situations of every single node, the same ends, fewer states.
+//! Compares partial-order reduction with a full search: it must find the same local states and terminal
+//! states, with fewer global states.
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
@@ -9,11 +10,11 @@ use super::pings::Pinger;
 use super::*;
 use crate::explore::{Limits, Options, Strategy, explore};
 
-/// A node that reacts as its nature says: to whom it sends, what it writes and arms, differs from node to node. What
-/// it can do becomes less with every step.
+/// A node whose sends, writes and timers are a pseudo-random function of its `seed`. It reacts to a limited
+/// number of inputs, so the state space is finite.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Worker {
-    nature: u64,
+    seed: u64,
     peers: Vec<NodeId>,
     left: u8,
     mood: u8,
@@ -26,7 +27,7 @@ impl Worker {
             return;
         }
         self.left -= 1;
-        let mut bits = Fingerprint::of(&(self.nature, self.mood, &input, cx.disk().0));
+        let mut bits = Fingerprint::of(&(self.seed, self.mood, &input, cx.disk().0));
         let mut draw = |n: u64| {
             bits = Fingerprint::of(&(bits, 5_u8));
             bits % n
@@ -74,26 +75,26 @@ impl Protocol for Worker {
     }
 }
 
-fn workers(dice: &mut Dice) -> World<Worker> {
-    let disk = if dice.below(3) == 0 { slow_disk() } else { DiskModel::default() };
-    let fifo = dice.below(3) == 0;
+fn workers(rng: &mut Rng) -> World<Worker> {
+    let disk = if rng.below(3) == 0 { slow_disk() } else { DiskModel::default() };
+    let fifo = rng.below(3) == 0;
     let mut world = World::new(Config { disk, network: Network { fifo, ..config().network }, ..config() });
-    let count = 2 + dice.below(3) as u32;
+    let count = 2 + rng.below(3) as u32;
     for node in 0..count {
-        // Mostly from lower to higher, so that there is something to leave out.
-        let other = |dice: &mut Dice| match dice.below(4) {
-            0 => NodeId(dice.below(count as usize) as u32),
-            _ => NodeId((node + 1 + dice.below(2) as u32).min(count - 1)),
+        // Nodes mostly send to higher ids, so that closed sets exist and the reduction can omit actions.
+        let other = |rng: &mut Rng| match rng.below(4) {
+            0 => NodeId(rng.below(count as usize) as u32),
+            _ => NodeId((node + 1 + rng.below(2) as u32).min(count - 1)),
         };
-        let peers = (0..dice.below(3)).map(|_| other(dice)).collect();
-        let nature = dice.below(1_000_000) as u64;
-        let left = 1 + dice.below(3) as u8;
-        world.spawn(&format!("n{node}"), Worker { nature, peers, left, mood: 0, open: None }).unwrap();
+        let peers = (0..rng.below(3)).map(|_| other(rng)).collect();
+        let seed = rng.below(1_000_000) as u64;
+        let left = 1 + rng.below(3) as u8;
+        world.spawn(&format!("n{node}"), Worker { seed, peers, left, mood: 0, open: None }).unwrap();
     }
     world
 }
 
-/// Remembers what it has seen of each node, and what the ends looked like.
+/// A checker that collects the local states of each node.
 #[derive(Default)]
 struct Witness {
     claims: Vec<Property>,
@@ -101,7 +102,7 @@ struct Witness {
     seen: Mutex<BTreeSet<(NodeId, String)>>,
 }
 
-impl Judge<Worker> for Witness {
+impl Checker<Worker> for Witness {
     type Error = std::convert::Infallible;
     fn properties(&self) -> &[Property] {
         &self.claims
@@ -119,43 +120,44 @@ impl Judge<Worker> for Witness {
 
 type Seen = (u64, u64, BTreeSet<(NodeId, String)>);
 
-/// Distinct states, ends, and what was seen of the nodes.
-fn look(world: &World<Worker>, setup: &Setup<Worker>, reduction: bool, strategy: Strategy) -> Option<Seen> {
+/// Returns the numbers of distinct and terminal states, and the local states seen; `None` if the search hit
+/// its limit.
+fn search(world: &World<Worker>, setup: &Setup<Worker>, reduction: bool, strategy: Strategy) -> Option<Seen> {
     let nodes: Vec<NodeId> = (0..world.nodes().len() as u32).map(NodeId).collect();
     let witness = Witness {
         claims: nodes.iter().map(|it| Property::always(format!("{}", it.0))).collect(),
         alone: nodes.iter().map(|it| [*it]).collect(),
         ..Witness::default()
     };
-    let worlds = Worlds::new(world, setup.clone(), witness).unwrap();
+    let model = WorldModel::new(world, setup.clone(), witness).unwrap();
     let limits = Limits { states: Some(30_000), ..Limits::default() };
     let options = Options { reduction, strategy, limits, ..Options::default() };
-    let report = explore(&worlds, &options, &mut |_| true).ok().unwrap();
-    let seen = worlds.judge().seen.lock().unwrap().clone();
+    let report = explore(&model, &options, &mut |_| true).ok().unwrap();
+    let seen = model.checker().seen.lock().unwrap().clone();
     report.stopped.is_none().then_some((report.distinct, report.terminal, seen))
 }
 
 #[test]
-fn nothing_of_any_single_node_is_missed_and_no_end() {
+fn reduction_keeps_all_local_and_terminal_states() {
     let (mut smaller, mut compared, mut saved) = (0, 0, (0, 0));
     for seed in 0..400 {
-        let dice = &mut Dice(seed);
-        let world = workers(dice);
+        let rng = &mut Rng(seed);
+        let world = workers(rng);
         let budget = Budget {
-            timeouts: [None, Some(2)][dice.below(2)],
-            crashes: Some(u32::from(dice.below(5) == 0)),
-            recoveries: [None, Some(1)][dice.below(2)],
+            timeouts: [None, Some(2)][rng.below(2)],
+            crashes: Some(u32::from(rng.below(5) == 0)),
+            recoveries: [None, Some(1)][rng.below(2)],
             ..Budget::default()
         };
-        let timing = dice.one_of(&[Timing::Asynchronous, Timing::Synchronous]);
-        let calls = (0..dice.below(3)).map(|_| (NodeId(dice.below(2) as u32), vec![0; 1 + dice.below(2)]));
+        let timing = rng.one_of(&[Timing::Asynchronous, Timing::Synchronous]);
+        let calls = (0..rng.below(3)).map(|_| (NodeId(rng.below(2) as u32), vec![0; 1 + rng.below(2)]));
         let setup = Setup { calls: calls.collect(), budget, timing, ..Setup::default() };
-        let Some(full) = look(&world, &setup, false, Strategy::BreadthFirst) else { continue };
+        let Some(full) = search(&world, &setup, false, Strategy::BreadthFirst) else { continue };
         compared += 1;
         for strategy in [Strategy::BreadthFirst, Strategy::DepthFirst] {
-            let reduced = look(&world, &setup, true, strategy).unwrap();
-            assert_eq!(reduced.1, full.1, "seed {seed} {strategy:?}: ends");
-            assert_eq!(reduced.2, full.2, "seed {seed} {strategy:?}: situations of nodes");
+            let reduced = search(&world, &setup, true, strategy).unwrap();
+            assert_eq!(reduced.1, full.1, "seed {seed} {strategy:?}: terminal states");
+            assert_eq!(reduced.2, full.2, "seed {seed} {strategy:?}: local states");
             assert!(reduced.0 <= full.0, "seed {seed}");
             smaller += u32::from(reduced.0 < full.0);
             saved = (saved.0 + reduced.0, saved.1 + full.0);
@@ -166,28 +168,28 @@ fn nothing_of_any_single_node_is_missed_and_no_end() {
 }
 
 #[test]
-fn clients_that_do_not_know_each_other_are_looked_at_one_after_the_other() {
+fn independent_clients_are_reduced() {
     let mut world = World::new(config());
     let server = world.spawn("server", Pinger::Server).unwrap();
     for client in 0..3 {
         world.spawn(&format!("c{client}"), Pinger::Client { server, left: 3 }).unwrap();
     }
-    let worlds = Worlds::new(&world, Setup::default(), ()).unwrap();
-    assert_eq!(worlds.not_reduced_because(), None);
+    let model = WorldModel::new(&world, Setup::default(), ()).unwrap();
+    assert_eq!(model.not_reduced_because(), None);
     let distinct = |reduction| {
-        explore(&worlds, &Options { reduction, ..Options::default() }, &mut |_| true).ok().unwrap().distinct
+        explore(&model, &Options { reduction, ..Options::default() }, &mut |_| true).ok().unwrap().distinct
     };
     assert_eq!(distinct(false), 343);
     assert!(distinct(true) < 343);
 }
 
 #[test]
-fn where_everything_is_looked_at_nothing_is_left_out() {
+fn reduction_is_disabled_by_invariants_message_sets_and_histories() {
     let mut world: World<super::chaos::Chaos> = World::new(config());
     for it in 0..2 {
         world.spawn(&format!("n{it}"), super::chaos::Chaos::new(2, it)).unwrap();
     }
-    let why = |setup| Worlds::new(&world, setup, ()).unwrap().not_reduced_because();
+    let why = |setup| WorldModel::new(&world, setup, ()).unwrap().not_reduced_because();
     assert!(why(Setup::default()).unwrap().contains("invariants"));
     let none = || Setup { invariants: Invariants::Named(BTreeSet::new()), ..Setup::default() };
     assert!(why(Setup { messages: Some(Messages::Set), ..none() }).unwrap().contains("equal messages"));

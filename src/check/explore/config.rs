@@ -1,64 +1,64 @@
-//! What is settled before an exploration sets out, and the verdict that it comes back with.
+//! The fixed configuration of a search, and the verdict on its properties.
 use super::ancestry::Path;
 use super::model::{Claim, Model, Property};
 use super::options::{Options, Strategy};
 use super::report::{Counterexample, Outcome};
 
-/// What is explored, and how.
-pub(super) struct Course<'a, M> {
+/// The model and the effective options of a search.
+pub(super) struct Config<'a, M> {
     pub(super) model: &'a M,
-    /// As asked for, without what must not be.
+    /// The requested options, with reductions disabled where they would be unsound or useless.
     pub(super) options: Options,
-    /// The properties that every fair behavior should come to.
+    /// Indices of the liveness (`eventually`) properties.
     pub(super) eventually: Vec<usize>,
 }
 
-impl<'a, M: Model> Course<'a, M> {
+impl<'a, M: Model> Config<'a, M> {
     pub(super) fn new(model: &'a M, mut options: Options) -> Self {
         let is_eventual = |(_, property): &(usize, &Property)| property.claim == Claim::Eventually;
         let eventually: Vec<usize> =
             model.properties().iter().enumerate().filter(is_eventual).map(|(number, _)| number).collect();
-        let remembers = !matches!(options.strategy, Strategy::Walks { .. });
-        // What a behavior does for ever is not the same as what one that looks alike does, or one in another order.
-        options.symmetry &= eventually.is_empty() && remembers;
-        options.reduction &= eventually.is_empty() && !options.graph && remembers;
+        let tracks_visited = !matches!(options.strategy, Strategy::Walks { .. });
+        // Neither symmetry reduction nor partial-order reduction preserves liveness properties.
+        options.symmetry &= eventually.is_empty() && tracks_visited;
+        options.reduction &= eventually.is_empty() && !options.graph && tracks_visited;
         Self { model, options, eventually }
     }
 
-    /// Whether states and what leads from one to the other are kept.
-    pub(super) fn keeps(&self) -> bool {
+    /// Returns `true` if the search must store the state graph.
+    pub(super) fn stores_graph(&self) -> bool {
         self.options.graph || !self.eventually.is_empty()
     }
 
-    /// How many bytes a state takes while its successors are not known.
+    /// Returns the size in bytes of a state in the frontier.
     #[inline]
     pub(super) fn footprint(&self, state: &M::State) -> u64 {
         (size_of::<M::State>() + self.model.heap_bytes(state)) as u64
     }
 }
 
-/// What is known of the properties.
+/// The outcomes of the properties so far.
 pub(super) struct Verdict<M: Model> {
     properties: Vec<Property>,
     outcomes: Vec<Option<Outcome>>,
-    /// The properties of single states that are not decided yet.
+    /// The state properties (`always`, `sometimes`) that are still undecided.
     pub(super) open: Vec<(usize, Claim)>,
-    /// Whether a deadlock would be one more counterexample.
+    /// `true` while the search is still looking for a deadlock.
     pub(super) deadlock: bool,
     all: bool,
     pub(super) counterexamples: Vec<Counterexample<M>>,
 }
 
 impl<M: Model> Verdict<M> {
-    pub(super) fn new(course: &Course<M>) -> Self {
-        let properties = course.model.properties().to_vec();
+    pub(super) fn new(config: &Config<M>) -> Self {
+        let properties = config.model.properties().to_vec();
         let single = |(_, claim): &(usize, Claim)| *claim != Claim::Eventually;
         Self {
             outcomes: vec![None; properties.len()],
             open: properties.iter().map(|property| property.claim).enumerate().filter(single).collect(),
             properties,
-            deadlock: course.options.deadlock,
-            all: course.options.all_counterexamples,
+            deadlock: config.options.deadlock,
+            all: config.options.all_counterexamples,
             counterexamples: Vec::new(),
         }
     }
@@ -73,12 +73,12 @@ impl<M: Model> Verdict<M> {
         self.open.retain(|(it, _)| *it != property);
     }
 
-    /// A `sometimes` was seen.
+    /// Records that a state satisfies a `sometimes` property.
     pub(super) fn seen(&mut self, property: usize) {
         self.decide(property, Outcome::Seen);
     }
 
-    /// A counterexample was found.
+    /// Records a counterexample.
     pub(super) fn refuted(&mut self, counterexample: Counterexample<M>) {
         match counterexample.property {
             Some(property) => self.decide(property, Outcome::Fails(Some(self.counterexamples.len()))),
@@ -87,13 +87,13 @@ impl<M: Model> Verdict<M> {
         self.counterexamples.push(counterexample);
     }
 
-    /// Whether nothing more is to be found out.
-    pub(super) fn enough(&self) -> bool {
+    /// Returns `true` if the search has found all the counterexamples that the options ask for.
+    pub(super) fn is_done(&self) -> bool {
         let decided = !self.deadlock && self.outcomes.iter().all(Option::is_some);
         !self.counterexamples.is_empty() && (decided || !self.all)
     }
 
-    /// What became of each property, if every state was visited or not.
+    /// Returns the final outcome of each property. `complete` says whether every state was visited.
     pub(super) fn outcomes(&mut self, complete: bool) -> Vec<(Property, Outcome)> {
         let otherwise = |property: &Property| match property.claim {
             _ if !complete => Outcome::Unknown,
@@ -112,7 +112,7 @@ impl<M: Model> Verdict<M> {
     }
 }
 
-/// A path that ends where it should not.
+/// Builds a counterexample from a path that ends in a violation or a deadlock.
 pub(super) fn counterexample<M: Model>(property: Option<usize>, path: Path<M>) -> Counterexample<M> {
     Counterexample { property, states: path.states, actions: path.actions, lasso: None, closing: None }
 }

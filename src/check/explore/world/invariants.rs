@@ -1,16 +1,16 @@
-//! The protocols' own invariants, looked at after every step of a node exactly as the simulator does.
+//! Checks the protocols' invariants after every step of a node, exactly as the simulator does.
 //!
-//! What a monitor remembers is part of the state. Which invariants a step has broken is, too, but only until the next
-//! step: an `always` for each of them reports it.
+//! The state of the invariant monitor is part of the model's state. So is the set of invariants that the last
+//! step violated, which the next step clears. One `always` property per invariant reports the violation.
 use distlab_sim::{
     Broken, Error, Invariants, Monitor, NodeId, NodeView, Protocol, Step, StepKind, Storage, View,
 };
 
-use super::Worlds;
-use super::judge::Judge;
+use super::WorldModel;
+use super::checker::Checker;
 use super::state::{BROKEN, Draft, MONITOR, NODES};
 
-/// The invariants that are looked at.
+/// The names of the invariants that are checked.
 pub(super) struct Watched {
     pub names: Vec<&'static str>,
 }
@@ -24,18 +24,18 @@ impl Watched {
             let allowed = "a name listed in `invariants`";
             return Err(Error::parameter("invariants", format!("{name:?}"), allowed));
         }
-        let counts = |name: &&&str| match which {
+        let is_selected = |name: &&&str| match which {
             Invariants::All => true,
             Invariants::Named(names) => names.contains(**name),
         };
-        let names: Vec<_> = known.iter().filter(counts).copied().collect();
+        let names: Vec<_> = known.iter().filter(is_selected).copied().collect();
         Ok((!names.is_empty()).then_some(Self { names }))
     }
 }
 
-impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
-    /// Looks at the invariants after a step of `node`.
-    pub(super) fn look(
+impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
+    /// Runs the invariant monitor after a step of `node`, and records any violations in `draft`.
+    pub(super) fn check_invariants(
         &self,
         draft: &mut Draft,
         node: NodeId,
@@ -79,7 +79,7 @@ impl<P: Protocol, J: Judge<P>> Worlds<P, J> {
         report
     }
 
-    /// Whether the step to this state has broken an invariant.
+    /// Returns `true` if the step that led to this state violated the invariant with index `invariant`.
     pub(super) fn has_broken(&self, words: &[u32], invariant: usize) -> bool {
         words[BROKEN] != 0 && self.tables.broken.get(words[BROKEN]).value.contains(&(invariant as u16))
     }

@@ -1,23 +1,25 @@
-//! Models of parts that are alike and independent: what symmetry and reduction leave out must not be missed.
+//! Tests that symmetry and partial-order reduction miss no violation, on models of identical, mostly
+//! independent parts.
 use std::hash::Hash;
 
 use distlab_sim::Fingerprint;
 
-use super::graph::{Chance, explored, explored_by};
+use super::graph::{Rng, explored, explored_in_batches};
 use crate::explore::*;
 
-/// To which local state; and, if all can see it, what the number must be and becomes.
+/// A transition of a part: its next local state and, if it accesses the shared number, the required and the
+/// new value.
 type Move = (u8, Option<(u8, u8)>);
 
-/// Some parts, all the same small machine, and one number that they share.
+/// Several copies of one small state machine, which share one number.
 #[derive(Debug)]
 struct Parts {
-    /// Where each part begins.
+    /// The initial local state of each part.
     initial: Vec<u8>,
-    /// What is possible from each local state.
+    /// The transitions from each local state.
     steps: Vec<Vec<Move>>,
     properties: Vec<Property>,
-    /// For each property, of which numbers it holds.
+    /// For each property and each value of the shared number: whether the property holds.
     holds: Vec<[bool; 3]>,
 }
 
@@ -29,24 +31,24 @@ struct Whole {
 
 impl Parts {
     fn random(seed: u64) -> Self {
-        let mut chance = Chance::new(seed);
-        let states = 2 + chance.below(3);
-        let initial = (0..2 + chance.below(2)).map(|_| chance.below(states) as u8).collect();
+        let mut rng = Rng::new(seed);
+        let states = 2 + rng.below(3);
+        let initial = (0..2 + rng.below(2)).map(|_| rng.below(states) as u8).collect();
         let mut step = |_: u64| {
-            let shared = chance.one_in(3).then(|| (chance.below(3) as u8, chance.below(3) as u8));
-            (chance.below(states) as u8, shared)
+            let shared = rng.one_in(3).then(|| (rng.below(3) as u8, rng.below(3) as u8));
+            (rng.below(states) as u8, shared)
         };
         let steps = (0..states).map(|state| (0..(seed / 3 + state) % 3).map(&mut step).collect()).collect();
         let claims = [Property::always("always"), Property::sometimes("sometimes")];
         Self {
             initial,
             steps,
-            holds: vec![[true, !chance.one_in(2), false], [false, chance.one_in(2), true]],
+            holds: vec![[true, !rng.one_in(2), false], [false, rng.one_in(2), true]],
             properties: claims.to_vec(),
         }
     }
 
-    /// Whether what this part may do is nobody else's business.
+    /// Returns `true` if the local state `part` has transitions and none of them accesses the shared number.
     fn is_local(&self, part: u8) -> bool {
         let steps = &self.steps[part as usize];
         !steps.is_empty() && steps.iter().all(|(_, shared)| shared.is_none())
@@ -62,17 +64,17 @@ impl Model for Parts {
         Ok(vec![Whole { parts: self.initial.clone(), number: 0 }])
     }
     fn actions(&self, state: &Whole, actions: &mut Vec<(usize, usize)>) -> Result<(), Self::Error> {
-        for (who, part) in state.parts.iter().enumerate() {
+        for (index, part) in state.parts.iter().enumerate() {
             let steps = self.steps[*part as usize].iter().enumerate();
             let may = |shared: &Option<(u8, u8)>| shared.is_none_or(|(before, _)| before == state.number);
-            actions.extend(steps.filter(|(_, (_, shared))| may(shared)).map(|(which, _)| (who, which)));
+            actions.extend(steps.filter(|(_, (_, shared))| may(shared)).map(|(which, _)| (index, which)));
         }
         Ok(())
     }
-    fn next(&self, state: &Whole, &(who, which): &(usize, usize)) -> Result<Option<Whole>, Self::Error> {
+    fn next(&self, state: &Whole, &(index, which): &(usize, usize)) -> Result<Option<Whole>, Self::Error> {
         let mut next = state.clone();
-        let (to, shared) = self.steps[state.parts[who] as usize][which];
-        next.parts[who] = to;
+        let (to, shared) = self.steps[state.parts[index] as usize][which];
+        next.parts[index] = to;
         if let Some((_, after)) = shared {
             next.number = after;
         }
@@ -93,8 +95,8 @@ impl Model for Parts {
         kind.to_string()
     }
     fn reduce(&self, state: &Whole, actions: &mut Vec<(usize, usize)>) -> Result<bool, Self::Error> {
-        let Some(who) = state.parts.iter().position(|part| self.is_local(*part)) else { return Ok(false) };
-        actions.retain(|action| action.0 == who);
+        let Some(index) = state.parts.iter().position(|part| self.is_local(*part)) else { return Ok(false) };
+        actions.retain(|action| action.0 == index);
         Ok(true)
     }
     fn properties(&self) -> &[Property] {
@@ -113,27 +115,27 @@ fn symmetry_and_reduction_miss_nothing() {
         let strategy = if seed % 4 == 0 { Strategy::DepthFirst } else { Strategy::BreadthFirst };
         let options = Options { strategy, deadlock: true, all_counterexamples: true, ..Options::default() };
         let full = explored(&model, &options).unwrap();
-        let verdict = |told: &super::graph::Summary<_, _>| {
-            let deadlock = told.counterexamples.iter().any(|it| it.property.is_none());
+        let verdict = |result: &super::graph::Summary<_, _>| {
+            let deadlock = result.counterexamples.iter().any(|it| it.property.is_none());
             let fails = |it: &Outcome| matches!(it, Outcome::Fails(_));
-            (deadlock, told.outcomes.iter().map(fails).collect::<Vec<bool>>())
+            (deadlock, result.outcomes.iter().map(fails).collect::<Vec<bool>>())
         };
         refuted += full.counterexamples.len();
         for (symmetry, reduction) in [(true, false), (false, true), (true, true)] {
             let options = Options { symmetry, reduction, ..options };
-            let told = explored(&model, &options).unwrap();
+            let result = explored(&model, &options).unwrap();
             let case = format!("seed {seed} symmetry {symmetry} reduction {reduction} {model:#?}");
-            assert_eq!(verdict(&told), verdict(&full), "{case}");
-            assert!(told.distinct <= full.distinct, "{case}");
-            fewer[usize::from(reduction)] += u32::from(told.distinct < full.distinct);
-            cyclic += u32::from(reduction && told.generated > told.distinct);
-            for trail in &told.counterexamples {
-                for (step, action) in trail.states.windows(2).zip(&trail.actions) {
+            assert_eq!(verdict(&result), verdict(&full), "{case}");
+            assert!(result.distinct <= full.distinct, "{case}");
+            fewer[usize::from(reduction)] += u32::from(result.distinct < full.distinct);
+            cyclic += u32::from(reduction && result.generated > result.distinct);
+            for trace in &result.counterexamples {
+                for (step, action) in trace.states.windows(2).zip(&trace.actions) {
                     assert_eq!(model.next(&step[0], action).unwrap().as_ref(), Some(&step[1]), "{case}");
                 }
             }
-            let by = explored_by(&model, &Options { threads: 2, ..options }, (1, 2, 3)).unwrap();
-            assert_eq!(by, told, "{case}");
+            let by = explored_in_batches(&model, &Options { threads: 2, ..options }, (1, 2, 3)).unwrap();
+            assert_eq!(by, result, "{case}");
         }
     }
     assert!(
@@ -143,8 +145,9 @@ fn symmetry_and_reduction_miss_nothing() {
 }
 
 #[test]
-fn what_waits_behind_a_cycle_is_not_forgotten() {
-    // The first part turns round for ever, and wherever nobody insists on more, it alone is looked at.
+fn reduction_does_not_postpone_an_action_forever_on_a_cycle() {
+    // The first part cycles forever. Without the cycle proviso, the reduction would only ever schedule that
+    // part.
     let model = Parts {
         initial: vec![0, 2],
         steps: vec![vec![(1, None)], vec![(0, None)], vec![(3, Some((0, 2)))], vec![]],
@@ -152,13 +155,13 @@ fn what_waits_behind_a_cycle_is_not_forgotten() {
         properties: vec![Property::always("never two")],
     };
     for strategy in [Strategy::BreadthFirst, Strategy::DepthFirst] {
-        let told = explored(&model, &Options { strategy, reduction: true, ..Options::default() }).unwrap();
-        assert_eq!(told.outcomes, [Outcome::Fails(Some(0))]);
+        let result = explored(&model, &Options { strategy, reduction: true, ..Options::default() }).unwrap();
+        assert_eq!(result.outcomes, [Outcome::Fails(Some(0))]);
     }
 }
 
 #[test]
-fn reduction_is_off_where_it_could_be_seen() {
+fn reductions_are_disabled_for_graphs_and_liveness() {
     let mut model = Parts::random(5);
     let options = Options { reduction: true, symmetry: true, ..Options::default() };
     let report = explore(&model, &Options { graph: true, ..options }, &mut |_| true).ok().unwrap();

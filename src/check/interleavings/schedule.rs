@@ -1,32 +1,32 @@
-//! The way to a state: its steps from the beginning, shared with those of its neighbours.
+//! The schedule that leads to a state, as a persistent list that shares its prefix with other schedules.
 use std::cmp::Ordering;
 use std::sync::Arc;
 
 use distlab_go::runtime::Step;
 
-/// A list that grows at its end.
+/// An immutable list of steps with cheap cloning and appending.
 #[derive(Clone, Debug, Default)]
-pub struct Way(Option<Arc<Link>>);
+pub struct Schedule(Option<Arc<Link>>);
 
 #[derive(Debug)]
 struct Link {
     step: Step,
-    before: Way,
+    before: Schedule,
     length: u32,
 }
 
-impl Way {
-    /// How many steps it has.
+impl Schedule {
+    /// Returns the number of steps.
     pub fn len(&self) -> u32 {
         self.0.as_ref().map_or(0, |it| it.length)
     }
 
-    /// One step more.
+    /// Returns this schedule extended by `step`.
     pub fn and(&self, step: Step) -> Self {
         Self(Some(Arc::new(Link { step, before: self.clone(), length: self.len() + 1 })))
     }
 
-    /// The steps, the first one first.
+    /// Returns the steps in execution order.
     pub fn steps(&self) -> Vec<Step> {
         let mut steps = Vec::with_capacity(self.len() as usize);
         let mut at = self;
@@ -38,7 +38,8 @@ impl Way {
         steps
     }
 
-    /// Whether it is better to show than another one: shorter, or of the same length and first in order.
+    /// Returns `true` if this schedule is preferable to `other`: shorter, or equally long and
+    /// lexicographically smaller.
     pub fn is_before(&self, other: &Self) -> bool {
         match self.len().cmp(&other.len()) {
             Ordering::Equal => self.steps() < other.steps(),
@@ -47,7 +48,7 @@ impl Way {
     }
 }
 
-/// Long lists are not dropped by calls within calls.
+/// Drops the list iteratively, because recursion would overflow the stack on a long schedule.
 impl Drop for Link {
     fn drop(&mut self) {
         let mut next = self.before.0.take();
@@ -62,16 +63,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ways_share_where_they_come_from() {
-        let one = Way::default().and(Step::Go(1, 0));
+    fn schedules_share_their_prefix() {
+        let one = Schedule::default().and(Step::Go(1, 0));
         let (two, other) = (one.and(Step::Go(2, 0)), one.and(Step::Go(1, 0)));
         assert_eq!(two.steps(), [Step::Go(1, 0), Step::Go(2, 0)]);
         assert!(one.is_before(&two) && other.is_before(&two) && !two.is_before(&other));
     }
 
     #[test]
-    fn long_ways_can_be_dropped() {
-        let way = (0..1_000_000).fold(Way::default(), |way, _| way.and(Step::Go(1, 0)));
-        assert_eq!(way.len(), 1_000_000);
+    fn long_schedules_can_be_dropped() {
+        let schedule = (0..1_000_000).fold(Schedule::default(), |schedule, _| schedule.and(Step::Go(1, 0)));
+        assert_eq!(schedule.len(), 1_000_000);
     }
 }

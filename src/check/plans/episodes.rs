@@ -1,31 +1,31 @@
-//! Which repair belongs to which fault.
+//! Pairs each fault of a plan with its repair.
 use std::collections::{BTreeMap, BTreeSet};
 
 use distlab_sim::{Fault, How, Probability, Time};
 
 use crate::plans::Plan;
 
-/// A fault with its repair: the two come and go together.
+/// A fault episode: a fault and its repair, which shrinking keeps or removes together.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Strike {
-    /// When it happens.
+pub struct Episode {
+    /// Time of the fault, in nanoseconds.
     pub at: Time,
-    /// What happens.
+    /// The injected fault.
     pub fault: Fault,
-    /// When and how it ends, if it does.
+    /// The time of the repair and the repair itself; `None` if the plan never repairs the fault.
     pub repair: Option<(Time, Fault)>,
-    /// Their places in the plan: what comes first at one instant.
-    pub(crate) places: (usize, usize),
+    /// The indices of the fault and its repair in the plan. They order entries with the same time.
+    pub(crate) indices: (usize, usize),
 }
 
-impl Strike {
-    /// The places in the plan of the fault and of its repair.
-    pub fn places(&self) -> (usize, Option<usize>) {
-        (self.places.0, self.repair.as_ref().map(|_| self.places.1))
+impl Episode {
+    /// Returns the indices of the fault and of its repair in the plan.
+    pub fn indices(&self) -> (usize, Option<usize>) {
+        (self.indices.0, self.repair.as_ref().map(|_| self.indices.1))
     }
 }
 
-/// Whether `later` ends what `fault` began.
+/// Returns `true` if `later` repairs `fault`.
 pub fn ends(later: &Fault, fault: &Fault) -> bool {
     repair_keys(fault).contains(&repair_key(later))
 }
@@ -60,22 +60,22 @@ fn repair_keys(fault: &Fault) -> Vec<String> {
 ///
 /// If none is left, a fault shares the next repair that ends it: one `Heal` ends all cuts, and one `Recover` ends two
 /// crashes of a node. Clock jumps add up and a role may move to another node, so their repairs are not shared.
-pub fn strikes(plan: &[(Time, Fault)]) -> Vec<Strike> {
+pub fn episodes(plan: &[(Time, Fault)]) -> Vec<Episode> {
     let keys: Vec<String> = plan.iter().map(|(_, fault)| repair_key(fault)).collect();
     let mut all: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
-    for (place, key) in keys.iter().enumerate() {
-        all.entry(key).or_default().insert(place);
+    for (index, key) in keys.iter().enumerate() {
+        all.entry(key).or_default().insert(index);
     }
     let mut free = all.clone();
     let mut taken = vec![false; plan.len()];
-    let mut found: Vec<Strike> = Vec::new();
-    for (place, (at, fault)) in plan.iter().enumerate() {
-        if taken[place] {
+    let mut found: Vec<Episode> = Vec::new();
+    for (index, (at, fault)) in plan.iter().enumerate() {
+        if taken[index] {
             continue;
         }
         let wanted = repair_keys(fault);
-        let next = |index: &BTreeMap<&str, BTreeSet<usize>>| {
-            wanted.iter().filter_map(|key| index.get(key.as_str())?.range(place + 1..).next().copied()).min()
+        let next = |by_key: &BTreeMap<&str, BTreeSet<usize>>| {
+            wanted.iter().filter_map(|key| by_key.get(key.as_str())?.range(index + 1..).next().copied()).min()
         };
         let is_shared = |it: &usize| !matches!(plan[*it].1, Fault::ClockJump { .. } | Fault::Whoever { .. });
         let repair = next(&free).or_else(|| next(&all).filter(is_shared));
@@ -83,26 +83,26 @@ pub fn strikes(plan: &[(Time, Fault)]) -> Vec<Strike> {
             taken[repair] = true;
             free.entry(&keys[repair]).or_default().remove(&repair);
         }
-        found.push(Strike {
+        found.push(Episode {
             at: *at,
             fault: fault.clone(),
             repair: repair.map(|it| plan[it].clone()),
-            places: (place, repair.unwrap_or(place)),
+            indices: (index, repair.unwrap_or(index)),
         });
     }
     found
 }
 
-/// The plan that some strikes make.
-pub(crate) fn plan<'a>(strikes: impl IntoIterator<Item = &'a Strike>) -> Plan {
-    let mut placed: Vec<(Time, usize, &Fault)> = Vec::new();
-    for strike in strikes {
-        placed.push((strike.at, strike.places.0, &strike.fault));
-        placed.extend(strike.repair.as_ref().map(|(at, fault)| (*at, strike.places.1, fault)));
+/// Converts episodes back to a plan.
+pub(crate) fn plan<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Plan {
+    let mut entries: Vec<(Time, usize, &Fault)> = Vec::new();
+    for episode in episodes {
+        entries.push((episode.at, episode.indices.0, &episode.fault));
+        entries.extend(episode.repair.as_ref().map(|(at, fault)| (*at, episode.indices.1, fault)));
     }
-    placed.sort_by_key(|(at, place, _)| (*at, *place));
-    placed.dedup_by_key(|(at, place, _)| (*at, *place)); // a repair that several share
-    placed.into_iter().map(|(at, _, fault)| (at, fault.clone())).collect()
+    entries.sort_by_key(|(at, index, _)| (*at, *index));
+    entries.dedup_by_key(|(at, index, _)| (*at, *index)); // several faults can share one repair
+    entries.into_iter().map(|(at, _, fault)| (at, fault.clone())).collect()
 }
 
 #[cfg(test)]
@@ -143,7 +143,7 @@ mod tests {
         ]
     }
 
-    /// Whatever a nemesis plans falls into faults with their repairs, and these make the same plan again.
+    /// Every plan of a nemesis splits into faults with repairs, which recombine into the same plan.
     #[test]
     fn every_fault_of_a_nemesis_finds_its_repair() {
         let nodes: Vec<NodeId> = (0..5).map(NodeId).collect();
@@ -159,7 +159,7 @@ mod tests {
             for hazards in hazards.iter().map(|it| vec![it.clone()]).chain([hazards.clone()]) {
                 let nemesis = Nemesis { hazards, until: 30 * SECOND, ..Nemesis::default() };
                 let all = nemesis.plan(seed, &nodes).unwrap();
-                let found = strikes(&all);
+                let found = episodes(&all);
                 assert_eq!(found.len() * 2, all.len(), "{all:?}");
                 assert!(found.iter().all(|it| it.repair.is_some()));
                 assert_eq!(plan(&found), all);
@@ -171,16 +171,16 @@ mod tests {
     fn cuts_that_heal_together_share_their_repair() {
         let isolate = |node| Fault::Isolate { node: NodeId(node) };
         let all = vec![(1, isolate(0)), (2, isolate(1)), (3, Fault::Heal)];
-        let found = strikes(&all);
+        let found = episodes(&all);
         assert_eq!(found.len(), 2);
         assert_eq!(plan(&found), all);
         assert_eq!(plan(&found[..1]), [(1, isolate(0)), (3, Fault::Heal)]);
     }
 
     #[test]
-    fn what_nothing_ends_and_what_ends_nothing_stand_alone() {
+    fn unrepaired_faults_and_unmatched_repairs_are_separate_episodes() {
         let [crash, recover] = [Fault::crash(NodeId(0)), Fault::Recover { node: NodeId(1) }];
-        let found = strikes(&[(1, crash), (2, recover)]);
+        let found = episodes(&[(1, crash), (2, recover)]);
         assert!(found.len() == 2 && found.iter().all(|it| it.repair.is_none()));
     }
 }

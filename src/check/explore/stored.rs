@@ -1,39 +1,39 @@
-//! The graph of states in memory, for those who want to see it and for what hangs on more than single states.
+//! The state graph in memory. It is stored for liveness checking, or if the caller asks for it.
 use hashbrown::HashTable;
 
-use super::ancestry::list;
-use super::course::Course;
+use super::ancestry::list_actions;
+use super::config::Config;
 use super::expand::Link;
-use super::fair::{Edge, Net, PUT_OFF};
+use super::fair::{DEFERRED, Edge, Transitions};
 use super::model::Model;
 use super::report::Graph;
 use super::visited::Key;
 
-/// States in the order in which they were found, and what leads from one to another.
-pub(super) struct Kept<M: Model, K> {
+/// The states in the order of discovery, and the transitions between them.
+pub(super) struct StoredGraph<M: Model, K> {
     pub(super) states: Vec<M::State>,
     keys: Vec<K>,
-    /// The numbers of the states, by key.
+    /// Maps a key to the number of its state.
     numbers: HashTable<u32>,
-    /// Of each state and each `eventually`, whether it holds there.
+    /// For each state and each `eventually` property: whether the property holds in the state.
     held: Vec<bool>,
-    /// Of each state, whether all that leads from it is known.
+    /// For each state: `true` if all its transitions are known.
     expanded: Vec<bool>,
     links: Vec<Link<K>>,
     initial: usize,
 }
 
-/// About how many bytes a step takes, first as it is kept and then as it is looked through.
+/// Returns the approximate size of a transition in bytes, including its copy in the adjacency lists.
 pub(super) fn link_bytes<K>() -> u64 {
     (size_of::<Link<K>>() + size_of::<Edge>() + size_of::<u32>()) as u64
 }
 
-/// About how many bytes a state takes besides itself.
+/// Returns the approximate overhead per stored state in bytes, given the number of `eventually` properties.
 pub(super) fn state_bytes<K>(eventually: usize) -> u64 {
     (size_of::<K>() + eventually + 64) as u64
 }
 
-impl<M: Model, K: Key> Kept<M, K> {
+impl<M: Model, K: Key> StoredGraph<M, K> {
     pub(super) fn new() -> Self {
         Self {
             states: Vec::new(),
@@ -46,7 +46,7 @@ impl<M: Model, K: Key> Kept<M, K> {
         }
     }
 
-    /// Adds new states; `held` for each one and each `eventually`.
+    /// Adds new states. `held` has one element for each state and each `eventually` property.
     pub(super) fn add(&mut self, states: &[M::State], keys: &[K], held: &[bool]) {
         self.states.extend_from_slice(states);
         for key in keys {
@@ -58,7 +58,7 @@ impl<M: Model, K: Key> Kept<M, K> {
         self.expanded.resize(self.states.len(), false);
     }
 
-    /// All so far are initial.
+    /// Marks all states added so far as initial.
     pub(super) fn all_initial(&mut self) {
         self.initial = self.states.len();
     }
@@ -67,7 +67,7 @@ impl<M: Model, K: Key> Kept<M, K> {
         self.links.extend(links);
     }
 
-    /// All that can happen in a state is known.
+    /// Marks `state` as fully expanded, and adds pseudo-edges for its deferred fairness classes.
     pub(super) fn expanded(&mut self, model: &M, state: usize) {
         self.expanded[state] = true;
         let mut classes = Vec::new();
@@ -75,7 +75,7 @@ impl<M: Model, K: Key> Kept<M, K> {
         let (from, to) = (state as u32, self.keys[state]);
         self.links.extend(classes.into_iter().map(|class| Link {
             from,
-            ordinal: PUT_OFF,
+            ordinal: DEFERRED,
             to,
             class: Some(class),
         }));
@@ -85,8 +85,8 @@ impl<M: Model, K: Key> Kept<M, K> {
         self.numbers.find(key.spread(), |it| self.keys[*it as usize] == key).copied()
     }
 
-    /// Where each step leads, by number.
-    pub(super) fn net(&self) -> Net {
+    /// Returns the adjacency lists of the fully expanded states.
+    pub(super) fn transitions(&self) -> Transitions {
         let mut steps: Vec<(u32, Edge)> = self
             .links
             .iter()
@@ -97,22 +97,24 @@ impl<M: Model, K: Key> Kept<M, K> {
             })
             .collect();
         steps.sort_by_cached_key(|(from, edge)| (*from, edge.ordinal));
-        Net::new(self.initial, self.expanded.clone(), &steps)
+        Transitions::new(self.initial, self.expanded.clone(), &steps)
     }
 
-    /// Whether the `eventually` number `which` of `count` holds in each state.
+    /// Returns for each state whether the `eventually` property with index `which` (of `count`) holds.
     pub(super) fn held(&self, which: usize, count: usize) -> Vec<bool> {
         self.held.iter().skip(which).step_by(count).copied().collect()
     }
 
-    /// As it is shown.
-    pub(super) fn graph(self, course: &Course<M>, net: &Net) -> Graph<M> {
+    /// Converts the stored graph to the public [`Graph`], whose edges carry their actions.
+    pub(super) fn graph(self, config: &Config<M>, transitions: &Transitions) -> Graph<M> {
         let (mut edges, mut actions) = (Vec::new(), Vec::new());
         for (from, state) in self.states.iter().enumerate() {
-            if net.edges(from).is_empty() || list(course.model, state, false, &mut actions).is_err() {
+            if transitions.edges(from).is_empty()
+                || list_actions(config.model, state, false, &mut actions).is_err()
+            {
                 continue;
             }
-            let named = net.edges(from).iter().filter_map(|edge| {
+            let named = transitions.edges(from).iter().filter_map(|edge| {
                 let action = actions.get(edge.ordinal as usize)?;
                 Some((from as u32, edge.to, action.clone()))
             });

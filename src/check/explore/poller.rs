@@ -1,14 +1,14 @@
-//! Who watches an exploration sees how it goes, and may end it.
+//! Progress reporting and cancellation of a search.
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use super::report::Progress;
 
-/// How many states may be generated between two looks; a slow model takes milliseconds for them.
-const WORK: u32 = 128;
+/// Number of generated states between two polls. A slow model takes milliseconds to generate this many.
+const WORK_PER_POLL: u32 = 128;
 
-/// What the threads of an exploration and who watches it have in common.
+/// The progress counters and the cancellation flag, shared by the search threads and the caller.
 #[derive(Default)]
-pub(super) struct Meter {
+pub(super) struct SharedProgress {
     cancelled: AtomicBool,
     distinct: AtomicU64,
     generated: AtomicU64,
@@ -17,7 +17,7 @@ pub(super) struct Meter {
     memory_bytes: AtomicU64,
 }
 
-impl Meter {
+impl SharedProgress {
     pub(super) fn cancel(&self) {
         self.cancelled.store(true, Ordering::Relaxed);
     }
@@ -26,7 +26,7 @@ impl Meter {
         self.cancelled.load(Ordering::Relaxed)
     }
 
-    pub(super) fn show(&self, progress: Progress) {
+    pub(super) fn publish(&self, progress: Progress) {
         self.distinct.store(progress.distinct, Ordering::Relaxed);
         self.generated.store(progress.generated, Ordering::Relaxed);
         self.depth.store(progress.depth, Ordering::Relaxed);
@@ -45,38 +45,39 @@ impl Meter {
     }
 }
 
-/// One thread's side of it.
-pub(super) struct Pulse<'a> {
-    pub(super) meter: &'a Meter,
-    /// Only on the thread of who watches.
+/// One thread's handle for reporting progress and polling for cancellation.
+pub(super) struct Poller<'a> {
+    pub(super) shared: &'a SharedProgress,
+    /// The caller's progress callback. Set only on the calling thread.
     watch: Option<&'a mut dyn FnMut(&Progress) -> bool>,
     work: u32,
 }
 
-impl<'a> Pulse<'a> {
-    pub(super) fn watched(meter: &'a Meter, watch: &'a mut dyn FnMut(&Progress) -> bool) -> Self {
-        Self { meter, watch: Some(watch), work: 0 }
+impl<'a> Poller<'a> {
+    pub(super) fn watched(shared: &'a SharedProgress, watch: &'a mut dyn FnMut(&Progress) -> bool) -> Self {
+        Self { shared, watch: Some(watch), work: 0 }
     }
 
-    pub(super) fn silent(meter: &'a Meter) -> Self {
-        Self { meter, watch: None, work: 0 }
+    pub(super) fn silent(shared: &'a SharedProgress) -> Self {
+        Self { shared, watch: None, work: 0 }
     }
 
-    /// Some work was done; false: it is to end here.
+    /// Counts `work` generated states, and polls if a poll is due. Returns `false` if the search was
+    /// cancelled.
     #[inline]
-    pub(super) fn beat(&mut self, work: usize) -> bool {
+    pub(super) fn tick(&mut self, work: usize) -> bool {
         self.work += work as u32;
-        if self.work < WORK { true } else { self.look() }
+        if self.work < WORK_PER_POLL { true } else { self.poll() }
     }
 
     #[inline(never)]
-    fn look(&mut self) -> bool {
+    fn poll(&mut self) -> bool {
         self.work = 0;
         if let Some(watch) = &mut self.watch
-            && !watch(&self.meter.progress())
+            && !watch(&self.shared.progress())
         {
-            self.meter.cancel();
+            self.shared.cancel();
         }
-        !self.meter.cancelled()
+        !self.shared.cancelled()
     }
 }

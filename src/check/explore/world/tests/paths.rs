@@ -1,4 +1,4 @@
-//! Ways through the states: shrunk, judged, and the same whatever the number of threads.
+//! Tests of counterexample paths: shrinking, histories, and independence of the number of threads.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Invariants, Op};
 
@@ -6,11 +6,11 @@ use super::chaos::Chaos;
 use super::*;
 use crate::explore::{Claim, Limits, Options, Report, Strategy, explore};
 
-fn run<P: Protocol, J: Judge<P>>(worlds: &Worlds<P, J>, options: &Options) -> Report<Worlds<P, J>>
+fn run<P: Protocol, J: Checker<P>>(model: &WorldModel<P, J>, options: &Options) -> Report<WorldModel<P, J>>
 where
     J::Error: std::fmt::Debug,
 {
-    explore(worlds, options, &mut |_| true).unwrap_or_else(|failed| panic!("{:?}", failed.error))
+    explore(model, options, &mut |_| true).unwrap_or_else(|failed| panic!("{:?}", failed.error))
 }
 
 fn chaos(seed: u64, count: u32) -> World<Chaos> {
@@ -32,17 +32,17 @@ fn the_report_is_the_same_on_any_number_of_threads() {
         };
         let world = chaos(seed, 2);
         let reports = [1, 2, 3].map(|threads| {
-            let worlds = Worlds::new(&world, setup.clone(), ()).unwrap();
+            let model = WorldModel::new(&world, setup.clone(), ()).unwrap();
             let limits = Limits { states: Some(15_000), ..Limits::default() };
             let report =
-                run(&worlds, &Options { threads, limits, all_counterexamples: true, ..Options::default() });
-            let ways: Vec<_> = report
+                run(&model, &Options { threads, limits, all_counterexamples: true, ..Options::default() });
+            let paths: Vec<_> = report
                 .counterexamples
                 .iter()
-                .map(|it| worlds.steps(&it.states, &it.actions).unwrap())
+                .map(|it| model.steps(&it.states, &it.actions).unwrap())
                 .collect();
             let outcomes = format!("{:?} {:?}", report.properties, report.coverage);
-            (report.distinct, report.generated, report.levels, outcomes, ways)
+            (report.distinct, report.generated, report.levels, outcomes, paths)
         });
         assert!(reports[0] == reports[1] && reports[1] == reports[2], "seed {seed}");
         assert!(reports[0].0 > 1_000, "seed {seed}: {} states", reports[0].0);
@@ -50,7 +50,7 @@ fn the_report_is_the_same_on_any_number_of_threads() {
 }
 
 #[test]
-fn walks_are_shrunk_to_ways_from_which_nothing_can_be_left_out() {
+fn walks_are_shrunk_to_minimal_paths() {
     let mut shorter = 0;
     for seed in 0..12 {
         let world = chaos(seed, 2);
@@ -59,44 +59,44 @@ fn walks_are_shrunk_to_ways_from_which_nothing_can_be_left_out() {
             invariants: Invariants::Named([String::from("NoFourInMoodThree")].into()),
             ..Setup::default()
         };
-        let worlds = Worlds::new(&world, setup(), ()).unwrap();
+        let model = WorldModel::new(&world, setup(), ()).unwrap();
         let limits = Limits { depth: Some(60), ..Limits::default() };
         let strategy = Strategy::Walks { count: 40, seed };
-        let report = run(&worlds, &Options { strategy, limits, ..Options::default() });
+        let report = run(&model, &Options { strategy, limits, ..Options::default() });
         let Some(found) = report.counterexamples.first() else { continue };
-        let shrunk = worlds.shrink(found).unwrap();
+        let shrunk = model.shrink(found).unwrap();
         assert!(shrunk.actions.len() <= found.actions.len());
         shorter += usize::from(shrunk.actions.len() < found.actions.len());
-        assert!(!worlds.holds(0, shrunk.states.last().unwrap()).unwrap());
-        // It is a way: every action leads to the next state, in the simulator too.
+        assert!(!model.holds(0, shrunk.states.last().unwrap()).unwrap());
+        // The result is a valid path, in the model and in the simulator.
         for (at, action) in shrunk.actions.iter().enumerate() {
-            assert_eq!(worlds.next(&shrunk.states[at], action).unwrap().unwrap(), shrunk.states[at + 1]);
+            assert_eq!(model.next(&shrunk.states[at], action).unwrap().unwrap(), shrunk.states[at + 1]);
         }
-        let steps = worlds.steps(&shrunk.states, &shrunk.actions).unwrap();
-        let broken = worlds.replay(&world, &steps).unwrap();
+        let steps = model.steps(&shrunk.states, &shrunk.actions).unwrap();
+        let broken = model.replay(&world, &steps).unwrap();
         assert_eq!(broken.violation().unwrap().invariant, "NoFourInMoodThree", "seed {seed}");
-        let again = worlds.shrink(&shrunk).unwrap();
-        assert_eq!(again.actions, shrunk.actions, "seed {seed}: shrinking twice gives no more");
+        let again = model.shrink(&shrunk).unwrap();
+        assert_eq!(again.actions, shrunk.actions, "seed {seed}: shrinking is idempotent");
     }
     assert!(shorter >= 3, "{shorter}");
 }
 
-/// A register that forgets: of two copies, each node reads its own.
+/// A register with two asynchronously updated replicas. Each node reads its own replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Copy {
+struct Replica {
     value: u8,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-enum Ask {
+enum Request {
     Read,
     Write(u8),
 }
 
-impl Protocol for Copy {
+impl Protocol for Replica {
     type Msg = u8;
     type Timer = ();
-    type Call = Ask;
+    type Call = Request;
     type Reply = u8;
     type Disk = ();
     type Monitor = ();
@@ -104,8 +104,8 @@ impl Protocol for Copy {
     fn on_message(&mut self, _: &mut Cx<'_, Self>, _: NodeId, value: u8) {
         self.value = value;
     }
-    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, ask: Ask) {
-        if let Ask::Write(value) = ask {
+    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, request: Request) {
+        if let Request::Write(value) = request {
             self.value = value;
             cx.send(NodeId(1 - cx.id.0), value);
         }
@@ -113,50 +113,51 @@ impl Protocol for Copy {
     }
 }
 
-/// No read that begins after a write of 1 has been answered returns 0.
+/// Checks that no read returns 0 if it starts after a write of 1 has completed.
 struct NoStaleRead([Property; 1]);
 
-impl Judge<Copy> for NoStaleRead {
+impl Checker<Replica> for NoStaleRead {
     type Error = std::convert::Infallible;
     fn properties(&self) -> &[Property] {
         &self.0
     }
-    fn holds(&self, _: usize, view: &View<'_, Copy>) -> Result<bool, Self::Error> {
-        let history = view.history().expect("history counts");
-        let written = history.ops().iter().find(|it| it.call == Ask::Write(1)).and_then(|it| it.answer);
+    fn holds(&self, _: usize, view: &View<'_, Replica>) -> Result<bool, Self::Error> {
+        let history = view.history().expect("histories are recorded");
+        let written = history.ops().iter().find(|it| it.call == Request::Write(1)).and_then(|it| it.answer);
         let Some((written, _)) = written else { return Ok(true) };
         Ok(!history
             .ops()
             .iter()
-            .any(|it| it.call == Ask::Read && it.called_at > written && it.reply() == Some(&0)))
+            .any(|it| it.call == Request::Read && it.called_at > written && it.reply() == Some(&0)))
     }
 }
 
 #[test]
-fn histories_tell_what_was_over_before_what_began() {
+fn histories_record_the_real_time_order() {
     let mut world = World::new(config());
     for name in ["a", "b"] {
-        world.spawn(name, Copy::default()).unwrap();
+        world.spawn(name, Replica::default()).unwrap();
     }
     world.run_until(0).unwrap();
-    let early = world.call(NodeId(1), Ask::Read).unwrap();
+    let early = world.call(NodeId(1), Request::Read).unwrap();
     world.run_until(MS).unwrap();
     assert!(world.op(early).unwrap().answer.is_some());
-    let calls = vec![(NodeId(0), vec![Ask::Write(1)]), (NodeId(1), vec![Ask::Read, Ask::Read])];
+    let calls = vec![(NodeId(0), vec![Request::Write(1)]), (NodeId(1), vec![Request::Read, Request::Read])];
     let setup = Setup { calls, history: true, ..Setup::default() };
     let claim = [Property { name: "no stale read".into(), claim: Claim::Always }];
-    let worlds = Worlds::new(&world, setup.clone(), NoStaleRead(claim)).unwrap();
-    let report = run(&worlds, &Options::default());
+    let model = WorldModel::new(&world, setup.clone(), NoStaleRead(claim)).unwrap();
+    let report = run(&model, &Options::default());
     let found = &report.counterexamples[0];
-    assert_eq!(found.actions.len(), 2, "a write, and a read elsewhere before the news has come");
-    let replayed = worlds.replay(&world, &worlds.steps(&found.states, &found.actions).unwrap()).unwrap();
+    assert_eq!(found.actions.len(), 2, "a write, and a read on the other node before the update arrives");
+    let replayed = model.replay(&world, &model.steps(&found.states, &found.actions).unwrap()).unwrap();
     let ops: Vec<_> = replayed.history().ops().iter().filter_map(Op::reply).copied().collect();
     assert_eq!(ops, [0, 1, 0]);
-    // Made-up times say of every pair what the state says, and past operations come first.
-    let silent = Worlds::new(&world, setup, ()).unwrap();
+    // The synthetic timestamps give each pair of operations the order that the state records, and earlier
+    // operations come first.
+    let unchecked = WorldModel::new(&world, setup, ()).unwrap();
     let mut hashes = BTreeMap::new();
-    for (state, _) in visit(&silent, 1_000) {
-        let view = silent.view(&state);
+    for (state, _) in visit(&unchecked, 1_000) {
+        let view = unchecked.view(&state);
         let history = view.history().unwrap();
         let ops: Vec<_> = history.ops().iter().cloned().collect();
         assert_eq!(ops.len(), 1 + view.operations().filter(|it| it.asked).count());

@@ -1,4 +1,4 @@
-//! What cannot be explored is refused, by name.
+//! Unsupported worlds and invalid parameters are rejected with an error that names the cause.
 use distlab_sim::{Error, Fault, Invariants, Probability, Weather};
 
 use super::pings::{Msg, Pinger};
@@ -12,10 +12,10 @@ fn world(config: Config) -> World<Pinger> {
 }
 
 fn refused(world: &World<Pinger>, setup: Setup<Pinger>) -> String {
-    Worlds::new(world, setup, ()).map(drop).unwrap_err().to_string()
+    WorldModel::new(world, setup, ()).map(drop).unwrap_err().to_string()
 }
 
-/// What the explorer says of a world that `change` was done to.
+/// Returns the error of building a model from a world that `change` was applied to.
 fn after(change: impl FnOnce(&mut World<Pinger>)) -> String {
     let mut world = world(config());
     world.run_until(0).unwrap();
@@ -24,14 +24,14 @@ fn after(change: impl FnOnce(&mut World<Pinger>)) -> String {
 }
 
 #[test]
-fn what_happens_by_chance_or_by_plan_is_refused() {
+fn random_and_scheduled_faults_are_rejected() {
     let [server, client] = [0, 1].map(NodeId);
     let apply = |fault: Fault| after(|world| world.apply(&fault).unwrap());
-    let said = after(|world| {
+    let message = after(|world| {
         world.schedule(5, Fault::crash(server)).unwrap();
     });
     assert_eq!(
-        said,
+        message,
         "faults is crash; allowed: none while exploring: allow faults by budgets instead of planning them"
     );
     let weather = Weather { loss: Probability::try_from(0.5).unwrap(), ..Weather::default() };
@@ -55,12 +55,12 @@ fn what_happens_by_chance_or_by_plan_is_refused() {
 fn parameters_are_refused_by_name() {
     let world = world(config());
     let budget = Budget { drops: Some(65_535), ..Budget::default() };
-    let said = refused(&world, Setup { budget, ..Setup::default() });
-    assert_eq!(said, "budget.drops is 65535; allowed: at most 65,534, or none for no limit");
-    let said = refused(&world, Setup { crashable: Some(vec![NodeId(2)]), ..Setup::default() });
-    assert_eq!(said, Error::UnknownNode { id: 2, count: 2 }.to_string());
-    let said = refused(&world, Setup { calls: vec![(NodeId(9), vec![])], ..Setup::default() });
-    assert_eq!(said, Error::UnknownNode { id: 9, count: 2 }.to_string());
+    let message = refused(&world, Setup { budget, ..Setup::default() });
+    assert_eq!(message, "budget.drops is 65535; allowed: at most 65,534, or none for no limit");
+    let message = refused(&world, Setup { crashable: Some(vec![NodeId(2)]), ..Setup::default() });
+    assert_eq!(message, Error::UnknownNode { id: 2, count: 2 }.to_string());
+    let message = refused(&world, Setup { calls: vec![(NodeId(9), vec![])], ..Setup::default() });
+    assert_eq!(message, Error::UnknownNode { id: 9, count: 2 }.to_string());
     let twice = [vec![NodeId(0)], vec![NodeId(1), NodeId(0)]];
     assert!(refused(&world, Setup { cuts: vec![twice], ..Setup::default() }).starts_with("cuts is"));
     let budget = Budget { partitions: Some(1), ..Budget::default() };
@@ -77,16 +77,19 @@ fn parameters_are_refused_by_name() {
 #[test]
 fn a_step_that_is_not_possible_is_named() {
     let world = world(config());
-    let worlds = Worlds::new(&world, Setup::default(), ()).unwrap();
+    let model = WorldModel::new(&world, Setup::default(), ()).unwrap();
     let [server, client] = [0, 1].map(NodeId);
     let start = |node| Step::Start { node, choices: vec![] };
     let never = Step::Deliver { from: client, to: server, msg: Msg::Ping(7), choices: vec![] };
-    let stuck = worlds.replay(&world, &[start(server), start(client), never]).map(drop).unwrap_err();
-    let said = stuck.to_string();
-    assert!(said.starts_with("step 3 (deliver)") && said.ends_with("no such message is under way"), "{said}");
-    let stuck = worlds.replay(&world, &[start(server), start(server)]).map(drop).unwrap_err();
-    assert!(stuck.to_string().ends_with("the node has started already"), "{stuck}");
-    let stuck =
-        worlds.replay(&world, &[Step::Start { node: server, choices: vec![1] }]).map(drop).unwrap_err();
-    assert!(stuck.to_string().ends_with("fewer choices are made than before"), "{stuck}");
+    let error = model.replay(&world, &[start(server), start(client), never]).map(drop).unwrap_err();
+    let message = error.to_string();
+    assert!(
+        message.starts_with("step 3 (deliver)") && message.ends_with("no such message is in flight"),
+        "{message}"
+    );
+    let error = model.replay(&world, &[start(server), start(server)]).map(drop).unwrap_err();
+    assert!(error.to_string().ends_with("the node has already started"), "{error}");
+    let error =
+        model.replay(&world, &[Step::Start { node: server, choices: vec![1] }]).map(drop).unwrap_err();
+    assert!(error.to_string().ends_with("the handler made fewer choices than the step records"), "{error}");
 }

@@ -1,0 +1,51 @@
+//! User-defined properties of a world.
+use std::convert::Infallible;
+
+use distlab_sim::{NodeId, Protocol};
+
+use super::view::View;
+use crate::explore::Property;
+
+/// Checks user-defined properties of a world's states, in addition to the invariants of its protocols.
+///
+/// `()` is the checker without properties.
+pub trait Checker<P: Protocol>: Sync {
+    /// The error of evaluating a property or of running user code in a handler.
+    type Error: Send;
+
+    /// Returns the properties to check.
+    fn properties(&self) -> &[Property];
+
+    /// Returns `true` if the property with index `property` holds in the state `view`.
+    ///
+    /// # Errors
+    /// Fails if the property cannot be evaluated.
+    fn holds(&self, property: usize, view: &View<'_, P>) -> Result<bool, Self::Error>;
+
+    /// Returns the nodes whose states and disks are all that the property reads, or `None` if it may read
+    /// anything. Partial-order reduction can then try only one order of the steps of other nodes.
+    fn looks_at(&self, property: usize) -> Option<&[NodeId]> {
+        let _ = property;
+        None
+    }
+
+    /// Reports a failure of the handler that has just run on this thread, such as an exception in Python
+    /// code, which the model cannot observe itself.
+    ///
+    /// # Errors
+    /// Returns the handler's error.
+    fn after_handler(&self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+}
+
+impl<P: Protocol> Checker<P> for () {
+    type Error = Infallible;
+
+    fn properties(&self) -> &[Property] {
+        &[]
+    }
+    fn holds(&self, _: usize, _: &View<'_, P>) -> Result<bool, Infallible> {
+        Ok(true)
+    }
+}

@@ -1,0 +1,122 @@
+//! Simplifies a schedule to the preemptions that matter for its outcome.
+//!
+//! A schedule is described by its deviations from the default schedule, in which the running goroutine
+//! continues as long as it can, and then the first runnable one takes over. Deviations are removed one at a
+//! time as long as the outcome stays the same.
+
+use distlab_go::runtime::{Error, Host, Program, State, Step};
+use distlab_sim::SortedMap;
+
+use super::findings::Outcome;
+use super::model::outcome_of;
+
+/// Maps a goroutine and its number of steps so far to the step that is taken next instead of the default one.
+type Deviations = SortedMap<(u32, u32), Step>;
+
+/// Maximum number of schedules that are tried in one simplification.
+const MAX_TRIES: u32 = 500;
+/// Maximum length of a schedule that is simplified, in steps.
+const MAX_STEPS: usize = 5_000;
+
+/// Returns a schedule with the same outcome as `steps` and without unnecessary preemptions.
+///
+/// # Errors
+/// Fails if the program hits a runtime error or a resource limit.
+pub fn simplify(
+    program: &Program,
+    start: &State,
+    host: &mut dyn Host,
+    steps: &[Step],
+) -> Result<Vec<Step>, Error> {
+    let mut state = start.clone();
+    for step in steps {
+        state.go(program, host, *step)?;
+    }
+    let Some(wanted) = outcome_of(program, &state)? else { return Ok(steps.to_vec()) };
+    if steps.len() > MAX_STEPS {
+        return Ok(steps.to_vec());
+    }
+    let mut best = steps.to_vec();
+    let mut left = deviations(program, start, host, steps)?;
+    let mut tries = 0;
+    let mut changed = true;
+    while changed {
+        changed = false;
+        for key in left.keys().copied().collect::<Vec<_>>() {
+            if tries == MAX_TRIES {
+                return Ok(best);
+            }
+            tries += 1;
+            let mut fewer = left.clone();
+            fewer.remove(&key);
+            if let Some(schedule) = follow(program, start, host, &fewer, &wanted)? {
+                (left, best, changed) = (fewer, schedule, true);
+            }
+        }
+    }
+    Ok(best)
+}
+
+/// Returns the step that the default schedule takes after a step of goroutine `last`.
+fn default_step(steps: &[Step], last: u32) -> Step {
+    let same = |step: &&Step| matches!(step, Step::Go(number, 0) if *number == last);
+    *steps.iter().find(same).unwrap_or(&steps[0])
+}
+
+/// The number of steps that each goroutine has taken, and the goroutine that took the last one. Timers count
+/// as goroutine 0.
+#[derive(Default)]
+struct StepCounts(SortedMap<u32, u32>, u32);
+
+impl StepCounts {
+    fn key(&self) -> (u32, u32) {
+        (self.1, self.0.get(&self.1).copied().unwrap_or(0))
+    }
+
+    fn add(&mut self, step: Step) {
+        self.1 = if let Step::Go(number, _) = step { number } else { 0 };
+        *self.0.entry(self.1).or_default() += 1;
+    }
+}
+
+fn deviations(
+    program: &Program,
+    start: &State,
+    host: &mut dyn Host,
+    steps: &[Step],
+) -> Result<Deviations, Error> {
+    let (mut state, mut counts, mut found) = (start.clone(), StepCounts::default(), Deviations::new());
+    for step in steps {
+        if default_step(&state.steps(program)?, counts.1) != *step {
+            found.insert(counts.key(), *step);
+        }
+        state.go(program, host, *step)?;
+        counts.add(*step);
+    }
+    Ok(found)
+}
+
+/// Returns the schedule with these deviations, if it leads to the outcome `wanted`.
+fn follow(
+    program: &Program,
+    start: &State,
+    host: &mut dyn Host,
+    deviations: &Deviations,
+    wanted: &Outcome,
+) -> Result<Option<Vec<Step>>, Error> {
+    let (mut state, mut counts, mut schedule) = (start.clone(), StepCounts::default(), Vec::new());
+    loop {
+        let steps = state.steps(program)?;
+        if steps.is_empty() {
+            return Ok((Outcome::of(&state) == *wanted).then_some(schedule));
+        }
+        if schedule.len() > MAX_STEPS || !wanted.printed.starts_with(state.output()) {
+            return Ok(None);
+        }
+        let deviation = deviations.get(&counts.key()).filter(|it| steps.contains(it));
+        let step = deviation.copied().unwrap_or_else(|| default_step(&steps, counts.1));
+        state.go(program, host, step)?;
+        counts.add(step);
+        schedule.push(step);
+    }
+}
