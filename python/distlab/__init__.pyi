@@ -1,111 +1,207 @@
 # Which module each public name is from: read by type checkers, and by Python when a name is first asked for.
-from . import clocks as clocks, concurrency as concurrency, hashing as hashing, mapreduce as mapreduce, memory as memory, plot as plot, widgets as widgets
-from ._core import Context as Context, View as View, __version__ as __version__
-from .cluster import Cluster as Cluster, Op as Op, load as load
-from .cluster.contents import Content as Content, Generated as Generated, Zeros as Zeros
-from .cluster.faults import FaultVerbs as FaultVerbs, Hazard as Hazard, Schedule as Schedule
+from . import clocks as clocks
+from . import concurrency as concurrency
+from . import hashing as hashing
+from . import mapreduce as mapreduce
+from . import memory as memory
+from . import plot as plot
+from . import widgets as widgets
+from ._core import Context as Context
+from ._core import View as View
+from ._core import __version__ as __version__
+from .checkers.causality import Causality as Causality
+from .checkers.causality import Cut as Cut
+from .checkers.causality import causality as causality
+from .checkers.history import History as History
+from .checkers.history import Operation as Operation
+from .checkers.records import Latency as Latency
+from .checkers.records import Trace as Trace
+from .checkers.staleness import StaleRead as StaleRead
+from .checkers.verdict import MODELS as MODELS
+from .checkers.verdict import Classification as Classification
+from .checkers.verdict import Edge as Edge
+from .checkers.verdict import Verdict as Verdict
+from .checkers.verdict import check as check
+from .checkers.verdict import classify as classify
+from .cluster import Cluster as Cluster
+from .cluster import Op as Op
+from .cluster import load as load
+from .cluster.contents import Content as Content
+from .cluster.contents import Generated as Generated
+from .cluster.contents import Zeros as Zeros
+from .cluster.faults import FaultVerbs as FaultVerbs
+from .cluster.faults import Hazard as Hazard
+from .cluster.faults import Schedule as Schedule
 from .cluster.invariants import invariant as invariant
-from .cluster.network import Disk as Disk, Network as Network
+from .cluster.network import Disk as Disk
+from .cluster.network import Network as Network
 from .cluster.node import Node as Node
 from .cluster.plan import Plan as Plan
-from .cluster.portrait import LogPortrait as LogPortrait, Portrait as Portrait
+from .cluster.portrait import LogPortrait as LogPortrait
+from .cluster.portrait import Portrait as Portrait
 from .cluster.snapshot import Snapshot as Snapshot
-from .cluster.tolerance import Amid as Amid, Tolerance as Tolerance
-from .cluster.workload import (
-    Hotspot as Hotspot, Keys as Keys, Latest as Latest, Load as Load, Sequential as Sequential,
-    UniformKeys as UniformKeys, Workload as Workload, Zipf as Zipf,
-)
+from .cluster.tolerance import Amid as Amid
+from .cluster.tolerance import Tolerance as Tolerance
+from .cluster.workload import Hotspot as Hotspot
+from .cluster.workload import Keys as Keys
+from .cluster.workload import Latest as Latest
+from .cluster.workload import Load as Load
+from .cluster.workload import Sequential as Sequential
+from .cluster.workload import UniformKeys as UniformKeys
+from .cluster.workload import Workload as Workload
+from .cluster.workload import Zipf as Zipf
 from .concurrency.goroutines import Goroutines as Goroutines
-from .concurrency.laws import amdahl as amdahl, gustafson as gustafson
+from .concurrency.laws import amdahl as amdahl
+from .concurrency.laws import gustafson as gustafson
 from .concurrency.threads import Threads as Threads
-from .distributions import (
-    Constant as Constant, Distribution as Distribution, Empirical as Empirical, Exponential as Exponential,
-    LogNormal as LogNormal, Mixture as Mixture, Normal as Normal, Pareto as Pareto, Shifted as Shifted,
-    Uniform as Uniform, Weibull as Weibull,
-)
-from .errors import (
-    AllocationError as AllocationError, BudgetExceeded as BudgetExceeded, CallFailed as CallFailed,
-    ClockError as ClockError, ClusterBusy as ClusterBusy, ClusterHalted as ClusterHalted,
-    ConcurrencyError as ConcurrencyError, ConsistencyViolation as ConsistencyViolation,
-    DistlabError as DistlabError, HandlerError as HandlerError, HistoryError as HistoryError,
-    InternalError as InternalError, InvariantViolation as InvariantViolation, LivelockError as LivelockError,
-    MachineError as MachineError, ManualModeError as ManualModeError, MemoryFault as MemoryFault,
-    MissingKey as MissingKey, OutOfMemory as OutOfMemory, PageFault as PageFault, ParameterError as ParameterError,
-    ProgramError as ProgramError, VacuousWarning as VacuousWarning,
-    ParameterTypeError as ParameterTypeError, PropertyViolation as PropertyViolation,
-    ProtectionFault as ProtectionFault, SaveFileError as SaveFileError, SerializationError as SerializationError,
-    SpecError as SpecError, StepImpossible as StepImpossible, TraceError as TraceError, TreeMismatch as TreeMismatch,
-    UnexplorableError as UnexplorableError, UnknownNode as UnknownNode,
-    TransactionAborted as TransactionAborted, TransactionPending as TransactionPending,
-)
+from .distributions import Constant as Constant
+from .distributions import Distribution as Distribution
+from .distributions import Empirical as Empirical
+from .distributions import Exponential as Exponential
+from .distributions import LogNormal as LogNormal
+from .distributions import Mixture as Mixture
+from .distributions import Normal as Normal
+from .distributions import Pareto as Pareto
+from .distributions import Shifted as Shifted
+from .distributions import Uniform as Uniform
+from .distributions import Weibull as Weibull
+from .errors import AllocationError as AllocationError
+from .errors import BudgetExceeded as BudgetExceeded
+from .errors import CallFailed as CallFailed
+from .errors import ClockError as ClockError
+from .errors import ClusterBusy as ClusterBusy
+from .errors import ClusterHalted as ClusterHalted
+from .errors import ConcurrencyError as ConcurrencyError
+from .errors import ConsistencyViolation as ConsistencyViolation
+from .errors import DistlabError as DistlabError
+from .errors import HandlerError as HandlerError
+from .errors import HistoryError as HistoryError
+from .errors import InternalError as InternalError
+from .errors import InvariantViolation as InvariantViolation
+from .errors import LivelockError as LivelockError
+from .errors import MachineError as MachineError
+from .errors import ManualModeError as ManualModeError
+from .errors import MemoryFault as MemoryFault
+from .errors import MissingKey as MissingKey
+from .errors import OutOfMemory as OutOfMemory
+from .errors import PageFault as PageFault
+from .errors import ParameterError as ParameterError
+from .errors import ParameterTypeError as ParameterTypeError
+from .errors import ProgramError as ProgramError
+from .errors import PropertyViolation as PropertyViolation
+from .errors import ProtectionFault as ProtectionFault
+from .errors import SaveFileError as SaveFileError
+from .errors import SerializationError as SerializationError
+from .errors import SpecError as SpecError
+from .errors import StepImpossible as StepImpossible
+from .errors import TraceError as TraceError
+from .errors import TransactionAborted as TransactionAborted
+from .errors import TransactionPending as TransactionPending
+from .errors import TreeMismatch as TreeMismatch
+from .errors import UnexplorableError as UnexplorableError
+from .errors import UnknownNode as UnknownNode
+from .errors import VacuousWarning as VacuousWarning
 from .experiments.elections import election_times as election_times
 from .experiments.failure import Failure as Failure
-from .experiments.ordeal import endure as endure
-from .experiments.promises import Promises as Promises, promises as promises
-from .experiments.scorecard import Scorecard as Scorecard, scorecard as scorecard
-from .experiments.swarm import Swarm as Swarm, swarm as swarm
-from .experiments.sweep import Sweep as Sweep, sweep as sweep
-from .experiments.volumes import (
-    Throughput as Throughput, chain_throughput as chain_throughput, unavailability_times as unavailability_times,
-)
+from .experiments.fault_run import endure as endure
+from .experiments.promises import Promises as Promises
+from .experiments.promises import promises as promises
+from .experiments.scorecard import Scorecard as Scorecard
+from .experiments.scorecard import scorecard as scorecard
+from .experiments.swarm import Swarm as Swarm
+from .experiments.swarm import swarm as swarm
+from .experiments.sweep import Sweep as Sweep
+from .experiments.sweep import sweep as sweep
+from .experiments.volumes import Throughput as Throughput
+from .experiments.volumes import chain_throughput as chain_throughput
+from .experiments.volumes import unavailability_times as unavailability_times
 from .exploring import specs as specs
 from .exploring.counterexample import Counterexample as Counterexample
-from .exploring.exploration import (
-    Budget as Budget, Exploration as Exploration, PropertyResult as PropertyResult, StateGraph as StateGraph,
-    explore as explore,
-)
+from .exploring.exploration import Budget as Budget
+from .exploring.exploration import Exploration as Exploration
+from .exploring.exploration import PropertyResult as PropertyResult
+from .exploring.exploration import StateGraph as StateGraph
+from .exploring.exploration import explore as explore
 from .exploring.specification import Spec as Spec
-from .checkers.causality import Causality as Causality, Cut as Cut, causality as causality
-from .checkers.history import History as History, Operation as Operation
-from .checkers.records import Latency as Latency, Trace as Trace
-from .checkers.staleness import StaleRead as StaleRead
-from .checkers.verdict import (
-    MODELS as MODELS, Classification as Classification, Edge as Edge, Verdict as Verdict, check as check,
-    classify as classify,
-)
-from .mapreduce.job import Job as Job, LocalRun as LocalRun
-from .systems import dsm as dsm, raft as raft, spanner as spanner
+from .mapreduce.job import Job as Job
+from .mapreduce.job import LocalRun as LocalRun
+from .systems import dsm as dsm
+from .systems import raft as raft
+from .systems import spanner as spanner
 from .systems.bank import Bank as Bank
-from .systems.commitment import AtomicCommit as AtomicCommit, CommitClient as CommitClient, CommitOp as CommitOp
+from .systems.commitment import AtomicCommit as AtomicCommit
+from .systems.commitment import CommitClient as CommitClient
+from .systems.commitment import CommitOp as CommitOp
 from .systems.commitment.three_phase_commit import ThreePhaseCommit as ThreePhaseCommit
 from .systems.commitment.two_phase_commit import TwoPhaseCommit as TwoPhaseCommit
 from .systems.detection import Quality as Quality
-from .systems.detectors import Phi as Phi, Timeout as Timeout, Told as Told
-from .systems.dsm import Dsm as Dsm, DsmMachine as DsmMachine, DsmOp as DsmOp
-from .systems.dynamo import Dynamo as Dynamo, DynamoClient as DynamoClient, DynamoOp as DynamoOp
-from .systems.dynamo.quorum import Quorum as Quorum, Staleness as Staleness
-from .systems.dynamo.versions import Version as Version, VersionContext as VersionContext
+from .systems.detectors import Phi as Phi
+from .systems.detectors import Timeout as Timeout
+from .systems.detectors import Told as Told
+from .systems.dsm import Dsm as Dsm
+from .systems.dsm import DsmMachine as DsmMachine
+from .systems.dsm import DsmOp as DsmOp
+from .systems.dynamo import Dynamo as Dynamo
+from .systems.dynamo import DynamoClient as DynamoClient
+from .systems.dynamo import DynamoOp as DynamoOp
+from .systems.dynamo.quorum import Quorum as Quorum
+from .systems.dynamo.quorum import Staleness as Staleness
+from .systems.dynamo.versions import Version as Version
+from .systems.dynamo.versions import VersionContext as VersionContext
 from .systems.generals import Generals as Generals
-from .systems.gfs import Gfs as Gfs, GfsClient as GfsClient, GfsOp as GfsOp
+from .systems.gfs import Gfs as Gfs
+from .systems.gfs import GfsClient as GfsClient
+from .systems.gfs import GfsOp as GfsOp
 from .systems.heartbeats import Heartbeats as Heartbeats
-from .systems.mapreduce import JobOp as JobOp, MapReduce as MapReduce
-from .systems.mutual_exclusion import EntryOp as EntryOp, MutualExclusion as MutualExclusion
+from .systems.mapreduce import JobOp as JobOp
+from .systems.mapreduce import MapReduce as MapReduce
+from .systems.mutual_exclusion import EntryOp as EntryOp
+from .systems.mutual_exclusion import MutualExclusion as MutualExclusion
 from .systems.pbft import Pbft as Pbft
-from .systems.raft import Client as Client, Entry as Entry, Raft as Raft, Session as Session
-from .systems.raft.compaction import Compaction as Compaction, LogSnapshot as LogSnapshot
+from .systems.raft import Client as Client
+from .systems.raft import Entry as Entry
+from .systems.raft import Raft as Raft
+from .systems.raft import Session as Session
+from .systems.raft.compaction import Compaction as Compaction
+from .systems.raft.compaction import LogSnapshot as LogSnapshot
 from .systems.raft.membership import Membership as Membership
 from .systems.replication import ReplicaClient as ReplicaClient
 from .systems.replication.active_replication import ActiveReplication as ActiveReplication
 from .systems.replication.chain import Chain as Chain
 from .systems.replication.primary_backup import PrimaryBackup as PrimaryBackup
-from .systems.rpc import (
-    CallStack as CallStack, Retry as Retry, Rpc as Rpc, RpcCall as RpcCall, RpcClient as RpcClient, Service as Service,
-)
-from .systems.spanner import (
-    Spanner as Spanner, SpannerClient as SpannerClient, SpannerRead as SpannerRead,
-    SpannerTransaction as SpannerTransaction, SpannerSteps as SpannerSteps,
-)
+from .systems.rpc import CallStack as CallStack
+from .systems.rpc import Retry as Retry
+from .systems.rpc import Rpc as Rpc
+from .systems.rpc import RpcCall as RpcCall
+from .systems.rpc import RpcClient as RpcClient
+from .systems.rpc import Service as Service
+from .systems.spanner import Spanner as Spanner
+from .systems.spanner import SpannerClient as SpannerClient
+from .systems.spanner import SpannerRead as SpannerRead
+from .systems.spanner import SpannerSteps as SpannerSteps
+from .systems.spanner import SpannerTransaction as SpannerTransaction
 from .systems.swim import Swim as Swim
-from .systems.tcp import Segment as Segment, Tcp as Tcp
-from .systems.timekeeping import (
-    ClockCluster as ClockCluster, ClockErrors as ClockErrors, ClockOffset as ClockOffset,
-    ClockReading as ClockReading, DriftingClock as DriftingClock, clock_errors as clock_errors,
-    clock_offset as clock_offset, delta_synchronized as delta_synchronized, resync_period as resync_period,
-)
-from .systems.timekeeping.ntp import Berkeley as Berkeley, Cristian as Cristian, Ntp as Ntp
-from .systems.timekeeping.truetime import TrueTime as TrueTime, WaitOp as WaitOp
-from .systems.transactions import (
-    Transaction as Transaction, TransactionClient as TransactionClient, Transactions as Transactions,
-    Validation as Validation, contention as contention, validate as validate,
-)
-from .widgets import player as player, spacetime as spacetime
+from .systems.tcp import Segment as Segment
+from .systems.tcp import Tcp as Tcp
+from .systems.timekeeping import ClockCluster as ClockCluster
+from .systems.timekeeping import ClockErrors as ClockErrors
+from .systems.timekeeping import ClockOffset as ClockOffset
+from .systems.timekeeping import ClockReading as ClockReading
+from .systems.timekeeping import DriftingClock as DriftingClock
+from .systems.timekeeping import clock_errors as clock_errors
+from .systems.timekeeping import clock_offset as clock_offset
+from .systems.timekeeping import delta_synchronized as delta_synchronized
+from .systems.timekeeping import resync_period as resync_period
+from .systems.timekeeping.ntp import Berkeley as Berkeley
+from .systems.timekeeping.ntp import Cristian as Cristian
+from .systems.timekeeping.ntp import Ntp as Ntp
+from .systems.timekeeping.truetime import TrueTime as TrueTime
+from .systems.timekeeping.truetime import WaitOp as WaitOp
+from .systems.transactions import Transaction as Transaction
+from .systems.transactions import TransactionClient as TransactionClient
+from .systems.transactions import Transactions as Transactions
+from .systems.transactions import Validation as Validation
+from .systems.transactions import contention as contention
+from .systems.transactions import validate as validate
+from .widgets import player as player
+from .widgets import spacetime as spacetime

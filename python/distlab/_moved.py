@@ -33,6 +33,7 @@ MOVED = {
     "counterexample": "exploring.counterexample",
     "data": "samples",
     "edn": "checkers.edn",
+    "experiments.ordeal": "experiments.fault_run",
     "explore": "exploring.exploration",
     "exports": "checkers.exports",
     "faults": "cluster.faults",

@@ -1,4 +1,4 @@
-"""The cluster: what all protocol classes have in common."""
+"""The interface that the clusters of all protocols share: time, network, disks, faults and workloads."""
 
 from .. import _moved
 from .base import Cluster, load

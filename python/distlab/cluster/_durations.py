@@ -1,4 +1,4 @@
-"""Durations in faults and hazards that are given as data."""
+"""Converts the durations in faults and hazards that are given as data."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _NESTED = ("weather", "storm", "whoever", "fault")
 def in_nanoseconds(data: Any, parameter: str, kind: str = "") -> Any:
     """Return a fault or hazard with every duration as integer nanoseconds, the form that the simulator reads.
 
-    Malformed parts are left as they are, for the simulator to refuse by name.
+    Malformed parts are left unchanged, so that the simulator reports them with their parameter name.
     """
     if not isinstance(data, Mapping):
         return data
@@ -65,11 +65,11 @@ def _distribution(value: Any, parameter: str) -> Any:
 
 
 def _duration(value: Any, parameter: str, *, signed: bool = False) -> Any:
-    """Integers are nanoseconds, as saved plans have them. All else is read as a duration is everywhere."""
+    """Convert a duration to nanoseconds. An integer already counts nanoseconds, as in saved plans."""
     if isinstance(value, Integral) and not isinstance(value, np.timedelta64):
         return value
     if isinstance(value, float | np.floating) and value and float(value).is_integer():
-        allowed = f"a unit, since a whole number could be either: '{value:.0f}s' or '{value:.0f}ns'"
+        allowed = f"a duration with a unit, since a whole number is ambiguous: '{value:.0f}s' or '{value:.0f}ns'"
         raise ParameterError(parameter, value, allowed)
     return units.offset(value, parameter) if signed else nanoseconds(value, parameter)
 

@@ -22,12 +22,19 @@ from .journal import journaled
 from .network import Disk, Network
 from .observed import Observed
 from .operation import Op
-from .options import ClusterOptions, TraceLevel, as_data, closed, hand_on, spell_out
+from .options import (
+    ClusterOptions,
+    TraceLevel,
+    as_data,
+    expand_options,
+    list_forwarded_options,
+    rejects_unknown_options,
+)
 from .own_nodes import OwnNodes
 from .pickling import Picklable
 from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
-from .provocation import Limit, Provocation
+from .provocation import Limit, MutantScenario
 from .running import LATER, PROGRAMS, Repeatable, opened
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed
@@ -44,11 +51,11 @@ __all__ = ["Cluster", "load"]
 _ZONES = "lists of names of nodes"
 
 NODE_BYTES = 12_000
-"""The address space that a node needs, at most: about 7 kB, and spare capacity of the list of nodes."""
+"""Upper bound on the address space per node, in bytes: about 7 kB, plus spare capacity in the list of nodes."""
 
 
 class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable):
-    """A simulated cluster: nodes, their network and disks, and a clock. The same seed gives the same run.
+    """A simulated cluster: nodes with their network, disks and clocks. The same seed gives the same run.
 
     Create one with a protocol's class, such as :class:`distlab.Raft`, or with :meth:`of` from your own nodes.
 
@@ -59,23 +66,23 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     seed : int
         Seed of all random numbers: the same seed and the same calls give the same run.
     network : Network, optional
-        Latency, loss and bandwidth; by default ``Network()``, unless the protocol's class says otherwise.
+        Latency, loss and bandwidth; by default ``Network()``, unless the protocol's class has another default.
     disk : Disk, optional
         How long a write takes to become durable; by default it is durable at once.
     service : Distribution, duration, pair of durations, or mapping, optional
         How long a node takes to process a message or call, one at a time; by default no time. A mapping sets it by
         node, or by node and kind, with ``"*"`` for all others: ``{"n0": "50ms", "*": {"query": "5ms", "*": "20ms"}}``.
     trace : {"summary", "off", "full"}
-        What to record: ``"summary"`` is faults and notes, ``"off"`` nothing, ``"full"`` also every message, timer,
-        call, write and commit.
+        The trace level. ``"summary"`` records faults and notes, ``"off"`` nothing, and ``"full"`` also every message,
+        timer, call, write and commit.
     check_invariants : bool, list of str, or mapping of str to callable
-        The invariants to check after every step, as for :meth:`watch`: all (True), those named, or all and further
-        predicates. If one does not hold, :class:`InvariantViolation` is raised, and the cluster cannot run any further.
+        The invariants to check after every step, as for :meth:`watch`: all (True), those named, or all plus further
+        predicates. A violation raises :class:`InvariantViolation`, after which the cluster cannot run any further.
     manual : bool
         Whether events happen only when you trigger them (``deliver``, ``fire``, ``settle`` ...).
     limits : mapping, optional
-        The most events waiting (``pending``, default 4,000,000), events at one time (``instant``, 1,000,000), actions
-        of one handler call (``effects``, 1,000,000), and rows in the trace (``trace_rows``, 4,000,000).
+        The maximum numbers of pending events (``pending``, default 4,000,000), events at one instant (``instant``,
+        1,000,000), effects of one handler call (``effects``, 1,000,000), and trace rows (``trace_rows``, 4,000,000).
 
     Examples
     --------
@@ -91,17 +98,17 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     3
     """
 
-    _protocol: ClassVar[str] = ""  # of a facade whose nodes are all of one protocol: its name
-    _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # what one may do to a node of it in a player
+    _protocol: ClassVar[str] = ""  # name of the protocol, in the subclass of a built-in system
+    _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # the actions that the player offers for a node
     tolerance: Tolerance = Tolerance()
-    """The faults that the protocol tolerates."""
-    _provoked: ClassVar[Mapping[str, Provocation]] = {}  # where a mutant is looked for, if not in any run
-    _limit: ClassVar[Limit | None] = None  # what breaks its promise
-    _loaded: int = 0  # how many workloads there are
-    _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # saved beside the world; with those of its bases
-    _asked_before: int = 0  # operations that are not of this cluster but of the one that it goes on from
+    """The protocol's fault model: the faults that it tolerates, and what it guarantees under them."""
+    _provoked: ClassVar[Mapping[str, MutantScenario]] = {}  # the scenario that exposes each mutant, if it needs one
+    _limit: ClassVar[Limit | None] = None  # the faults just beyond the fault model
+    _loaded: int = 0  # number of workloads started
+    _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
+    _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from
 
-    @closed
+    @rejects_unknown_options
     def __init__(
         self,
         nodes: Mapping[str, Any],
@@ -127,25 +134,25 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             self._serve(service)
         if check_invariants is not False:
             self.watch(check_invariants)
-        self._deeds.clear()  # all that was part of making it
+        self._deeds.clear()  # the calls so far are part of the constructor
         if type(self) is Cluster and self._made is not None:  # the caller may change its node objects later
             options = {name: it for name, it in self._made[1].items() if name != "nodes"}
             self._made = ({**nodes, **self._world.python_nodes()},), options
 
     def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
-        """Makes the world, as settings for the simulator say, and starts its nodes."""
+        """Create the simulated world from its settings, and start the nodes."""
         fits(NODE_BYTES * len(nodes), "nodes", len(nodes))
         self._world = World(settings)
         self._agenda: list[tuple[int, int, Callable[[Any], object]]] = []
         self._planned = 0
-        self._kin = object()  # forks have the same
-        self._steps: list[int] = []  # of a replay: how many rows the trace had before the first step, and after each
+        self._kin = object()  # identifies a cluster and its forks
+        self._steps: list[int] = []  # in a replay: the trace length before the first step, and after each step
         self._join(nodes)
 
     def __init_subclass__(cls, **rest: Any) -> None:
-        """A facade is known by being a class: :func:`load` finds it by its protocol."""
+        """Complete the subclass's signature, and register it so that :func:`load` finds it by its protocol."""
         super().__init_subclass__(**rest)
-        spell_out(cls)
+        expand_options(cls)
         if protocol := vars(cls).get("_protocol"):
             _facades.setdefault(protocol, cls)
 
@@ -182,20 +189,20 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         zones: Sequence[Sequence[str]] = (),
         seed: int | None = None,
     ) -> Plan:
-        """Plan random faults, each of them repaired by ``until``.
+        """Schedule random faults, as a Jepsen nemesis does. Every fault is repaired by ``until``.
 
         Parameters
         ----------
         *hazards : str or Hazard
-            What may go wrong: names such as ``"crash", "partition", "lossy"``, or a :class:`Hazard`.
+            The kinds of faults: names such as ``"crash", "partition", "lossy"``, or :class:`Hazard` objects.
         until : duration
             The time by which every fault is repaired.
         start : duration, optional
-            The time from which faults may happen; now by default.
+            The time of the earliest possible fault; now by default.
         nodes : sequence of str, optional
-            The nodes that may be hit; by default the cluster's ``nodes``, which leaves out clients.
+            The nodes that faults may hit; by default the cluster's ``nodes``, which excludes clients.
         most_down : int, optional
-            How many nodes may be crashed, wiped or paused at the same time; by default a minority.
+            The maximum number of nodes that are crashed, wiped or paused at once; by default a minority.
         zones : sequence of sequences of str
             Groups of nodes that fail together (racks, regions), for hazards with ``scope="zone"``.
         seed : int, optional
@@ -204,8 +211,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         Returns
         -------
         Plan
-            The faults and their times in seconds, in order, to save, draw, shrink, or apply to another cluster. It
-            depends only on the arguments and the seed, not on the run.
+            The faults and their times in seconds, in order. You can save, plot and shrink the plan, or apply it to
+            another cluster. It depends only on the arguments and the seed, not on the run.
 
         Examples
         --------
@@ -216,11 +223,11 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         (True, True)
         """
         if not hazards:
-            raise ParameterError("hazards", hazards, "at least one")
+            raise ParameterError("hazards", hazards, "at least one hazard")
         start_ns = self._world.now if start is None else nanoseconds(start, "start")
         if (until_ns := nanoseconds(until, "until")) <= start_ns:
             raise ParameterError("until", until, f"a time after the start, which is {units.seconds(start_ns):g} s")
-        drawn = self._drawn(
+        drawn = self._random_plan(
             hazards,
             start_ns,
             until_ns,
@@ -233,7 +240,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         self._plan_faults(plan)
         return plan
 
-    def _drawn(
+    def _random_plan(
         self,
         hazards: Iterable[str | Hazard],
         start_ns: int,
@@ -243,7 +250,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         zones: Sequence[Sequence[str]],
         seed: int,
     ) -> Plan:
-        """Random faults, which do not happen yet."""
+        """Generate a random fault plan, without scheduling it."""
         data = {
             "hazards": [Hazard.of(it).to_data() for it in hazards],
             "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),
@@ -270,24 +277,24 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         if not isinstance(fault, str | Mapping):
             raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
         fault = in_nanoseconds(fault, "fault")
-        meant = to_core(fault, self._world.names, self._roles) if self._roles else fault
+        resolved = to_core(fault, self._world.names, self._roles) if self._roles else fault
         with self._explained():
-            self._world.apply(meant)
+            self._world.apply(resolved)
         return self
 
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
         self.strike(fault)
 
-    def _own_lie(self, function: Callable[[str, Any], object]) -> int:
+    def _register_lie(self, function: Callable[[str, Any], object]) -> int:
         return self._world.add_lie(function)
 
-    # -- asking ---------------------------------------------------------------------------------------
+    # -- requests and workloads -----------------------------------------------------------------------
 
     @journaled
     def call(self, node: str, call: Any) -> Op:
-        """Call a node from outside the cluster: its ``on_call`` handler gets ``call``. Returns the operation."""
+        """Send a request to a node's ``on_call`` handler from outside the cluster, and return the operation."""
         op = Op(self, self._world.call(node, call))
-        if self.manual:  # by hand only messages, timers and syncs wait
+        if self.manual:  # in manual mode, calls are still delivered at once
             with self._explained():
                 for row in self._world.pending(False):
                     if row["kind"] == "call":
@@ -317,18 +324,18 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         with units.called("", "workload"):
             return Load(self, self._world.add_load(data))
 
-    # -- time travel ----------------------------------------------------------------------------------
+    # -- forks, snapshots and saving ------------------------------------------------------------------
 
     def fork(self, seed: int | None = None) -> Self:
         """Return a copy of the cluster. It continues exactly as the original does, unless it gets another ``seed``.
 
-        Cheap: the two share unchanged data.
+        Forking is cheap, because both clusters share the data that neither has changed.
         """
         copy = object.__new__(type(self))
         copy.__dict__.update(self.__dict__)
         copy._world = self._world.fork(None if seed is None else units.seed(seed))
         copy._agenda = list(self._agenda)
-        copy._forget_others()
+        copy._detach_journal()
         copy._connect()
         if seed is not None:
             copy._record("fork", {"seed": seed})
@@ -342,7 +349,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         algorithm: SnapshotAlgorithm = "chandy_lamport",
         unsafe: bool = False,
     ) -> Snapshot:
-        """Start a global snapshot at a node, now. Every protocol supports it without code of its own.
+        """Start a global snapshot at a node now. This works for every protocol, without protocol-specific code.
 
         Parameters
         ----------
@@ -363,14 +370,14 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         Raises
         ------
         ParameterError
-            If the initiator is down, or the network lacks what the algorithm needs and ``unsafe`` is False.
+            If the initiator is down, or the network does not meet the algorithm's assumptions and ``unsafe`` is False.
         OutOfMemory
             If the records of all n (n - 1) channels cannot fit into memory.
 
         Notes
         -----
         With n nodes, Chandy-Lamport sends n (n - 1) markers and n - 1 reports. Lai-Yang sends n - 1 requests, n - 1
-        reports, and one more report for each message that was under way. A node that crashes loses what it recorded.
+        reports, and one more report for each message that was in flight. A node that crashes loses what it recorded.
 
         Examples
         --------
@@ -385,7 +392,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         if initiator is None:
             up = [name for name in self.nodes if self.up(name)]
             if not up:
-                raise ParameterError("initiator", initiator, "a node that is up: all are down")
+                raise ParameterError("initiator", initiator, "a node that is up, but all nodes are down")
             initiator = up[0]
         elif not self.up(self._known(initiator)):
             raise ParameterError("initiator", initiator, "a node that is up")
@@ -401,10 +408,10 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         Raises
         ------
         ParameterError
-            If Python code is planned with ``at(...).do(...)``: code cannot be saved.
+            If Python code is scheduled with ``at(...).do(...)``, because code cannot be saved.
         """
         if code := [it for _, _, it in self._agenda if not isinstance(it, Call)]:
-            raise ParameterError("at(...).do(...)", len(code), "no planned Python code in a saved cluster")
+            raise ParameterError("at(...).do(...)", len(code), "no scheduled Python code in a saved cluster")
         saved = self._world.save(self._notes())
         if path is not None:
             write_whole(units.path(path), saved)
@@ -416,30 +423,30 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         world, notes = opened(source, nodes)
         cls._refuse_later(notes)
         cluster = cls._of(world, notes)
-        is_one = cls._is_saved(cluster) if _SYSTEM not in notes else notes[_SYSTEM] == cls._protocol
-        if cls._protocol and not is_one:
+        is_this_system = cls._is_saved(cluster) if _SYSTEM not in notes else notes[_SYSTEM] == cls._protocol
+        if cls._protocol and not is_this_system:
             raise ParameterError("source", world.names, f"a saved {cls.__name__}")
         cluster._restore()
         cluster._watch_again(notes.get(_PREDICATES, ()))
         return cluster
 
     @classmethod
-    def _all_kept(cls) -> list[str]:
-        """The attributes that are saved beside the world: its own, and those of its bases."""
+    def _saved_attributes(cls) -> list[str]:
+        """Return the names of the attributes that this class and its bases save along with the world."""
         return sorted({name for it in cls.__mro__ for name in vars(it).get("_kept", ())})
 
     def _notes(self) -> dict[str, Any]:
-        """What is saved beside the world, as data."""
+        """Return the data that is saved along with the world."""
         own: dict[str, Any] = {"tolerance": self.tolerance} if "tolerance" in vars(self) else {}
         if self._checked:
             own[_PREDICATES] = list(self._checked)
         if self._agenda:
             own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._agenda if isinstance(it, Call)]
-        return {_SYSTEM: self._protocol, **own} | {name: getattr(self, name) for name in self._all_kept()}
+        return {_SYSTEM: self._protocol, **own} | {name: getattr(self, name) for name in self._saved_attributes()}
 
     @classmethod
     def _of(cls, world: World, notes: Mapping[str, Any]) -> Self:
-        """One that goes on from a saved world, and what was saved with it."""
+        """Build a cluster from a loaded world and the data that was saved with it."""
         cluster = object.__new__(cls)
         cluster._world = world
         cluster._agenda, cluster._planned, cluster._steps, cluster._kin = [], 0, [], object()
@@ -448,13 +455,13 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             cluster._plan(at, Call(verb, arguments))
         if "_loaded" not in notes:
             cluster._loaded = 1 + int(max(world.outcomes()["load"], default=-1))
-        vars(cluster).update({name: notes[name] for name in (*cls._all_kept(), "tolerance") if name in notes})
+        vars(cluster).update({name: notes[name] for name in (*cls._saved_attributes(), "tolerance") if name in notes})
         return cluster
 
     @classmethod
     def _refuse_later(cls, notes: Mapping[str, Any]) -> None:
-        """Refuse the file of a later version if that has saved more than this one knows."""
-        known = {_SYSTEM, _AGENDA, _PREDICATES, LATER, PROGRAMS, "tolerance", *cls._all_kept()}
+        """Reject a file from a newer version if it contains data that this version does not know."""
+        known = {_SYSTEM, _AGENDA, _PREDICATES, LATER, PROGRAMS, "tolerance", *cls._saved_attributes()}
         refuse_later(cls.__name__, notes.get(LATER), set(notes) - known)
 
     @classmethod
@@ -467,57 +474,59 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
     @classmethod
     def _is_saved(cls, cluster: Cluster) -> bool:
-        """Whether a cluster is one of these, if its file does not say so: by its first disk, which a crash leaves."""
+        """Guess from the first node's disk whether a file that names no system holds a cluster of this class."""
         first = cluster._world.names[0]
         _, disk = cluster._world.state(first)
-        return isinstance(disk, dict) and cls._protocol in disk and not _is_own(cluster)
+        return isinstance(disk, dict) and cls._protocol in disk and not _has_python_node(cluster)
 
     def _restore(self) -> None:
-        """Finds again what the facade keeps beside the world, and what was not saved of it."""
+        """Rebuild the Python-side state that is not saved. Subclasses override this."""
 
     def _put_clients(self, start: float, until: float) -> None:
-        """Start the workload during which the cluster must tolerate faults."""
+        """Start the workload of the fault model, which runs while faults are injected."""
         if self.tolerance.load is not None:
             self.workload(**self.tolerance.load, start=start, until=until)
 
-    # -- exploring ------------------------------------------------------------------------------------
+    # -- model checking -------------------------------------------------------------------------------
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
-        """Explore every state that the cluster can reach from its present one, in every order of events.
+        """Model-check the cluster: visit every state reachable from the current one, in every order of events.
 
         Time is ignored: messages arrive in any order (with ``Network(fifo=True)``, in order on each link), timers
         expire in any order that their durations allow, and every outcome of a handler's random choice is tried. The
-        cluster itself does not change. It must have no running workload, planned faults and the like: explore before
-        you start those, and give the requests of clients as ``calls``.
+        cluster itself does not change. It must have no running workload and no scheduled faults: explore before you
+        start those, and pass the clients' requests as ``calls``.
 
         Parameters
         ----------
         depth : int, optional
-            The most states on a path, the first one included; unlimited by default.
+            The maximum number of states on a path, including the initial one; unlimited by default.
         faults : Budget
-            How often each kind of fault may happen. None happens by default.
+            The maximum number of faults of each kind. By default there are no faults.
         calls : mapping of str to list
-            The calls that clients make to each node, as for :meth:`call`. Each is made when the one before it has been
-            answered, or any time later.
+            The requests for each node, as for :meth:`call`. Each is invoked at any time after the previous one in its
+            list has completed.
         timing : {"asynchronous", "synchronous"}
-            Whether a timer may expire while messages are under way, or only when all have arrived, as with timeouts
-            longer than any message delay.
+            Whether a timer may expire while messages are in flight, or only when all have arrived, as with timeouts
+            that are longer than any message delay.
         messages : {"bag", "set", "fifo"}, optional
-            Whether equal messages under way are counted (``"bag"``) or merged into one (``"set"``), or each link keeps
-            its order (``"fifo"``). By default as the network does.
+            Whether equal messages in flight are kept separately (``"bag"``) or merged into one (``"set"``), or each
+            link preserves order (``"fifo"``). The default follows the cluster's network.
         partial_sends : bool, optional
-            Whether a crash may also lose any of the node's messages that have not arrived yet, as when a process dies
-            in the middle of a broadcast. By default only if ``timing`` is synchronous.
-        mending : bool
-            Whether to assume that crashed nodes recover and partitions heal at some time: matters for ``eventually``.
-        crashable, liars, partitionable : list of str, optional
-            The nodes that may crash, send false messages, or be partitioned; all nodes by default.
+            Whether a crash may also lose any of the node's messages that have not arrived yet, as when a process
+            crashes in the middle of a broadcast. By default only if ``timing`` is synchronous.
+        eventual_repair : bool
+            Whether crashed nodes eventually recover and partitions eventually heal. This affects only ``eventually``
+            properties. The old name ``mending`` also works.
+        crashable, byzantine, partitionable : list of str, optional
+            The nodes that may crash, send false messages, or be partitioned; all nodes by default. ``liars``, the old
+            name of ``byzantine``, also works.
         history : bool
-            Whether states include the order in which operations were called and answered, for properties that read
+            Whether states include the order in which operations were invoked and completed, for properties that read
             ``view.history``.
         clock : {"refused", "frozen"}
-            What happens when a handler reads its clock: an error, because an exploration ignores time; or the clock
-            always shows the same time.
+            The effect of reading the clock in a handler: ``"refused"`` raises an error, because model checking ignores
+            time; with ``"frozen"`` the clock always shows the same time.
         **options
             As for :func:`distlab.explore`: ``invariants, always, sometimes, eventually, max_states, symmetry, ...``.
             Predicates get a :class:`View` of the cluster.
@@ -525,7 +534,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         Returns
         -------
         Exploration
-            What was found. Its counterexamples can be replayed as clusters.
+            The state counts, the result for each property, and the counterexamples, which can be replayed as clusters.
 
         Examples
         --------
@@ -550,7 +559,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         invariants: bool | Iterable[str] = False,
         always: Mapping[str, Callable[[Any], object]] | None = None,
     ) -> Self:
-        """Return a copy that has repeated the steps of a counterexample, in manual mode and with a full trace.
+        """Return a copy that has replayed the steps of a counterexample, in manual mode and with a full trace.
 
         Parameters
         ----------
@@ -563,7 +572,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         invariants : bool or list of str
             The protocols' invariants to check after every step; none by default.
         always : mapping of str to callable
-            Predicates that are given the copy, checked after every step.
+            Predicates that are called with the copy after every step, and must return True.
 
         Raises
         ------
@@ -577,10 +586,10 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         steps = units.listed(steps, "steps", "the steps of a counterexample")
         return cast("Self", replay(self, steps, calls, units.flag(strict, "strict"), invariants, always or {}))
 
-    # -- the rest -------------------------------------------------------------------------------------
+    # -- helpers --------------------------------------------------------------------------------------
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
-        """Adds nodes, and starts them."""
+        """Add nodes and start them."""
         self._world.spawn(dict(nodes))
         with self._explained():
             self._world.start_nodes()
@@ -592,7 +601,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
     @contextmanager
     def _explained(self) -> Iterator[None]:
-        """Gives a violation what only the cluster knows: the trace, and the line that runs it again."""
+        """Attach the trace, the fault plan and the replay code to an invariant violation raised in the block."""
         try:
             yield
         except InvariantViolation as violation:
@@ -644,31 +653,31 @@ def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> 
     """
     world, notes = opened(source, nodes)
     plain = Cluster._of(world, notes)
-    facade = _guessed(plain) if _SYSTEM not in notes else _named(notes[_SYSTEM])
-    facade._refuse_later(notes)
-    cluster = plain if facade is Cluster else facade._of(world, notes)
+    system = _guessed_class(plain) if _SYSTEM not in notes else _class_of_protocol(notes[_SYSTEM])
+    system._refuse_later(notes)
+    cluster = plain if system is Cluster else system._of(world, notes)
     cluster._restore()
-    if not all(hasattr(cluster, name) for name in facade._all_kept()):  # it only resembles that system
+    if not all(hasattr(cluster, name) for name in system._saved_attributes()):  # the guessed system was wrong
         cluster = plain
     cluster._watch_again(notes.get(_PREDICATES, ()))
     return cluster
 
 
 _SYSTEM = "system"
-"""Among what is saved beside a world: the protocol of its facade; of nodes of several, or of one's own, nothing."""
+"""Key of the saved protocol name. The name is empty for a cluster of mixed or user-defined nodes."""
 
 _AGENDA = "agenda"
-"""Among them: the calls that are planned."""
+"""Key of the saved method calls that are scheduled for later."""
 
 _PREDICATES = "predicates"
 """Key of the saved names of the watched invariants that are written in Python."""
 
 _facades: dict[str, type[Cluster]] = {}
-"""By protocol, of those systems that were imported."""
+"""The cluster class of each protocol, for the systems that have been imported."""
 
 
-def _named(protocol: str) -> type[Cluster]:
-    """The facade of a protocol."""
+def _class_of_protocol(protocol: str) -> type[Cluster]:
+    """Return the cluster class of a protocol."""
     from ..systems import import_all
 
     if protocol and protocol not in _facades:
@@ -678,24 +687,24 @@ def _named(protocol: str) -> type[Cluster]:
     return _facades[protocol] if protocol else Cluster
 
 
-def _guessed(cluster: Cluster) -> type[Cluster]:
-    """The facade whose cluster was saved, if the file does not say it, as those of version 0.1.0."""
+def _guessed_class(cluster: Cluster) -> type[Cluster]:
+    """Guess the class of a saved cluster whose file does not name its system, as in version 0.1.0."""
     from ..systems import import_all
 
     import_all()
     return next((it for it in _facades.values() if it._is_saved(cluster)), Cluster)
 
 
-def _is_own(cluster: Cluster) -> bool:
-    """Whether a node that is up is written in Python."""
+def _has_python_node(cluster: Cluster) -> bool:
+    """Return whether any node is written in Python and is up."""
 
-    def is_own(node: str) -> bool:
+    def is_python(node: str) -> bool:
         try:
             return cluster.node(node) is not None
         except ParameterError:
             return False
 
-    return any(map(is_own, cluster._world.names))
+    return any(map(is_python, cluster._world.names))
 
 
-hand_on(vars(Cluster)["of"].__func__, Cluster.__init__)
+list_forwarded_options(vars(Cluster)["of"].__func__, Cluster.__init__)

@@ -1,4 +1,4 @@
-"""Manual control of a cluster: choose which event happens next, and which never does."""
+"""Manual mode: the caller chooses which pending event happens next, and which is dropped."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
+from .._aliases import aliases
 from ..errors import ParameterError
 from ..units import Duration
 from .journal import Journal, journaled
@@ -17,19 +18,19 @@ if TYPE_CHECKING:
 __all__ = ["ByHand"]
 
 KINDS = ("message", "service", "timer", "sync", "start", "call", "fault", "load", "notice")
-"""The kinds of waiting events."""
+"""The kinds of pending events."""
 
 
 class ByHand(Journal):
-    """Lists a cluster's waiting events, and lets them happen in any order."""
+    """Lists a cluster's pending events, and triggers them in any order."""
 
     _world: World
 
     def _known(self, name: str) -> str:
-        raise TypeError("a place where nodes are")  # pragma: no cover
+        raise TypeError("only a Cluster has nodes")  # pragma: no cover
 
     def _explained(self) -> AbstractContextManager[None]:
-        raise TypeError("a place where things happen")  # pragma: no cover
+        raise TypeError("only a Cluster can run")  # pragma: no cover
 
     @property
     def manual(self) -> bool:
@@ -43,7 +44,7 @@ class ByHand(Journal):
             self._world.manual = manual
 
     def pending(self, **filters: Any) -> list[dict[str, Any]]:
-        """List all events that are waiting, in the order in which they would happen.
+        """List all pending events, in the order in which they would happen.
 
         Parameters
         ----------
@@ -77,12 +78,12 @@ class ByHand(Journal):
 
     @property
     def messages(self) -> list[dict[str, Any]]:
-        """The messages under way, as ``pending(kind="message")`` returns them."""
+        """The messages in flight, as ``pending(kind="message")`` returns them."""
         return self.pending(kind="message")
 
     @journaled
     def deliver(self, /, id: int | None = None, **filters: Any) -> int:
-        """Let a waiting event happen now, by its id, or all messages that match the filters. Returns how many.
+        """Trigger a pending event by its id, or deliver all messages that match the filters. Return the count.
 
         Examples
         --------
@@ -95,12 +96,12 @@ class ByHand(Journal):
 
     @journaled
     def drop(self, /, id: int | None = None, **filters: Any) -> int:
-        """Discard a waiting event, by its id, or all messages that match the filters. Returns how many."""
+        """Discard a pending event by its id, or all messages that match the filters. Return the count."""
         return self._each(id, filters, self._world.discard)
 
     @journaled
     def duplicate(self, /, id: int | None = None, **filters: Any) -> int:
-        """Duplicate a message by its id and return the copy's id, or all that match the filters and return how many."""
+        """Duplicate one message and return the copy's id, or all that match the filters and return the count."""
         if id is not None:
             return self._world.duplicate(units.count(id, "id", least=0))
         return self._each(id, filters, self._world.duplicate)
@@ -120,7 +121,7 @@ class ByHand(Journal):
 
     @journaled
     def fire(self, node: str, timer: Any) -> Self:
-        """Let a node's timer expire now, whether it was set or not."""
+        """Fire a node's timer now, whether or not it was set."""
         with self._explained():
             self._world.fire(node, timer)
         return self
@@ -155,10 +156,14 @@ class ByHand(Journal):
         return self
 
     @journaled
-    def settle(self, most: int = 100_000) -> int:
-        """Process events until only timers, faults and workloads wait. Returns how many; an error if over ``most``."""
+    @aliases(most="max_events")
+    def settle(self, max_events: int = 100_000) -> int:
+        """Process events until only timers, faults and workloads are pending, and return the number of events.
+
+        More than ``max_events`` events are an error. ``most`` is the old name of that parameter.
+        """
         with self._explained():
-            return self._world.settle(units.count(most, "most", least=0))
+            return self._world.settle(units.count(max_events, "max_events", least=0))
 
     @journaled
     def edit(self, node: str, *, state: Any = None, disk: Any = None) -> Self:
@@ -166,7 +171,7 @@ class ByHand(Journal):
 
         Examples
         --------
-        A node goes back to what it was:
+        Roll a node back to an earlier state:
 
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=1).run(until="1s")
@@ -180,7 +185,7 @@ class ByHand(Journal):
 
 
 def _members(value: Any) -> tuple[Any, ...]:
-    """A collection's members, or the value alone."""
+    """Return the members of a collection, or a single value as a tuple of one."""
     if value is None:
         return ()
     return tuple(value) if isinstance(value, list | tuple | set | frozenset) else (value,)

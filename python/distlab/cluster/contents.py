@@ -1,4 +1,4 @@
-"""Byte strings that are shared, sliced and compared cheaply; some are stored only as a description."""
+"""Byte strings that are cheap to share, slice and compare. Generated ones take almost no memory."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ __all__ = ["Content", "Generated", "Zeros"]
 
 
 class Generated(Content):
-    """A number of pseudorandom bytes. Only their description is stored, so they take almost no memory.
+    """Pseudorandom bytes of a given length. Only the size and the seed are stored, so they take almost no memory.
 
     Parameters
     ----------
     size : int or str
-        How many bytes, or text such as ``"320GB"``.
+        The number of bytes, or text such as ``"320GB"``.
     seed : int
         Seed of the bytes: the same seed gives the same bytes.
 
@@ -37,12 +37,12 @@ class Generated(Content):
 
 
 class Zeros(Content):
-    r"""A number of zero bytes. Only their description is stored, so they take almost no memory.
+    r"""Zero bytes of a given length. Only the size is stored, so they take almost no memory.
 
     Parameters
     ----------
     size : int or str
-        How many bytes, or text such as ``"64MiB"``.
+        The number of bytes, or text such as ``"64MiB"``.
 
     Examples
     --------

@@ -1,4 +1,4 @@
-"""Methods that inject faults, now or at a planned time."""
+"""Fault injection: methods that inject a fault now or at a scheduled time."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from ._durations import in_nanoseconds
-from .lying import said
+from .lying import with_values
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -48,7 +48,7 @@ STRIKES: Mapping[str, Any] = {
     "ring": "ring",
     "bridge": "bridge",
 }
-"""The faults that a hazard can cause, by name, in their default strength."""
+"""The fault that each named hazard injects, with its default parameters."""
 
 
 def _is_json(value: Any) -> bool:
@@ -61,24 +61,24 @@ def _is_json(value: Any) -> bool:
 
 @dataclass(frozen=True)
 class Hazard(Setting):
-    """A kind of fault for :meth:`Cluster.nemesis`: what goes wrong, how often, and for how long.
+    """A kind of random fault for :meth:`Cluster.nemesis`, with its frequency and duration.
 
     Parameters
     ----------
     strike : str or mapping
-        ``"crash"``, ``"process_crash"``, ``"torn_crash"``, ``"wipe"``, ``"pause"``, ``"slow"``, ``"omit"``, ``"lie"``,
-        ``"isolate"``, ``"partition"``, ``"cut"``, ``"oneway_cut"``, ``"lossy"``, ``"duplicates"``, ``"corrupt"``,
-        ``"clock_jump"``, ``"clock_drift"``, ``"clock_freeze"``, ``"disk_lies"``, ``"disk_slow"``, ``"disk_full"``,
-        ``"ring"`` (each node reaches only its neighbours in a ring), ``"bridge"`` (two halves that only one node
-        connects); or data with another strength, such as ``{"storm": {"loss": 0.5}}`` or
-        ``{"slow": {"factor": 1.0, "extra": "50ms"}}``.
+        The fault to inject: ``"crash"``, ``"process_crash"``, ``"torn_crash"``, ``"wipe"``, ``"pause"``, ``"slow"``,
+        ``"omit"``, ``"lie"``, ``"isolate"``, ``"partition"``, ``"cut"``, ``"oneway_cut"``, ``"lossy"``,
+        ``"duplicates"``, ``"corrupt"``, ``"clock_jump"``, ``"clock_drift"``, ``"clock_freeze"``, ``"disk_lies"``,
+        ``"disk_slow"``, ``"disk_full"``, ``"ring"`` (each node reaches only its neighbours in a ring), or ``"bridge"``
+        (two halves that only one node connects). A mapping sets other parameters, such as ``{"storm": {"loss": 0.5}}``
+        or ``{"slow": {"factor": 1.0, "extra": "50ms"}}``.
     every : Distribution, duration, or pair of durations
         The time from one fault to the next; with ``scope="each"`` or ``"each_zone"``, from a repair to the next fault.
     lasts : Distribution, duration, or pair of durations
         The time from a fault to its repair.
     scope : {"any", "each", "zone", "each_zone", "third"}
-        What is hit: one random node or link at a time; every node or link, independently of the others; all nodes of a
-        random zone; every zone as a whole, independently of the others; up to a third of the nodes at once.
+        The targets, in the order of the choices: one random node or link at a time; every node or link independently;
+        all nodes of a random zone; every zone as a whole, independently; up to a third of the nodes at once.
     role : str, optional
         Hit the node that has this role at the time, such as ``"leader"``, instead of a random one.
 
@@ -108,35 +108,46 @@ class Hazard(Setting):
         """Return the hazard as data for the simulator."""
         strike = self.strike
         if not isinstance(strike, str | Mapping):
-            raise ParameterTypeError("strike", strike, "the name of a hazard, or a mapping that says how strong it is")
+            raise ParameterTypeError("strike", strike, "the name of a hazard, or a mapping with its parameters")
         if isinstance(strike, str):
             strike = STRIKES[units.choice(strike, "strike", tuple(STRIKES))]
-        whom = {} if self.role is None else {"role": units.name(self.role, "role", "a role such as 'leader'")}
+        target = {} if self.role is None else {"role": units.name(self.role, "role", "a role such as 'leader'")}
         return {
             "strike": in_nanoseconds(strike, "strike"),
             "scope": units.choice(self.scope, "scope", ("any", "each", "zone", "each_zone", "third")),
             "every": distribution(self.every, "every"),
             "lasts": distribution(self.lasts, "lasts"),
-            **whom,
+            **target,
         }
 
 
 class FaultVerbs:
-    """Methods that inject faults: now on a cluster, or at a planned time after :meth:`Cluster.at`.
+    """Methods that inject faults: immediately on a cluster, or at a scheduled time after :meth:`Cluster.at`.
 
     Every method returns the object it was called on, so that calls can be chained.
     """
 
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
-        raise TypeError("a place where faults go")  # pragma: no cover
+        raise TypeError("faults need a Cluster, a Schedule or a Plan")  # pragma: no cover
 
     def _do(self, fault: str, /, **fields: Any) -> Self:
         with units.called("", f"fault.{fault}"):
             self._fault({fault: fields} if fields else fault)
         return self
 
-    def strike(self, fault: str | Mapping[str, Any]) -> Self:
+    def apply_fault(self, fault: str | Mapping[str, Any]) -> Self:
         """Apply a fault that is given as data, as in a :class:`Plan`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Raft(3, seed=1).apply_fault({"crash": {"node": "n0"}}).up("n0")
+        False
+        """
+        return self.strike(fault)
+
+    def strike(self, fault: str | Mapping[str, Any]) -> Self:
+        """Apply a fault that is given as data. This is the old name of :meth:`apply_fault`.
 
         Examples
         --------
@@ -153,10 +164,10 @@ class FaultVerbs:
         Parameters
         ----------
         node : str
-            Which node.
+            The node to crash.
         lose_unsynced : bool
-            Whether the machine loses power. If False, only the process dies (``kill -9``), and the operating system
-            still completes its writes, unless the machine loses power before that.
+            Whether the machine loses power. If False, only the process is killed (``kill -9``), and the operating
+            system still completes its writes, unless the machine loses power before that.
         torn : bool
             Whether the first lost write may remain in part (a torn write).
         corrupt : bool
@@ -177,7 +188,7 @@ class FaultVerbs:
         return self._do("crash", node=node, lose_unsynced=lose_unsynced, torn=torn, corrupt=corrupt)
 
     def recover(self, node: str) -> Self:
-        """Restart a crashed node with what is on its disk."""
+        """Restart a crashed node from the contents of its disk."""
         return self._do("recover", node=node)
 
     def wipe(self, node: str) -> Self:
@@ -189,11 +200,11 @@ class FaultVerbs:
         return self._do("pause", node=node)
 
     def resume(self, node: str) -> Self:
-        """Let a paused node continue, beginning with what has waited."""
+        """Resume a paused node. It first processes the input that was queued during the pause."""
         return self._do("resume", node=node)
 
     def slow(self, node: str, *, factor: float = 1.0, extra: Duration = 0.0) -> Self:
-        """Make a node take ``factor`` times as long per message or call, plus ``extra``. The defaults end this."""
+        """Multiply a node's service time by ``factor`` and add ``extra``. The defaults end the fault."""
         allowed = "a finite number above 0"
         factor = units.number(factor, "factor", allowed)
         return self._do("slow", node=node, factor=factor, extra=nanoseconds(extra, "extra"))
@@ -242,9 +253,9 @@ class FaultVerbs:
         corrupt: float = 0.0,
         delay: Any = None,
     ) -> Self:
-        """Add loss, duplicates, damage or delay to links from ``src`` to ``dst``, where None means all nodes.
+        """Add loss, duplication, corruption or delay to the links from ``src`` to ``dst``; None means all nodes.
 
-        Replaces the effect of an earlier call for the same links. The defaults end it.
+        This replaces the effect of an earlier call for the same links. The defaults end the fault.
 
         Parameters
         ----------
@@ -253,7 +264,7 @@ class FaultVerbs:
         loss, duplicate : float
             The probability that a message is lost, or arrives twice.
         corrupt : float
-            The probability that a message arrives damaged. Its checksum reveals this, and it is dropped.
+            The probability that a message is corrupted. The receiver detects this by its checksum and drops it.
         delay : Distribution, duration, or pair of durations, optional
             A time added to every delivery.
         """
@@ -268,7 +279,7 @@ class FaultVerbs:
             return self._do("weather", **{"from": src, "to": dst, "weather": weather})
 
     def corrupt(self, probability: float, src: str | None = None, dst: str | None = None) -> Self:
-        """Damage messages with this probability. They are dropped on arrival. Short for ``weather(corrupt=...)``."""
+        """Corrupt messages with this probability, so that they are dropped. Short for ``weather(corrupt=...)``."""
         return self.weather(src, dst, corrupt=units.probability(probability, "probability"))
 
     def omit(
@@ -280,12 +291,12 @@ class FaultVerbs:
         peer: str | None = None,
         kind: str | None = None,
     ) -> Self:
-        """Let a node drop some of the messages that it sends or receives: an omission fault. The defaults end this.
+        """Make a node drop some of the messages that it sends or receives (an omission fault). The defaults end it.
 
         Parameters
         ----------
         node : str
-            Which node.
+            The faulty node.
         send, receive : float
             The probability that a message it sends, or should receive, is lost.
         peer : str, optional
@@ -309,11 +320,11 @@ class FaultVerbs:
         kind: str | None = None,
         rate: float = 1.0,
     ) -> Self:
-        """Let a node send false messages: a Byzantine fault.
+        """Make a node send false messages (a Byzantine fault).
 
         Give one of ``function``, ``set``, ``replay``, ``slight`` and ``sender``. Each call replaces an earlier one with
-        the same ``peer`` and ``kind``, or ends it if none of these is given. So a node may tell different peers
-        different things.
+        the same ``peer`` and ``kind``, or ends it if none of these is given. So a node can equivocate, by sending
+        conflicting messages to different peers.
 
         Parameters
         ----------
@@ -326,11 +337,11 @@ class FaultVerbs:
             New values of fields, by path: ``{"vote_granted": True}, {"entries.0.term": 7}``. Messages without such a
             field are sent unchanged. A cluster with a value that JSON does not have, such as bytes, cannot be saved.
         replay : bool
-            Whether it sends an earlier message to the same peer again instead.
+            Whether to resend an earlier message to the same peer instead.
         slight : bool
-            Whether it changes one random detail: inverts a truth value, changes a number by one, drops a last item.
+            Whether to change one random detail: invert a boolean, change a number by one, or drop a list's last item.
         sender : str, optional
-            The node that its messages claim to come from.
+            A forged sender: the node that the messages appear to come from.
         peer : str, optional
             Only messages to this node; to all by default.
         kind : str, optional
@@ -341,11 +352,11 @@ class FaultVerbs:
         Raises
         ------
         ParameterError
-            If more than one of these ways is given, or no kind of message can have such a field.
+            If more than one kind of lie is given, or ``set`` names a field that no message has.
 
         Examples
         --------
-        A server that votes for everybody makes two leaders of one term:
+        A server that grants every vote causes two leaders in one term:
 
         >>> import distlab as dl
         >>> raft = dl.Raft(["a", "b", "c"], manual=True, check_invariants=["ElectionSafety"])
@@ -357,36 +368,40 @@ class FaultVerbs:
         ...
         distlab.InvariantViolation: ElectionSafety: ...
         """
-        ways = {
+        kinds = {
             "function": function is not None,
             "set": set is not None,
             "replay": units.flag(replay, "replay"),
             "slight": units.flag(slight, "slight"),
             "sender": sender is not None,
         }
-        if len(chosen := [name for name, is_it in ways.items() if is_it]) > 1:
+        if len(chosen := [name for name, is_given in kinds.items() if is_given]) > 1:
             raise ParameterError(
-                chosen[1], locals()[chosen[1]], f"nothing beside {chosen[0]}: one way to lie at a time"
+                chosen[1], locals()[chosen[1]], f"no value together with {chosen[0]}: give one kind of lie per call"
             )
         how: Any = {"replay": "replay", "slight": "slight"}.get(chosen[0]) if chosen else "truth"
         if function is not None:
             if not callable(function):
                 raise ParameterTypeError("function", function, "a function of (to, message)")
-            how = {"own": self._own_lie(function)}
+            how = {"own": self._register_lie(function)}
         elif set is not None:
             if not isinstance(set, Mapping) or not all(isinstance(path, str) for path in set):
                 raise ParameterTypeError("set", set, "a mapping of paths to values")
             values = {path: it.item() if isinstance(it, np.generic) else it for path, it in set.items()}
-            how = {"set": values} if _is_json(values) else {"own": self._own_lie(lambda _, it: said(it, values))}
+            how = (
+                {"set": values}
+                if _is_json(values)
+                else {"own": self._register_lie(lambda _, it: with_values(it, values))}
+            )
         elif sender is not None:
             how = {"as": units.name(sender, "sender", "the name of a node")}
         return self._do("lie", node=node, how=how, peer=peer, kind=kind, rate=units.probability(rate, "rate"))
 
-    def _own_lie(self, function: Callable[[str, Any], object]) -> int:
-        raise ParameterTypeError("function", function, "data: this is no place for a function")
+    def _register_lie(self, function: Callable[[str, Any], object]) -> int:
+        raise ParameterTypeError("function", function, "a lie given as data, since a plan cannot hold a function")
 
     def skew(self, node: str, *, offset: Duration | None = None, drift_ppm: float | None = None) -> Self:
-        """Let a node's clock jump by ``offset``, or run ``drift_ppm`` parts per million fast; both may be negative.
+        """Step a node's clock by ``offset``, or make it run ``drift_ppm`` parts per million fast. Both may be negative.
 
         Timers measure elapsed time: a drift changes when they expire, a jump does not.
 
@@ -408,19 +423,19 @@ class FaultVerbs:
         return self
 
     def wander(self, node: str, *, step_ppm: float = 0.1, most_ppm: float = 50.0, every: Duration = "1s") -> Self:
-        """Let the rate of a node's clock change in a random walk, as temperature changes the rate of real clocks.
+        """Vary the rate of a node's clock in a random walk, as temperature varies the rate of real clocks.
 
         Replaces an earlier random walk. The changes never stop, so ``run()`` without a time does not return.
 
         Parameters
         ----------
         node : str
-            Whose clock.
+            The node whose clock wanders.
         step_ppm : float
             The largest change in one step, in parts per million; 0 ends the changes and keeps the present rate.
         most_ppm : float
-            The most that the clock runs fast or slow, in parts per million. A rate that ``skew`` sets beyond this
-            returns into the range.
+            The maximum drift in either direction, in parts per million. A larger drift that was set with ``skew`` is
+            brought back into this range.
         every : duration
             The time from one step to the next.
 
@@ -451,26 +466,26 @@ class FaultVerbs:
         return self._do("clock_freeze", node=node)
 
     def thaw(self, node: str) -> Self:
-        """Let a stopped clock continue."""
+        """Restart a clock that :meth:`freeze` stopped."""
         return self._do("clock_thaw", node=node)
 
     def disk_lies(self, node: str, probability: float = 1.0) -> Self:
-        """Let a node's disk confirm, with this probability, writes that are not durable. 0 ends this."""
+        """Make a node's disk acknowledge writes that are not durable, with this probability. 0 ends the fault."""
         return self._do("disk_lie", node=node, probability=units.probability(probability, "probability"))
 
     def disk_slow(self, node: str, *, factor: float = 1.0, extra: Duration = 0.0) -> Self:
-        """Make a sync of a node's disk take ``factor`` times as long, plus ``extra``. The defaults end this."""
+        """Multiply the sync time of a node's disk by ``factor`` and add ``extra``. The defaults end the fault."""
         factor = units.number(factor, "factor", "a finite number above 0")
         return self._do("disk_slow", node=node, factor=factor, extra=nanoseconds(extra, "extra"))
 
     def disk_full(self, node: str, full: bool = True) -> Self:
-        """Fill a node's disk, so that no write becomes durable. With ``full=False`` it has room again."""
+        """Fill a node's disk, so that no write becomes durable. ``full=False`` ends the fault."""
         return self._do("disk_full", node=node, full=full)
 
 
 @dataclass(frozen=True)
 class Call:
-    """A call of a cluster that is planned: unlike other Python code it is data, and can be saved."""
+    """A scheduled call of a cluster's method. Unlike other scheduled Python code, it is data and can be saved."""
 
     verb: str
     arguments: tuple[Any, ...]
@@ -480,7 +495,7 @@ class Call:
 
 
 class Schedule(FaultVerbs):
-    """Plans faults for one time: what :meth:`Cluster.at` returns."""
+    """Schedules faults for one point in time. Returned by :meth:`Cluster.at`."""
 
     def __init__(self, cluster: Cluster, time_ns: int) -> None:
         self._cluster = cluster
@@ -489,15 +504,15 @@ class Schedule(FaultVerbs):
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
         self._cluster._plan_fault(self._time_ns, fault)
 
-    def _own_lie(self, function: Callable[[str, Any], object]) -> int:
-        return self._cluster._own_lie(function)
+    def _register_lie(self, function: Callable[[str, Any], object]) -> int:
+        return self._cluster._register_lie(function)
 
     def at(self, time: Duration) -> Schedule:
-        """Plan the next faults for another time."""
+        """Schedule the next faults for another time."""
         return self._cluster.at(time)
 
     def fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> Schedule:
-        """Plan what happens to the messages that follow, as :meth:`Cluster.fates` sets it.
+        """Schedule a call of :meth:`Cluster.fates`, which decides what happens to the next messages on a link.
 
         Examples
         --------
@@ -510,7 +525,7 @@ class Schedule(FaultVerbs):
         return self._later("fates", src, dst, listed)
 
     def service(self, takes: Any, node: str | None = None, kind: str | None = None) -> Schedule:
-        """Plan how long nodes take from then on, as :meth:`Cluster.service` sets it.
+        """Schedule a call of :meth:`Cluster.service`, which sets the service time of nodes.
 
         Examples
         --------
@@ -522,12 +537,12 @@ class Schedule(FaultVerbs):
         return self._later("service", takes, node, kind)
 
     def _later(self, verb: str, *arguments: Any) -> Schedule:
-        """Plan a call of the cluster, whose arguments have been validated."""
+        """Schedule a call of a cluster's method, whose arguments have already been validated."""
         self._cluster._plan(self._time_ns, Call(verb, arguments))
         return self
 
     def do(self, action: Callable[[Cluster], object]) -> Schedule:
-        """Plan Python code: ``action(cluster)`` is called at that time.
+        """Schedule Python code: ``action(cluster)`` is called at that time.
 
         Use it where the action depends on the state at that time: ``cluster.at("5s").do(lambda c: c.crash(c.leader))``.
         """

@@ -28,12 +28,12 @@ __all__ = ["attributes_of", "facts_of", "has_status", "refuse_suspended", "statu
 
 HANDLERS = ("on_start", "on_message", "on_timer", "on_call", "on_down")
 
-_PLAIN = "A handler runs to its end at once. To wait, return, and go on in on_message or on_timer"
+_PLAIN = "A handler must run to completion. To wait, return, and continue in on_message or on_timer"
 
 _CLOCKS = {f"{name}{unit}" for name in ("time", "monotonic", "perf_counter") for unit in ("", "_ns")}
 
 _WORDS = re.compile(r"(?!inf$|nan$)[^\W\d][\w -]*")
-"""Text that cannot be taken for the repr of another value, such as a role."""
+"""Matches text, such as a role, that cannot be confused with the repr of another value."""
 
 _validated: WeakSet[type] = WeakSet()
 _takes_no_arguments: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()
@@ -66,7 +66,7 @@ def refuse_suspended(node: object, handler: str, returned: object) -> None:
 
 
 def _warn_if_nondeterministic(owner: type, function: FunctionType) -> None:
-    """Warn of the first call of the global random generator or the wall clock in a method."""
+    """Warn about the first use of the global random generator or the wall clock in a method."""
     if (code := parsed(function)) is None:
         return
     for call in ast.walk(code[0]):
@@ -78,7 +78,7 @@ def _warn_if_nondeterministic(owner: type, function: FunctionType) -> None:
                     instead = "cx.choose, cx.chance or a range in cx.arm" if is_random else "cx.now"
                     warnings.warn_explicit(
                         f"{owner.__name__}.{function.__name__} calls {name}.{attribute}: the same seed may give "
-                        f"another run, and a failure may not replay. Use {instead}",
+                        f"a different run, and a failure may not replay. Use {instead}",
                         RuntimeWarning,
                         function.__code__.co_filename,
                         code[1] + call.lineno - 1,
@@ -98,7 +98,7 @@ def has_status(node: object) -> bool:
 
 
 def status_of(node: object) -> dict[str, Any]:
-    """Return the node's ``status()``. If that has no role, the role of its portrait or its attribute is added."""
+    """Return the node's ``status()``, adding the role from its portrait or ``role`` attribute if it has none."""
     status = dict(_reported(node) or {})
     if "role" not in status:
         with suppress(Exception):  # a node need not have a role in every state
@@ -133,7 +133,7 @@ def _class_defaults(node: object) -> dict[str, Any]:
 
 
 def _reported(node: object) -> Mapping[str, Any] | None:
-    """Return the result of ``status()``. An attribute of that name with another meaning is left alone."""
+    """Return the result of ``status()``, or None if the node has no such method that returns a mapping."""
     method = _method(node, "status")
     status = None if method is None else method()
     return status if isinstance(status, Mapping) else None

@@ -39,7 +39,7 @@ _SHORT.maxdict = _SHORT.maxlist = _SHORT.maxtuple = 8
 
 
 def invariant(predicate: Predicate) -> Predicate:
-    """Declare an invariant in the class of a node. It is checked by name in runs, swarms and explorations.
+    """Declare an invariant in the class of a node. Runs, swarms and model checking all check it under its name.
 
     Parameters
     ----------
@@ -100,7 +100,7 @@ def _predicates_in(chosen: Selection) -> dict[str, Predicate]:
 
 
 class _ClassOrInstanceMethod(classmethod):  # type: ignore[type-arg]
-    """A class method that is given the instance instead, if it is called on one."""
+    """A class method that receives the instance instead of the class if it is called on an instance."""
 
     def __get__(self, instance: Any, owner: type | None = None, /) -> Any:
         return MethodType(self.__func__, owner if instance is None else instance)
@@ -189,7 +189,7 @@ class Monitored(Journal):
         self._connect()
 
     def _connect(self) -> None:
-        """Make the world call this cluster after each step. The reference is weak, as the world is not collectable."""
+        """Make the world call this cluster after each step, by a weak reference: the GC cannot see into the world."""
         check = weakref.WeakMethod(self._check_now)
         self._world.observe((lambda: (method := check()) and method()) if self._checked else None)
 
@@ -221,7 +221,7 @@ class Monitored(Journal):
             raise
         if result is None:
             return "it returned None: an invariant must return True when it holds"
-        if isinstance(result, Iterator | list | tuple | str | Awaitable):  # true whatever it contains
+        if isinstance(result, Iterator | list | tuple | str | Awaitable):  # truthy regardless of its contents
             raise ParameterTypeError(f"invariants[{name!r}]", result, "a result of True or False, such as all(...)")
         return None if result else f"it does not hold with {self._states()}"
 

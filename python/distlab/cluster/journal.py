@@ -20,29 +20,29 @@ if TYPE_CHECKING:
 
 __all__ = ["Diary", "Journal", "journaled"]
 
-MOST = 1_000
-"""How many calls are kept: longer code would be of no use."""
+MAX_CALLS = 1_000
+"""Maximum number of recorded calls. A longer replay would be too long to read."""
 
-BY_HAND = -1
-"""Instead of a number of events: the cluster was in manual mode."""
+MANUAL = -1
+"""The value of ``events`` for a call that was made in manual mode."""
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
 _C = TypeVar("_C", bound="Journal")
 
 
-class Deed(NamedTuple):
-    """A call made on a cluster.
+class RecordedCall(NamedTuple):
+    """A recorded call on a cluster.
 
     Attributes
     ----------
     now_ns : int
         The simulated time of the call, in nanoseconds.
     events : int or None
-        How many events had happened, if other events of the same time were still to come; or :data:`BY_HAND`.
+        The number of events so far, if more events of the same instant were still pending; or :data:`MANUAL`.
     name : str
-        The method of the cluster; or, if ``again`` is given, the function of the package. Empty for a part of an
-        earlier call that ``again`` of that call does not repeat.
+        The name of the cluster's method or, if ``again`` is given, of the package's function. Empty for a part of an
+        earlier call that is not covered by that call's ``again``.
     arguments, options
         The positional and keyword arguments.
     again : callable, optional
@@ -50,7 +50,7 @@ class Deed(NamedTuple):
     ended_ns : int
         The simulated time at which the call returned, if it ran the cluster.
     inside : bool
-        Whether planned code made the call while an earlier call was running.
+        Whether scheduled code made the call while an earlier call was running.
     """
 
     now_ns: int
@@ -77,7 +77,7 @@ class Deed(NamedTuple):
 
     @property
     def faults(self) -> Plan:
-        """The faults that the call applied or planned."""
+        """The faults that the call applied or scheduled."""
         if self.name == "strike":
             return Plan([(units.seconds(self.now_ns), from_core(self.arguments[0]))])
         return next((it for it in self.arguments if isinstance(it, Plan)), Plan())
@@ -92,7 +92,8 @@ class Deed(NamedTuple):
         listed = source.arguments(arguments, self.options)
         if self.name == "fork":
             return f"cluster = cluster.fork({listed})"
-        return f"cluster.{self.name}({listed})" if self.again is None else f"dl.{self.name}(cluster, {listed})"
+        method = "apply_fault" if self.name == "strike" else self.name
+        return f"cluster.{method}({listed})" if self.again is None else f"dl.{self.name}(cluster, {listed})"
 
 
 def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate[_C, _P], _R]:
@@ -101,7 +102,7 @@ def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate
     @wraps(method)
     def calls(self: _C, /, *arguments: _P.args, **options: _P.kwargs) -> _R:
         if not isinstance(self, Journal):  # called on the class
-            allowed = f"a cluster, as in cluster.{method.__name__}(...); dl.load(...) opens one that was saved"
+            allowed = f"a cluster, as in cluster.{method.__name__}(...); use dl.load(...) to open a saved cluster"
             raise ParameterTypeError("self", self, allowed)
         if self._is_writing:
             return method(self, *arguments, **options)
@@ -114,12 +115,12 @@ def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate
 class Journal:
     """Records how a cluster was created, and the calls made on it."""
 
-    _made: tuple[tuple[Any, ...], dict[str, Any]] | None = None  # None: it was read from a file
-    _deeds: list[Deed]
+    _made: tuple[tuple[Any, ...], dict[str, Any]] | None = None  # constructor arguments; None if loaded
+    _deeds: list[RecordedCall]
     _left_out: int = 0
     _is_writing: bool = False
-    _is_inside: bool = False  # whether it is planned code that writes, while something longer is under way
-    _is_between: bool = False  # whether it may stand in the middle of an instant
+    _is_inside: bool = False  # whether scheduled code is running inside another recorded call
+    _is_between: bool = False  # whether the run may have stopped between two events of one instant
 
     def __new__(cls, *arguments: Any, **options: Any) -> Self:
         self = super().__new__(cls)
@@ -135,15 +136,15 @@ class Journal:
         options: Mapping[str, Any],
         again: Callable[[Any], object] | None = None,
     ) -> Iterator[None]:
-        """Writes down something that is done, and not what that does in turn."""
+        """Record a call, and suppress the recording of the calls that it makes itself."""
         if self._is_writing:
             yield
             return
         world, count = cast("Cluster", self)._world, len(self._deeds)
         before = world.fingerprint, world.events, world.now, world.node_count
-        if count < MOST:
-            events = BY_HAND if world.manual else world.events if self._is_between else None
-            self._deeds.append(Deed(world.now, events, name, arguments, options, again, 0, self._is_inside))
+        if count < MAX_CALLS:
+            events = MANUAL if world.manual else world.events if self._is_between else None
+            self._deeds.append(RecordedCall(world.now, events, name, arguments, options, again, 0, self._is_inside))
         else:
             self._left_out += 1
         self._is_writing = True
@@ -151,15 +152,15 @@ class Journal:
             yield
         except BaseException as error:
             after = world.fingerprint, world.events, world.now, world.node_count
-            # In a call that runs the cluster, a handler may be the one whose argument was refused.
+            # If the call ran the cluster, a parameter error may come from a handler, so the call stays recorded.
             is_refused = isinstance(error, (ParameterError, ParameterTypeError, UnknownNode))
             has_no_effect = after == before and not isinstance(error, InvariantViolation)
             if has_no_effect or (is_refused and world.events == before[1]):
-                del self._deeds[count:]  # it was refused, or has come to nothing
+                del self._deeds[count:]  # the call was rejected, or had no effect
             raise
         finally:
             self._is_writing = False
-        if again is not None and count < MOST:
+        if again is not None and count < MAX_CALLS:
             self._deeds[count] = self._deeds[count]._replace(ended_ns=world.now)
 
     def _record(self, name: str, options: Mapping[str, Any]) -> None:
@@ -168,8 +169,8 @@ class Journal:
             pass
 
     @contextmanager
-    def _on_its_own(self) -> Iterator[None]:
-        """Writes down what planned code does, whatever is under way."""
+    def _recording_nested_calls(self) -> Iterator[None]:
+        """Record the calls that scheduled code makes, even inside another recorded call."""
         before = self._is_writing, self._is_inside
         self._is_writing, self._is_inside = False, any(before)
         try:
@@ -177,48 +178,48 @@ class Journal:
         finally:
             self._is_writing, self._is_inside = before
 
-    def _forget_others(self) -> None:
-        """Goes on with a journal of its own, from a copy."""
+    def _detach_journal(self) -> None:
+        """Give a fork its own copy of the journal."""
         self._deeds, self._is_writing, self._is_inside = list(self._deeds), False, False
 
     def _diary(self) -> Diary:
-        """What is known of the run so far, to be asked later."""
+        """Return an immutable record of the run so far."""
         cluster = cast("Cluster", self)
         last = next((it for it in reversed(self._deeds) if it.name and not it.inside), None)
         has_run = last is not None and last.again is not None and last.ended_ns in (0, cluster._world.now)
-        is_there = cluster.manual or self._is_writing or self._is_inside or has_run
-        run = (cluster.seed, cluster._world.now, is_there, type(cluster), vars(self).get("tolerance"))
+        has_arrived = cluster.manual or self._is_writing or self._is_inside or has_run
+        run = (cluster.seed, cluster._world.now, has_arrived, type(cluster), vars(self).get("tolerance"))
         return Diary(*run, self._made, tuple(self._deeds), self._left_out)
 
     def _complained(self, invariant: str, detail: str) -> InvariantViolation:
-        """What is raised where something does not hold that is asked of the whole run."""
+        """Build the violation for a property of the whole run, with its trace, fault plan and replay code."""
         cluster, diary = cast("Cluster", self), self._diary()
         found = (invariant, detail, diary.seed, cluster._world.events, diary.time, None, cluster.trace)
         return InvariantViolation(*found, diary.replay, diary.plan)
 
 
 class Diary(NamedTuple):
-    """How a cluster was created, and the calls made on it up to a time."""
+    """A record of a run: how the cluster was created, and the calls made on it up to ``now_ns``."""
 
     seed: int
     now_ns: int
-    is_there: bool  # whether what was done leads to that time by itself
+    has_arrived: bool  # whether repeating the calls already advances the cluster to now_ns
     kind: type[Cluster]
-    tolerance: Any  # if it is not that of its kind
+    tolerance: Any  # the instance's fault model, if it overrides that of its class
     made: tuple[tuple[Any, ...], dict[str, Any]] | None
-    deeds: tuple[Deed, ...]
+    deeds: tuple[RecordedCall, ...]
     left_out: int
-    history: str = ""  # code for the history that this belongs to; empty if a recorded call checks it by itself
+    history: str = ""  # code that returns the history being checked; empty if a recorded call checks it itself
 
     @property
     def time(self) -> float:
-        """That time, in seconds."""
+        """The end time of the record, in seconds."""
         return units.seconds(self.now_ns)
 
     @property
     def plan(self) -> Plan:
-        """All faults that were applied or planned."""
-        return Plan(fault for deed in self.deeds for fault in deed.faults)
+        """All faults that were applied or scheduled."""
+        return Plan(fault for call in self.deeds for fault in call.faults)
 
     def code(self, source: Source | None = None) -> str:
         """Return Python code that creates the cluster again, as ``cluster``, and repeats the calls.
@@ -233,61 +234,65 @@ class Diary(NamedTuple):
         if self.tolerance is not None:
             lines.append(f"cluster.tolerance = {source.code(self.tolerance)}")
         deeds = [it for it in self.deeds if it.name]
-        for place, deed in enumerate(deeds):
-            if deed.inside:
+        for index, call in enumerate(deeds):
+            if call.inside:
                 continue
-            if deed.events == BY_HAND:
+            if call.events == MANUAL:
                 pass
-            elif deed.events is not None:
-                if deed.now_ns > now + 1:  # to just before, since what is asked after every event takes its time
-                    lines.append(f"cluster.run(until={units.seconds(deed.now_ns - 1)!r})")
-                there = f'cluster.now >= {units.seconds(deed.now_ns)!r} and cluster.metrics["events"] >= {deed.events}'
-                lines.append(f"cluster.run_until(lambda: {there})")
-            elif deed.now_ns > now:
-                lines.append(f"cluster.run(until={units.seconds(deed.now_ns)!r})")
-            now = max(deed.now_ns, deed.ended_ns)
-            for inner in takewhile(lambda it: it.inside, deeds[place + 1 :]):
+            elif call.events is not None:
+                if call.now_ns > now + 1:  # run to just before, because a per-event condition is slow
+                    lines.append(f"cluster.run(until={units.seconds(call.now_ns - 1)!r})")
+                reached = (
+                    f'cluster.now >= {units.seconds(call.now_ns)!r} and cluster.metrics["events"] >= {call.events}'
+                )
+                lines.append(f"cluster.run_until(lambda: {reached})")
+            elif call.now_ns > now:
+                lines.append(f"cluster.run(until={units.seconds(call.now_ns)!r})")
+            now = max(call.now_ns, call.ended_ns)
+            for inner in takewhile(lambda it: it.inside, deeds[index + 1 :]):
                 lines.append(f"cluster.at({units.seconds(inner.now_ns)!r}).do(lambda cluster: {inner.code(source)})")
-            lines.append(deed.code(source))
+            lines.append(call.code(source))
         if self.left_out:
-            problem = f"only the first {MOST:,} calls on the cluster were recorded, and {self.left_out:,} are missing"
+            problem = (
+                f"only the first {MAX_CALLS:,} calls on the cluster were recorded, and {self.left_out:,} are missing"
+            )
             lines.insert(0, refusal(problem))
         return "\n".join(lines)
 
     def again(self, events: int) -> Cluster:
-        """Return a new cluster that has repeated the run up to ``events`` events; later calls are planned."""
+        """Return a new cluster that has repeated the first ``events`` events of the run; later calls are scheduled."""
         if self.made is None or self.left_out:
-            raise ValueError("it was read from a file, or too much was done to it")
+            raise ValueError(f"the cluster was loaded from a file, or more than {MAX_CALLS:,} calls were made on it")
         arguments, options = self.made
         cluster = self.kind(*arguments, **options)
         if self.tolerance is not None:
             cluster.tolerance = self.tolerance
 
-        def go_on(until_ns: int, most: int | None) -> None:
-            """Runs up to a time, or a place within that instant, if so many events do not come first."""
+        def advance(until_ns: int, max_events: int | None) -> None:
+            """Run to ``until_ns``, or to event ``max_events`` of that instant, but not past ``events`` events."""
             world = cluster._world
 
-            def goes_on() -> bool:
-                is_there = most is not None and world.now >= until_ns and world.events >= most
-                return world.events < events and not is_there
+            def should_continue() -> bool:
+                has_arrived = max_events is not None and world.now >= until_ns and world.events >= max_events
+                return world.events < events and not has_arrived
 
-            if goes_on():
-                world.run_while(goes_on, until_ns)
+            if should_continue():
+                world.run_while(should_continue, until_ns)
 
-        for deed in self.deeds:
-            if deed.events != BY_HAND:
-                go_on(deed.now_ns, deed.events)
+        for call in self.deeds:
+            if call.events != MANUAL:
+                advance(call.now_ns, call.events)
             if cluster._world.events < events:
-                deed.do(cluster)
+                call.do(cluster)
             else:
-                cluster._plan(max(deed.now_ns, cluster._world.now), deed.do)
+                cluster._plan(max(call.now_ns, cluster._world.now), call.do)
         if not cluster.manual:
-            go_on(self.now_ns, None)
+            advance(self.now_ns, None)
         return cluster
 
     @property
     def replay(self) -> str:
-        """Python code that repeats the run up to that time."""
+        """Python code that repeats the run up to the end of the record."""
         return self.replay_then("")
 
     def replay_of_check(self, model: str, options: Mapping[str, Any]) -> str:
@@ -301,7 +306,7 @@ class Diary(NamedTuple):
         """Return the code of :attr:`replay`, followed by a statement in which each ``{}`` is one of the values."""
         source = Source()
         try:
-            lines = [self.code(source), *([] if self.is_there else [f"cluster.run(until={self.time!r})"])]
+            lines = [self.code(source), *([] if self.has_arrived else [f"cluster.run(until={self.time!r})"])]
             lines += [statement.format(*map(source.code, values))] if statement else []
         except RecursionError:
             return refusal("an argument contains itself, or is nested too deeply to be written as code") + "\n"
@@ -309,6 +314,6 @@ class Diary(NamedTuple):
 
 
 def _in(cluster: Cluster, argument: Any) -> Any:
-    """An argument of a call that is repeated on another cluster: what belongs to the old one is found again there."""
+    """Translate an argument that refers to the original cluster into its counterpart in ``cluster``."""
     find = getattr(type(argument), "_in", None)
     return argument if find is None else find(argument, cluster)

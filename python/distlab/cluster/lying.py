@@ -8,15 +8,15 @@ import dataclasses
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-__all__ = ["changed", "said", "slight"]
+__all__ = ["changed", "slight", "with_values"]
 
 
-def said(message: Any, values: Mapping[str, Any]) -> Any:
-    """Return a copy of a message with other values at some paths, as far as it has them.
+def with_values(message: Any, values: Mapping[str, Any]) -> Any:
+    """Return a copy of a message with new values at the given paths. Paths that it does not have are ignored.
 
     Examples
     --------
-    >>> said({"keep": {"data": b"abc"}}, {"data": b"xyz", "term": 7})
+    >>> with_values({"keep": {"data": b"abc"}}, {"data": b"xyz", "term": 7})
     {'keep': {'data': b'xyz'}}
     """
     for path, value in values.items():
@@ -26,9 +26,9 @@ def said(message: Any, values: Mapping[str, Any]) -> Any:
 
 
 def changed(message: Any, path: str, value: Any) -> Any:
-    """Return a copy of a message with another value at ``path``, such as ``"entries.0.term"``.
+    """Return a copy of a message with a new value at ``path``, such as ``"entries.0.term"``.
 
-    The name of a message's kind may be left out. A list in place of a tuple becomes one.
+    The path may omit the name of the message's kind. A list that replaces a tuple is converted to a tuple.
 
     Examples
     --------
@@ -44,11 +44,11 @@ def changed(message: Any, path: str, value: Any) -> Any:
     if isinstance(message, Mapping) and len(message) == 1:
         ((name, part),) = message.items()
         return _with(message, name, changed(part, path, value))
-    raise ValueError(f"no {step} here: only {', '.join(str(name) for name, _ in _parts(message))}")
+    raise ValueError(f"the message has no field {step}, only {', '.join(str(name) for name, _ in _parts(message))}")
 
 
 def slight(message: Any) -> list[Any]:
-    """Return every message that differs in one detail: a truth value, a number by one, a last item that is missing.
+    """Return every variant of a message with one boolean inverted, one integer off by one, or a last item removed.
 
     Examples
     --------
@@ -76,7 +76,7 @@ def _parts(value: Any) -> Iterator[tuple[Any, Any]]:
 
 
 def _with(value: Any, name: Any, part: Any) -> Any:
-    """The same with another part."""
+    """Return a copy of ``value`` in which the field or item ``name`` is ``part``."""
     if isinstance(value, Mapping):
         return {**value, name: part}
     if isinstance(value, list | tuple):

@@ -46,7 +46,7 @@ __all__ = [
 
 @dataclass(frozen=True)
 class Network(Setting):
-    """The network: how long messages take, and how many are lost. Each pair of nodes has a link in each direction.
+    """The network model: latency, loss and bandwidth. Each pair of nodes has a link in each direction.
 
     Parameters
     ----------
@@ -60,9 +60,10 @@ class Network(Setting):
     fifo : bool
         Whether the messages of a link arrive in the order in which they were sent.
     places : sequence of int, optional
-        The place of each node, as an index of ``between``: node ``i`` is at ``places[i % len(places)]``.
+        The location (such as a data center) of each node, as an index into ``between``: node ``i`` is at
+        ``places[i % len(places)]``.
     between : square matrix of durations, optional
-        The time from each place to each other, added to the latency.
+        The one-way delay between each pair of locations, which is added to the latency.
     count_bytes : bool
         Whether ``metrics["bytes"]`` counts bytes even if no bandwidth is set.
     interface : float or str, optional
@@ -87,8 +88,8 @@ class Network(Setting):
     Notes
     -----
     A message passes through its sender's interface, the backbone, its link and the receiver's interface, in this order.
-    Each of them is first come, first served, and forwards bytes as they arrive: a megabyte through two interfaces of
-    12.5 MB/s takes 80 ms, not 160.
+    Each hop is a FIFO queue with cut-through forwarding: a megabyte through two interfaces of 12.5 MB/s takes 80 ms,
+    not 160.
     """
 
     latency: Any = ("0.5ms", "1.5ms")
@@ -130,13 +131,13 @@ class Network(Setting):
 
 @dataclass(frozen=True)
 class Disk(Setting):
-    """The disks: how long a write takes to become durable.
+    """The disk model: the time until a write is durable, and the disk's throughput.
 
     Parameters
     ----------
     sync : Distribution, duration, or pair of durations
         How long a sync takes; by default no time. Messages sent after a write leave only when the write is durable.
-        Writes made during a sync share the next one.
+        Writes made during a sync share the next one (group commit).
     fsync : bool
         Whether messages wait for earlier writes. If False, a write still becomes durable after the time of a sync, and
         a crash before that loses it.

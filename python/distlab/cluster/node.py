@@ -22,15 +22,15 @@ class Node:
     ``for name in set(cx.nodes)``: a warning names such places, and ``sorted(...)`` corrects them. Functions outside
     the class are not checked.
 
-    Messages, disk contents and answers must be data, and so must ``self`` if the cluster is saved or explored: None,
+    Messages, disk contents and replies must be data, and so must ``self`` if the cluster is saved or explored: None,
     bool, int, float, str, bytes, list, tuple, dict, set, frozenset, and dataclasses, named tuples and Enum members of
     such values. A message is copied when it is sent.
 
     A crash loses ``self``: the node restarts as the object was when it joined the cluster, and reads what it must
     remember from ``cx.disk``. An exception in a handler stops the node and is raised by the call that ran the cluster.
 
-    A handler runs to its end at once: ``async def`` and ``yield`` are refused. One that uses more than 5 s of CPU time
-    is stopped with a :class:`LivelockError`.
+    A handler runs to completion: ``async def`` and ``yield`` are rejected. A handler that uses more than 5 s of CPU
+    time is stopped with a :class:`LivelockError`.
 
     You need not derive from this class: any object with at least one of the handlers can be a node.
 
@@ -41,7 +41,7 @@ class Node:
     - ``status(self)``, which returns a dict: for :meth:`Cluster.status`, and for ``alike`` and ``idle`` of a
       :class:`Tolerance`. Its entry ``"role"`` lets a fault name a role, as in ``cluster.crash("leader")``; of several
       nodes in one role, the one with the highest ``"term"`` is hit.
-    - ``roles``, a tuple of the roles at which the random faults of a swarm aim.
+    - ``roles``, a tuple of the roles that the random faults of a swarm target.
     - Invariants, with :func:`invariant`.
     - ``handler_time_limit``, a duration instead of the 5 s, or None for no limit.
 
@@ -50,9 +50,9 @@ class Node:
     >>> import distlab as dl
     >>> class Counter(dl.Node):
     ...     '''Counts what it hears, and remembers it.'''
-    ...     def on_message(self, cx, sender, msg):
+    ...     '''Counts its messages on disk.'''
     ...         cx.write((cx.disk or 0) + 1)
-    ...         cx.send(sender, {"heard": cx.disk})
+    ...         cx.send(sender, {"count": cx.disk})
     """
 
     def on_start(self, cx: Context) -> None:
@@ -61,7 +61,7 @@ class Node:
         Parameters
         ----------
         cx : Context
-            What the node may read and do.
+            The context, through which the node sends messages, sets timers and uses its disk.
         """
 
     def on_message(self, cx: Context, sender: str, msg: Any) -> None:
@@ -70,11 +70,11 @@ class Node:
         Parameters
         ----------
         cx : Context
-            What the node may read and do.
+            The context, through which the node sends messages, sets timers and uses its disk.
         sender : str
             The name of the node that sent it.
         msg : object
-            A copy of what was sent.
+            A copy of the message.
         """
 
     def on_timer(self, cx: Context, name: Any) -> None:
@@ -83,9 +83,9 @@ class Node:
         Parameters
         ----------
         cx : Context
-            What the node may read and do.
+            The context, through which the node sends messages, sets timers and uses its disk.
         name : object
-            Its name, as given to ``cx.arm``: any data, such as ``"retry"`` or ``("retry", op)``.
+            The name of the timer, as given to ``cx.arm``: any data, such as ``"retry"`` or ``("retry", op)``.
         """
 
     def on_down(self, cx: Context, node: str, incarnation: int) -> None:
@@ -94,11 +94,11 @@ class Node:
         Parameters
         ----------
         cx : Context
-            What the node may read and do.
+            The context, through which the node sends messages, sets timers and uses its disk.
         node : str
             The node that has crashed.
         incarnation : int
-            How often that node had started before this crash. It may be up again by now.
+            The number of times that node had started before this crash. It may be up again by now.
 
         Examples
         --------
@@ -120,9 +120,9 @@ class Node:
         Parameters
         ----------
         cx : Context
-            What the node may read and do.
+            The context, through which the node sends messages, sets timers and uses its disk.
         op : int
-            The number of the operation, to answer it with ``cx.reply``, now or later.
+            The number of the operation. Pass it to ``cx.reply`` to respond, now or later.
         call : object
             The call. A workload sends ``("read", key)``, ``("write", key, value)``, ``("scan", key, count)``,
             ``("read_modify_write", key, value)`` and ``("transfer", keys)``; if a request has several keys, ``key`` is

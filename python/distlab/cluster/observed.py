@@ -1,4 +1,4 @@
-"""What can be read from a cluster: its nodes, trace, history and metrics."""
+"""Read access to a cluster: its nodes, trace, history and metrics."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ __all__ = ["Observed"]
 
 
 class Observed(Journal):
-    """Reads a cluster without changing its run, and sets what is recorded."""
+    """Reads a cluster without changing its run, and sets its trace level."""
 
     _world: World
     _asked_before: int
@@ -50,7 +50,7 @@ class Observed(Journal):
     def status(self, node: str) -> dict[str, Any]:
         """Return a few facts about a node, such as its role. Cheaper than :meth:`state`.
 
-        A node written in Python reports what its method ``status()`` returns, and nothing while it is down.
+        A node written in Python reports the result of its method ``status()``, and nothing while it is down.
         """
         facts = self._world.status(node)
         if not facts and not self.up(node) and node in self._world.python_nodes() and cast("Cluster", self)._roles:
@@ -68,7 +68,7 @@ class Observed(Journal):
         Parameters
         ----------
         node : str
-            Which node.
+            The name of the node.
         parts : mapping
             The parts of ``"state"`` and ``"disk"`` to return: True for all, a mapping for some fields, a slice for some
             items of a list. A mapping for a list selects fields of each item. A value without parts, such as a number,
@@ -92,7 +92,7 @@ class Observed(Journal):
         return {name: it for name, it in (("state", state), ("disk", disk)) if name in parts}
 
     def portrait(self, node: str) -> Portrait:
-        """Return what pictures such as :func:`distlab.player` show of a node.
+        """Return the summary of a node that plots and interactive views such as :func:`distlab.player` show.
 
         Examples
         --------
@@ -103,22 +103,22 @@ class Observed(Journal):
         return plain_portrait(cast("Cluster", self), node)
 
     def _portrait_since(self, node: str, known: LogPortrait) -> Portrait:
-        """As :meth:`portrait`; of a log that goes on from one that is known, without the beginning that it kept."""
+        """Like :meth:`portrait`, but a subclass may omit the log entries that ``known`` already has."""
         return self.portrait(node)
 
     def _sketch(self, node: str) -> Any:
-        """Something cheap that changes whenever the portrait does, unless what is on disk changes; None: nothing is."""
+        """Return a cheap value that changes with the portrait, apart from disk changes; None if there is none."""
         return None
 
     def plot_ring(self, at: Duration | None = None, ax: Any = None, **options: Any) -> Any:
-        """Plot the nodes in a ring, with their roles and the messages under way: :func:`distlab.plot.cluster_ring`.
+        """Plot the nodes in a ring, with their roles and the messages in flight: :func:`distlab.plot.cluster_ring`.
 
         Parameters
         ----------
         at : duration, optional
             The time to show, not in the past: a copy of the cluster is run until then. Now by default.
         ax : matplotlib.axes.Axes, optional
-            Where to draw; a new figure by default.
+            The axes to draw on; a new figure by default.
         **options
             As for :func:`distlab.plot.cluster_ring`.
 
@@ -145,12 +145,12 @@ class Observed(Journal):
         return self._world.fingerprint
 
     def fingerprint_of(self, nodes: Iterable[str]) -> int:
-        """Return a hash of all that these nodes have observed: equal in runs that they cannot tell apart.
+        """Return a hash of all inputs of these nodes. It is equal in runs that are indistinguishable to them.
 
         Parameters
         ----------
         nodes : iterable of str
-            Which nodes, in any order.
+            The names of the nodes, in any order.
 
         Examples
         --------
@@ -172,7 +172,7 @@ class Observed(Journal):
     def metrics(self) -> dict[str, Any]:
         """Counters by name: events; messages sent, delivered and lost; bytes; timers; writes; notes by label."""
         metrics = self._world.metrics()
-        return metrics | {"kinds": dict(sorted(metrics["kinds"].items()))}  # the order that loading a cluster gives
+        return metrics | {"kinds": dict(sorted(metrics["kinds"].items()))}  # sorted, as after loading a cluster
 
     def message_counts(self, *, all_kinds: bool = False) -> dict[str, int]:
         """Count the messages that nodes have sent to each other, by kind.
@@ -229,13 +229,13 @@ class Observed(Journal):
         return Trace._of(self._world.trace())
 
     def _recorded(self, what: str, level: TraceLevel = "summary", *, whole: bool = True) -> Trace:
-        """The trace, if it has what something is read from: all of it, or at least what happened last."""
+        """Return the trace, or raise an error if its level is too low or, with ``whole``, if rows were dropped."""
         trace = self.trace
         recorded, lost = trace.level in (level, "full"), whole and trace.dropped
         if recorded and not lost:
             return trace
         lacks = f"has lost its {trace.dropped:,} oldest rows" if recorded else f"is {trace.level!r}"
-        allowed = f'trace="{level}", and limits that let it keep all rows'
+        allowed = f'trace="{level}", and a trace_rows limit that keeps all rows'
         raise ParameterError("trace", trace.level, allowed, f"{what} are read from the trace, which {lacks}")
 
     @property
@@ -250,22 +250,22 @@ class Observed(Journal):
 
     def _fault_count(self) -> int:
         """Return the number of faults that were injected or planned, without their repairs."""
-        return len(self._diary().plan.strikes)
+        return len(self._diary().plan.episodes)
 
     def _check_results(self) -> None:
-        """Raise an error if, after a run under faults, a result is wrong that is not in the history."""
+        """Raise an error if a result outside the history is wrong after a fault run. Subclasses override this."""
 
     def _promised(self) -> str | None:
-        """The model that its history keeps to, as it is set up; None: nothing is promised."""
+        """Return the consistency model that this configuration guarantees, or None if there is none."""
         return self.tolerance.consistent
 
     def _settled(self) -> History:
-        """The history to hold against that, when all faults are over."""
+        """Return the history to check against that model after all faults are repaired."""
         return self.history
 
     @property
     def _spec(self) -> str | type | None:
-        """What its history is to be checked against, unless something else is said; None: what its operations say."""
+        """The default sequential specification for checking the history; None to infer it from the operations."""
         return None
 
     @property
@@ -274,7 +274,7 @@ class Observed(Journal):
         return self._world.cuts()
 
     def set_trace(self, level: TraceLevel, *, clear: bool = False) -> Self:
-        """Change what is recorded from now on. ``clear`` deletes what was recorded so far."""
+        """Change the trace level from now on. ``clear`` deletes the events recorded so far."""
         self._world.set_trace(cast(TraceLevel, units.choice(level, "level", ("off", "summary", "full"))))
         if units.flag(clear, "clear"):
             self._world.clear_trace()

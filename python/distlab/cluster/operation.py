@@ -1,4 +1,4 @@
-"""Operations: calls to nodes, and how they ended."""
+"""Client operations and their outcomes."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ __all__ = ["Op"]
 
 
 class Op:
-    """An operation: a call to a node, and how it ended. It may still be pending.
+    """A client operation: a request to a node, and its outcome. It may still be pending.
 
     Attributes
     ----------
     status : str
-        ``"pending"``, or how it ended: ``"ok"``, ``"fail"`` (it never took effect), ``"info"`` (unknown if it did).
+        ``"pending"``, ``"ok"``, ``"fail"`` (it never took effect) or ``"info"`` (it may or may not have taken effect).
     result : object
         The result; None while there is none.
     latency : float
-        Seconds from the call to the answer; nan while there is no answer.
+        Seconds from the request to the response; nan while there is no response.
     invoked, completed : float
-        The times of the call and the answer, in seconds; ``completed`` is nan while there is no answer.
+        The times of the request and the response, in seconds; ``completed`` is nan while there is no response.
     """
 
     def __init__(self, cluster: Cluster, number: int) -> None:
@@ -67,7 +67,7 @@ class Op:
     def __repr__(self) -> str:
         row, status = self._row, self.status
         result = row["result"]
-        if row["kind"] == "txn" and result is not None:  # which says all that was asked, too
+        if row["kind"] == "txn" and result is not None:  # a transaction's result includes its steps
             row, result = {**row, "argument": result}, None
         given = ", ".join(_SHORT.repr(it) for it in (row["key"], row["argument"]) if it is not None)
         answer = "" if result is None else f" -> {_SHORT.repr(result)}"
@@ -80,12 +80,12 @@ _SHORT.maxstring = _SHORT.maxother = 40
 
 
 def _reason(reply: Any) -> str:
-    """Why something was refused, as far as its protocol says it: ``{"bank": {"insufficient": {"balance": 5}}}``."""
-    said = next(iter(reply.values()), None) if isinstance(reply, Mapping) and len(reply) == 1 else None
-    if isinstance(said, Mapping) and len(said) == 1:
-        ((word, more),) = said.items()
-        if isinstance(more, Mapping):
-            plain = {name: it for name, it in more.items() if isinstance(it, str | int)}
-            more = plain.get("reason") or ", ".join(f"{name} {it}" for name, it in plain.items())
-        said = more if word in ("refused", "aborted") and more else f"{word}, {more}" if more else word
-    return f": {said.replace('_', ' ')}" if isinstance(said, str) else ""
+    """Format the reason in a failure reply such as ``{"bank": {"insufficient": {"balance": 5}}}``, if it has one."""
+    reason = next(iter(reply.values()), None) if isinstance(reply, Mapping) and len(reply) == 1 else None
+    if isinstance(reason, Mapping) and len(reason) == 1:
+        ((kind, details),) = reason.items()
+        if isinstance(details, Mapping):
+            plain = {name: it for name, it in details.items() if isinstance(it, str | int)}
+            details = plain.get("reason") or ", ".join(f"{name} {it}" for name, it in plain.items())
+        reason = details if kind in ("refused", "aborted") and details else f"{kind}, {details}" if details else kind
+    return f": {reason.replace('_', ' ')}" if isinstance(reason, str) else ""

@@ -55,7 +55,7 @@ def as_data(
         "trace": units.choice(trace, "trace", ("off", "summary", "full")),
         "manual": units.flag(manual, "manual"),
     }
-    if service is not None and not isinstance(service, Mapping):  # by node: once there are some
+    if service is not None and not isinstance(service, Mapping):  # times per node are set once nodes exist
         config["service"] = distribution(service, "service")
     if limits is not None:
         allowed = ("pending", "instant", "effects", "trace_rows")
@@ -65,30 +65,30 @@ def as_data(
     return config
 
 
-def closed(constructor: Callable[_P, None]) -> Callable[_P, None]:
-    """Refuse unknown options in the name of the class that was called, which hands on what it does not know itself."""
+def rejects_unknown_options(constructor: Callable[_P, None]) -> Callable[_P, None]:
+    """Decorate the base constructor to reject unknown options, naming the subclass that the user called."""
     known = inspect.signature(constructor).parameters
 
     @wraps(constructor)
-    def closed(*given: _P.args, **options: _P.kwargs) -> None:
+    def checked(*given: _P.args, **options: _P.kwargs) -> None:
         if unknown := sorted(options.keys() - known.keys()):
             raise TypeError(f"{type(given[0]).__name__}() got an unexpected keyword argument {unknown[0]!r}")
         constructor(*given, **options)
 
-    return closed
+    return checked
 
 
-def spell_out(facade: Any) -> None:
+def expand_options(cls: Any) -> None:
     """List in a class's signature and docstring the options that its constructor passes to that of its base class."""
-    if "__init__" not in vars(facade):
+    if "__init__" not in vars(cls):
         return
-    base = next(it for it in facade.__mro__[1:] if "__init__" in vars(it))
-    added = hand_on(facade.__init__, base.__init__)
-    if added and facade.__doc__ and base.__doc__:
-        facade.__doc__ = documented(inspect.cleandoc(facade.__doc__), entries(inspect.cleandoc(base.__doc__)), added)
+    base = next(it for it in cls.__mro__[1:] if "__init__" in vars(it))
+    added = list_forwarded_options(cls.__init__, base.__init__)
+    if added and cls.__doc__ and base.__doc__:
+        cls.__doc__ = documented(inspect.cleandoc(cls.__doc__), entries(inspect.cleandoc(base.__doc__)), added)
 
 
-def hand_on(function: Any, target: Callable[..., Any]) -> list[str]:
+def list_forwarded_options(function: Any, target: Callable[..., Any]) -> list[str]:
     """List the options of ``target`` in the signature of a function that passes them on; return their names."""
     signature = inspect.signature(function)
     *own, rest = signature.parameters.values()

@@ -17,11 +17,11 @@ if TYPE_CHECKING:
 
 __all__ = ["OwnNodes"]
 
-USUAL_ROLES = ("leader", "follower", "candidate", "primary", "backup", "coordinator", "participant", "head", "tail")
+COMMON_ROLES = ("leader", "follower", "candidate", "primary", "backup", "coordinator", "participant", "head", "tail")
 """Roles that a fault may name before any node has them, if the nodes report roles but declare none."""
 
-VALUES_APART = 10_000_000
-"""Distance between the first values that two workloads write."""
+VALUE_GAP = 10_000_000
+"""The gap between the first values that two workloads write, which keeps written values unique."""
 
 
 class OwnNodes(Journal):
@@ -33,13 +33,13 @@ class OwnNodes(Journal):
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload. On nodes written in Python, its requests arrive at their ``on_call``.
 
-        Every system that takes requests has these parameters. One without clients raises a ``ParameterError``.
+        Every system that takes requests has these parameters. A system without clients raises a ``ParameterError``.
 
         Parameters
         ----------
         clients : int or list of str, optional
-            The nodes to call; by default all that define ``on_call``, and for a number the first so many of them. In a
-            closed loop each has one request in flight.
+            The nodes to call; by default all that define ``on_call``. A number ``n`` selects the first ``n`` of them.
+            In a closed loop, each has one request in flight.
         **options
             As for :class:`distlab.Workload`.
 
@@ -68,13 +68,13 @@ class OwnNodes(Journal):
         return [name for name, node in self._world.python_nodes().items() if takes_calls(node)]
 
     def _unused_value(self) -> int:
-        """Return a first value for a new workload that earlier ones will not reach, so a read identifies its write."""
+        """Return a first value for a new workload that earlier workloads will not reach, so that writes are unique."""
         earlier = [it["first_value"] for it in self._world.workloads()]
-        return max(earlier) + VALUES_APART if earlier else 1
+        return max(earlier) + VALUE_GAP if earlier else 1
 
     @property
     def _declared_roles(self) -> tuple[str, ...]:
-        """The roles that the classes of the nodes list in ``roles``. Random faults aim at these."""
+        """The roles that the classes of the nodes list in ``roles``. Random faults target these."""
         declared = (getattr(type(node), "roles", ()) for node in self._world.python_nodes().values())
         listed = [it for it in declared if isinstance(it, tuple | list)]
         return tuple(dict.fromkeys(role for roles in listed for role in roles if isinstance(role, str)))
@@ -83,5 +83,5 @@ class OwnNodes(Journal):
     def _roles(self) -> tuple[str, ...]:
         """The roles that a fault may name in place of a node."""
         reported = [it["role"] for it in map(self._world.status, self._world.python_nodes()) if "role" in it]
-        possible = self._declared_roles or (USUAL_ROLES if reported else ())
+        possible = self._declared_roles or (COMMON_ROLES if reported else ())
         return tuple(dict.fromkeys([*possible, *(role for role in reported if isinstance(role, str))]))

@@ -23,7 +23,7 @@ class Picklable:
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         cluster = cast("Cluster", self)
         saved = cluster.save()
-        is_saved = {"tolerance", *cluster._all_kept()}
+        is_saved = {"tolerance", *cluster._saved_attributes()}
         attributes = {name: it for name, it in vars(self).items() if not name.startswith("_") and name not in is_saved}
         return _unpickled, (type(self), saved, list(_references(saved))), attributes or None
 

@@ -1,4 +1,4 @@
-"""Fault plans: lists of faults to apply, save, draw, slice, join and shrink."""
+"""Fault plans: lists of timed faults that can be applied, saved, plotted, sliced, merged and shrunk."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _Cluster = TypeVar("_Cluster", bound="Cluster")
 
 FORMAT = "distlab plan 1"
 
-USUAL: Mapping[str, Any] = {
+DEFAULT_FIELDS: Mapping[str, Any] = {
     "lose_unsynced": True,
     "torn": False,
     "corrupt": False,
@@ -112,7 +112,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         __imul__ = _unchecked(list.__imul__)
 
     def _add(self, faults: Iterable[Any]) -> None:
-        """Add entries by their times. At one instant they stay in the order in which they were given."""
+        """Insert entries in time order. Entries with the same time keep the order in which they were given."""
         is_normal = isinstance(faults, Plan) and faults._is_normal
         new = list(faults if is_normal else _entries(faults))
         if not self._is_normal:
@@ -130,14 +130,14 @@ class Plan(Savable, list[tuple[float, Any]]):
     def _parts(self) -> dict[str, Any]:
         return {name: it for name, it in super()._parts().items() if name != "_is_normal"}
 
-    # -- making ---------------------------------------------------------------------------------------
+    # -- building -------------------------------------------------------------------------------------
 
     def at(self, time: Duration) -> Draft:
         """Add faults as with :meth:`Cluster.at`: ``plan.at("1s").crash("n0").at("2s").recover("n0")``."""
         return Draft(self, nanoseconds(time, "time"))
 
     def later(self, by: Duration) -> Plan:
-        """Return a copy of the plan in which every fault happens later by this time, or earlier if it is negative.
+        """Return a copy of the plan with every fault shifted later by ``by``, or earlier if ``by`` is negative.
 
         Raises
         ------
@@ -147,7 +147,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         offset = units.offset(by, "by")
         begin = min((at for at, _ in self), default=0.0)
         if self and _ns(begin) + offset < 0:
-            raise ParameterError("by", by, f"no more than {begin:g} s earlier, when the plan begins")
+            raise ParameterError("by", by, f"a shift of at most {begin:g} s backwards, the time of the first fault")
         return Plan((units.seconds(_ns(at) + offset), fault) for at, fault in self)
 
     def __add__(self, other: Any) -> Plan:  # type: ignore[override]
@@ -166,34 +166,34 @@ class Plan(Savable, list[tuple[float, Any]]):
         return self
 
     @overload
-    def __getitem__(self, place: SupportsIndex) -> tuple[float, Any]: ...
+    def __getitem__(self, index: SupportsIndex) -> tuple[float, Any]: ...
     @overload
-    def __getitem__(self, place: slice) -> Plan: ...
-    def __getitem__(self, place: SupportsIndex | slice) -> tuple[float, Any] | Plan:
+    def __getitem__(self, index: slice) -> Plan: ...
+    def __getitem__(self, index: SupportsIndex | slice) -> tuple[float, Any] | Plan:
         """Return the entry at an index, or a plan for a slice of indices or of times as text.
 
         ``plan[2:4]`` has the third and fourth entry. ``plan["5s":"10s"]`` has every fault that begins at 5 s or later
         and before 10 s, each with its repair, even if that is after 10 s.
         """
-        if not isinstance(place, slice):
-            return super().__getitem__(place)
-        if not any(isinstance(it, str) for it in (place.start, place.stop)):
-            return _as_is(super().__getitem__(place))
-        if place.step is not None:
-            raise ParameterError("step", place.step, "none for slices of time")
-        begin = 0 if place.start is None else nanoseconds(place.start, "start")
-        end = None if place.stop is None else nanoseconds(place.stop, "stop")
+        if not isinstance(index, slice):
+            return super().__getitem__(index)
+        if not any(isinstance(it, str) for it in (index.start, index.stop)):
+            return _as_is(super().__getitem__(index))
+        if index.step is not None:
+            raise ParameterError("step", index.step, "no step in a slice of times")
+        begin = 0 if index.start is None else nanoseconds(index.start, "start")
+        end = None if index.stop is None else nanoseconds(index.stop, "stop")
         kept = [pair for pair in self._pairs() if begin <= _ns(self[pair[0]][0]) < (2**63 if end is None else end)]
-        places = sorted({it for pair in kept for it in pair if it is not None})
-        return _as_is(self[it] for it in places)
+        indices = sorted({it for pair in kept for it in pair if it is not None})
+        return _as_is(self[it] for it in indices)
 
     def copy(self) -> Plan:
         return Plan(self) if self._is_normal else _as_is(self)
 
-    # -- using ----------------------------------------------------------------------------------------
+    # -- applying, saving and shrinking ---------------------------------------------------------------
 
     def apply(self, cluster: _Cluster) -> _Cluster:
-        """Schedule all faults on a cluster. If one of them is not possible there, none is scheduled.
+        """Schedule all faults on a cluster. If any fault is invalid for that cluster, none is scheduled.
 
         Returns
         -------
@@ -222,13 +222,13 @@ class Plan(Savable, list[tuple[float, Any]]):
             raise ParameterTypeError("cluster", cluster, "a cluster")
         begin = min((at for at, _ in self), default=cluster.now)
         if _ns(begin) < cluster._world.now:
-            allowed = f"a plan that begins at {cluster.now:g} s, which is now, or later: see Plan.later"
+            allowed = f"a plan that begins at the current time ({cluster.now:g} s) or later; shift it with Plan.later"
             raise ParameterError("plan", f"begins at {begin:g} s", allowed)
         cluster._plan_faults(planned(self))
         return cluster
 
     def _for(self, cluster: Cluster) -> list[tuple[int, Any]]:
-        """The plan in the words of the core; whoever has a role is named as such."""
+        """Return the plan in the simulator's form, with roles marked so that they are resolved at run time."""
         known = list(cluster._world.names)
         others = set(self.nodes).difference(known)
         if not others:
@@ -274,7 +274,7 @@ class Plan(Savable, list[tuple[float, Any]]):
                     raise SaveFileError(f"{path}: written by a newer version")
                 raise ParameterError("format", found, repr(FORMAT))
             plan = cls(saved.get("faults"))  # type: ignore[arg-type]
-            plan._pairs()  # every fault is read once, so that nonsense is found here
+            plan._pairs()  # parses every fault, so that invalid ones are reported here
         except SaveFileError:
             raise
         except (DistlabError, KeyError, TypeError, ValueError, RecursionError) as error:
@@ -282,7 +282,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         return plan
 
     def shrink(self, fails: Callable[[Plan], object], *, weaken: bool = False) -> Plan:
-        """Return the smallest part of the plan for which ``fails(plan)`` is still true.
+        """Return a minimal part of the plan for which ``fails(plan)`` is still true.
 
         Every plan that is tried stays within the fault model of this one. It has no more nodes down or Byzantine at
         once, no other kind of fault, and no entry before the first or after the last one. Faults keep their repairs.
@@ -310,7 +310,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         expect(CALLABLE, fails=fails)
         expect(FLAG, weaken=weaken)
         whole = Plan(self)  # ordered by time, even after append()
-        known: dict[str, Any] = {}  # the entries as they are, by what the core makes of them: it adds what is usual
+        known: dict[str, Any] = {}  # maps the simulator's form, which has all default fields, to the original entry
 
         def original(faults: Sequence[tuple[int, Any]]) -> Plan:
             if not known:
@@ -319,10 +319,10 @@ class Plan(Savable, list[tuple[float, Any]]):
 
         found = smallest_plan(whole._core(), self.nodes, lambda it: fails(original(it)), weaken)
         if found is None:
-            raise ParameterError("fails", False, "true for the whole plan: one that does not fail cannot be shrunk")
+            raise ParameterError("fails", False, "True for the whole plan, since only a failing plan can be shrunk")
         return original(found[0])
 
-    # -- looking --------------------------------------------------------------------------------------
+    # -- inspecting -----------------------------------------------------------------------------------
 
     @property
     def nodes(self) -> list[str]:
@@ -331,16 +331,21 @@ class Plan(Savable, list[tuple[float, Any]]):
         return sorted(found)
 
     @property
-    def strikes(self) -> list[tuple[float, float, Any]]:
-        """Every fault as ``(begin, end, fault)``, in seconds; ``end`` is ``inf`` if the plan does not repair it.
+    def episodes(self) -> list[tuple[float, float, Any]]:
+        """Every fault with its duration, as ``(begin, end, fault)`` in seconds; ``end`` is ``inf`` without a repair.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> dl.Plan([(1, {"pause": {"node": "a"}}), (2, {"resume": {"node": "a"}})]).strikes
+        >>> dl.Plan([(1, {"pause": {"node": "a"}}), (2, {"resume": {"node": "a"}})]).episodes
         [(1.0, 2.0, {'pause': {'node': 'a'}})]
         """
         return [(self[i][0], float("inf") if j is None else self[j][0], self[i][1]) for i, j in self._pairs()]
+
+    @property
+    def strikes(self) -> list[tuple[float, float, Any]]:
+        """The old name of :attr:`episodes`."""
+        return self.episodes
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the faults by node and time: :func:`distlab.plot.plan`."""
@@ -356,7 +361,7 @@ class Plan(Savable, list[tuple[float, Any]]):
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Plan):
             return super().__eq__(other)
-        # Fields with their default values may be left out, and a file does.
+        # Compare without the fields that have default values, since saved plans omit them.
         return [(at, brief(fault)) for at, fault in self] == [(at, brief(fault)) for at, fault in other]
 
     __hash__ = None
@@ -365,19 +370,19 @@ class Plan(Savable, list[tuple[float, Any]]):
         return f"Plan({super().__repr__()})"
 
     def _repr_html_(self) -> str:
-        rows = [[f"{at:g}", _end(end), *_words(fault)] for at, end, fault in self.strikes]
-        return table(["from (s)", "to (s)", "what", "whom"], rows, f"{len(rows)} faults")
+        rows = [[f"{at:g}", _end(end), *_describe(fault)] for at, end, fault in self.episodes]
+        return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults")
 
     def _core(self) -> list[tuple[int, Any]]:
         return [(_ns(at), fault) for at, fault in self]
 
     def _pairs(self) -> list[tuple[int, int | None]]:
-        """The places of every fault and its repair."""
+        """Return the indices of each fault and of its repair."""
         return paired_faults(self._core(), self.nodes)
 
 
 class Draft(FaultVerbs):
-    """Adds faults at one time to a plan: what :meth:`Plan.at` returns."""
+    """Adds faults to a plan at one point in time. Returned by :meth:`Plan.at`."""
 
     def __init__(self, plan: Plan, time_ns: int) -> None:
         self.plan = plan
@@ -442,11 +447,11 @@ def to_core(fault: Fault, known: Sequence[str], known_roles: Sequence[str]) -> A
     if not roles:
         return fault
     if len(set(roles)) > 1:
-        raise ParameterError("fault", fault, "one role in a fault")
+        raise ParameterError("fault", fault, "at most one role per fault")
     others = set(named(fault))
     stand_in = next((it for it in known if it not in others), None)
     if stand_in is None:
-        raise ParameterError("fault", fault, "a role, and not every other node besides")
+        raise ParameterError("fault", fault, "a fault with a role that leaves at least one node unnamed")
     inner = renamed(fault, lambda it: stand_in if it == roles[0] else it)
     return {"whoever": {"role": roles[0], "stand_in": stand_in, "fault": inner}}
 
@@ -468,20 +473,20 @@ def brief(fault: Any) -> Any:
 
 def _brief(fields: Mapping[str, Any]) -> dict[str, Any]:
     found = {name: _brief(it) if name == "weather" else it for name, it in fields.items()}
-    return {name: it for name, it in found.items() if name not in USUAL or USUAL[name] != it}
+    return {name: it for name, it in found.items() if name not in DEFAULT_FIELDS or DEFAULT_FIELDS[name] != it}
 
 
 def _entries(faults: Iterable[Any]) -> Iterator[tuple[float, Any]]:
     allowed = "pairs of a time and a fault, such as (1.5, {'crash': {'node': 'n0'}})"
     if isinstance(faults, str | Mapping) or not isinstance(faults, Iterable):
         raise ParameterTypeError("faults", faults, allowed)
-    for place, entry in enumerate(faults):
+    for index, entry in enumerate(faults):
         if isinstance(entry, str) or not isinstance(entry, Sequence) or len(entry) != 2:
-            raise ParameterTypeError(f"faults[{place}]", entry, allowed)
+            raise ParameterTypeError(f"faults[{index}]", entry, allowed)
         at, fault = entry
         if not isinstance(fault, str | Mapping):
-            raise ParameterTypeError(f"faults[{place}]", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
-        yield units.seconds(nanoseconds(at, f"faults[{place}]")), in_nanoseconds(fault, f"faults[{place}]")
+            raise ParameterTypeError(f"faults[{index}]", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
+        yield units.seconds(nanoseconds(at, f"faults[{index}]")), in_nanoseconds(fault, f"faults[{index}]")
 
 
 def _refuse_constant(name: str) -> None:
@@ -489,7 +494,7 @@ def _refuse_constant(name: str) -> None:
 
 
 def _as_is(entries: Iterable[tuple[float, Any]]) -> Plan:
-    """A plan of entries that are right, in the order in which they come."""
+    """Return a plan of already validated entries, without sorting them."""
     plan = Plan()
     plan.extend(entries)
     return plan
@@ -507,8 +512,8 @@ def _end(seconds: float) -> str:
     return "" if seconds == float("inf") else f"{seconds:g}"
 
 
-def _words(fault: Any) -> tuple[str, str]:
-    """What happens, and to whom."""
+def _describe(fault: Any) -> tuple[str, str]:
+    """Return the kind of a fault and its targets, as text."""
     kind = fault if isinstance(fault, str) else next(iter(fault))
     fields = {} if isinstance(fault, str) else fault[kind]
     if "groups" in fields:

@@ -1,4 +1,4 @@
-"""What pictures show of a node: its role, facts and log; and the actions that the player offers for it."""
+"""The summary of a node that plots and interactive views show, and the actions that the player offers for it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Tone = Literal["", "calm", "running", "leading"]
 
 @dataclass(frozen=True)
 class LogPortrait(Savable):
-    """A log as a row of boxes.
+    """A node's log, which views draw as a row of boxes.
 
     Parameters
     ----------
@@ -35,7 +35,7 @@ class LogPortrait(Savable):
     words : callable
         Returns a short text for the content of an entry.
     kept : int
-        How many entries before ``entries`` are left out because the caller has them already.
+        The number of entries before ``entries`` that are omitted because the caller already has them.
 
     Examples
     --------
@@ -60,7 +60,7 @@ class LogPortrait(Savable):
 
 @dataclass(frozen=True)
 class Portrait(Savable):
-    """What pictures show of a node; returned by :meth:`distlab.Cluster.portrait`.
+    """The summary of a node that plots and interactive views show; returned by :meth:`distlab.Cluster.portrait`.
 
     A node written in Python can define its own with a method ``portrait()`` that returns one.
 
@@ -79,11 +79,11 @@ class Portrait(Savable):
     timer : str, optional
         The timer that is drawn around the node; by default the one that expires first.
     votes : mapping of str to bool or None
-        The vote of each node for this one; None while there is no answer.
+        The vote of each node for this one; None while there is no response.
     log : LogPortrait, optional
         The log of the node.
     reached : mapping of str to int
-        For each node, the last index up to which this node knows their logs to be equal.
+        For each other node, the last index up to which its log is known to match this node's (Raft's match index).
 
     Examples
     --------
@@ -140,11 +140,11 @@ FAULT_VERBS: Mapping[str, Verb] = MappingProxyType(
         "heal the network": Verb("cut", lambda cluster, node: cluster.heal()),
     }
 )
-"""The actions on any node of any cluster."""
+"""The actions that the player offers for the nodes of every cluster."""
 
 
 def plain_portrait(cluster: Cluster, node: str) -> Portrait:
-    """Return what a node's own method ``portrait`` returns, or a portrait made from its status."""
+    """Return the result of a node's own method ``portrait``, or else a portrait made from its status."""
     if (own := _own_portrait(cluster, node)) is not None:
         return own
     facts = dict(cluster.status(node))
@@ -160,7 +160,7 @@ def plain_portrait(cluster: Cluster, node: str) -> Portrait:
 
 
 def _own_portrait(cluster: Cluster, node: str) -> Portrait | None:
-    """What an object with a method ``portrait`` says of itself; None if the node is no such object, or down."""
+    """Return the result of a Python node's method ``portrait``; None if it has none, is built in, or is down."""
     try:
         own = getattr(cluster.node(node), "portrait", None)
     except ParameterError:  # a built-in node

@@ -1,4 +1,4 @@
-"""Programs written in Python that nodes run: generator functions, known by name."""
+"""The registry of Python programs that nodes run: generator functions, identified by name."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from ..errors import ParameterError
 __all__ = ["begin", "give", "known", "preferring", "remember"]
 
 _known: dict[str, Callable[..., Any]] = {}
-"""By name. Of several functions with one name, as when a notebook's cell runs again, each later one has a number."""
+"""The registered functions by name. A redefined function, as from a rerun notebook cell, gets a numbered name."""
 
 _given: dict[str, Callable[..., Any]] = {}
-"""Those that were given for files, by their names without modules."""
+"""The functions that were passed to ``load``, by their qualified names without the module."""
 
 _preferred: ContextVar[Mapping[str, Callable[..., Any]]] = ContextVar("preferred")
-"""Those of the cluster that runs, likewise: a name may mean another function to each cluster."""
+"""The running cluster's own functions, by the same names. Two clusters may have different functions of one name."""
 
 
 def remember(function: Callable[..., Any]) -> str:
-    """Make a function known, and return its name."""
+    """Register a function, and return its name."""
     name = name_of(function, ":")
     number = 1
     while (found := _known.setdefault(name, function)) is not function:
@@ -41,7 +41,7 @@ def known() -> dict[str, Callable[..., Any]]:
 
 
 def give(functions: Iterable[Callable[..., Any]]) -> None:
-    """Make functions known that a saved cluster names: also if they are from another module since."""
+    """Register the functions of a saved cluster, so that they are found even if their module has changed."""
     for function in functions:
         remember(function)
         _given[function.__qualname__] = function
@@ -49,7 +49,7 @@ def give(functions: Iterable[Callable[..., Any]]) -> None:
 
 @contextmanager
 def preferring(functions: Mapping[str, Callable[..., Any]]) -> Iterator[None]:
-    """Meanwhile a program that begins is the one of its name among these, if there is one."""
+    """Inside the block, look up programs in ``functions`` before the registry."""
     token = _preferred.set(functions)
     try:
         yield
@@ -58,23 +58,23 @@ def preferring(functions: Mapping[str, Callable[..., Any]]) -> Iterator[None]:
 
 
 def begin(kind: str, given: str, machine: int, machines: int) -> Generator[Any, Any, str | None]:
-    """Begin a program on a machine, for the simulator. What it returns is data, as text."""
+    """Start a program on a machine. Called by the simulator; the generator returns the program's result as JSON."""
     name = kind.partition(":")[2].partition("#")[0]
     function = _preferred.get({}).get(name) or _known.get(kind) or _given.get(name)
     if function is None:
-        raise ParameterError("nodes", kind, "the function of this name too: load(..., nodes=[function])")
+        raise ParameterError("nodes", kind, "the function of this name, passed as load(..., nodes=[function])")
     from ..systems.dsm import programs  # the only system whose nodes run programs
 
-    return _ending(programs.begin(function, json.loads(given), machine, machines))
+    return _with_json_result(programs.begin(function, json.loads(given), machine, machines))
 
 
-def _ending(program: Generator[Any, Any, Any]) -> Generator[Any, Any, str | None]:
+def _with_json_result(program: Generator[Any, Any, Any]) -> Generator[Any, Any, str | None]:
     result = yield from program
     return None if result is None else json.dumps(result, default=_plain)
 
 
 def _plain(value: Any) -> Any:
-    """A value of numpy as one of Python."""
+    """Convert a numpy value to a Python value."""
     if hasattr(value, "tolist"):
         return value.tolist()
     raise ParameterError("return", value, "None, or data such as numbers, text and lists of them")

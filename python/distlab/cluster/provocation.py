@@ -1,4 +1,4 @@
-"""The situations that expose mutants of a protocol, versions with one rule broken, and what breaks its promise."""
+"""Test scenarios of a protocol: those that expose its mutants, and the faults just beyond its fault model."""
 
 from __future__ import annotations
 
@@ -8,23 +8,25 @@ from typing import Any
 
 from .plan import Plan
 
-__all__ = ["Limit", "Provocation"]
+__all__ = ["Limit", "MutantScenario", "Provocation"]
 
 
 @dataclass(frozen=True)
-class Provocation:
-    """The runs that expose a mutant, a protocol with one rule broken: most rules matter only in some situations.
+class MutantScenario:
+    """The scenario that exposes a mutant, which is a protocol with one rule deliberately broken.
 
-    The correct protocol must pass the same runs, which :func:`distlab.scorecard` checks.
+    Most rules matter only in particular situations, which random faults rarely produce. The correct protocol must pass
+    the same scenario, which :func:`distlab.scorecard` checks.
 
     Parameters
     ----------
     options : mapping
         The options with which the cluster is created.
     faults : Plan
-        The faults in each run, besides random ones.
+        The faults in each run, in addition to random ones.
     begin : callable, optional
-        Called with the new cluster, to plan anything that is not a fault, such as a workload or a membership change.
+        Called with the new cluster, to schedule anything that is not a fault, such as a workload or a membership
+        change.
     within : sequence of str, optional
         The hazards from which random faults are drawn: none for an empty sequence, all that the protocol tolerates for
         None.
@@ -52,24 +54,28 @@ class Provocation:
             self.begin(cluster)
 
 
+Provocation = MutantScenario
+"""The old name of :class:`MutantScenario`."""
+
+
 @dataclass(frozen=True)
 class Limit:
-    """What is one too many for a protocol: the least that breaks its promise. :func:`distlab.promises` tries it.
+    """The smallest step beyond a protocol's fault model that breaks a guarantee. :func:`distlab.promises` tests it.
 
     Parameters
     ----------
     beyond : tuple of str
-        Hazards that it does not tolerate. Empty: no fault that ends does lasting harm, or it takes none.
+        Hazards that the protocol does not tolerate. Empty if no temporary fault does lasting harm, or none applies.
     within : tuple of str
-        Tolerated hazards that must happen as well.
+        Tolerated hazards that must also occur for the guarantee to break.
     options : mapping
-        The options with which the cluster is created, also where it keeps its promise.
+        The options with which the cluster is created, both within and beyond the fault model.
     weaker : mapping
-        Further options without which it would hold.
+        Further options for the runs beyond the fault model, without which the guarantee would hold.
     check : callable, optional
-        Called with each cluster in the end: raises an exception if the promise was broken, where no invariant does.
+        Called with each cluster after its run. Raises an exception on a violation that no invariant detects.
     promise : str
-        What it survives, if its ``tolerance`` does not say so.
+        A description of the tolerated faults, if the protocol's ``tolerance`` does not express them.
     """
 
     beyond: tuple[str, ...] = ()

@@ -25,15 +25,15 @@ __all__ = ["Repeatable", "opened", "progress_bar", "without_arguments"]
 
 
 class Repeatable(Journal):
-    """A run that can be repeated, because it depends only on its seed and on the calls made."""
+    """Repeats a run, which is possible because it depends only on its seed and on the calls made."""
 
     def again(self, *, trace: TraceLevel = "full") -> Self:
-        """Repeat the run from the beginning up to now on a new cluster, which is returned, with another trace level.
+        """Repeat the run so far on a new cluster with another trace level, and return that cluster.
 
         Parameters
         ----------
         trace : {"full", "summary", "off"}
-            What to record this time.
+            The trace level of the repeated run.
 
         Raises
         ------
@@ -47,9 +47,11 @@ class Repeatable(Journal):
         >>> len(raft.trace.rows("send")), len(raft.again().trace.rows("send"))
         (0, 72)
         """
-        diary, allowed = self._diary(), "one that was made here, with seeds alone for chance"
+        diary, allowed = self._diary(), "a deterministic cluster that was created in this process"
         if diary.made is None or diary.left_out:
-            raise ParameterError("cluster", self, allowed, "it was read from a file, or too much was done to it")
+            raise ParameterError(
+                "cluster", self, allowed, "it was loaded from a file, or too many calls were made on it"
+            )
         arguments, options = diary.made
         level = units.choice(trace, "trace", ("off", "summary", "full"))
         world = cast("Cluster", self)._world
@@ -58,14 +60,14 @@ class Repeatable(Journal):
             found._world.run_until(world.now)
         if found._world.fingerprint != world.fingerprint:
             problem = (
-                "the same calls make another run: some code takes random numbers or the time from outside the simulator"
+                "the same calls gave a different run: some code uses random numbers or time from outside the simulator"
             )
             raise ParameterError("cluster", self, allowed, problem)
         return cast("Self", found)
 
 
 def without_arguments(condition: Callable[..., object], cluster: Cluster) -> Callable[[], object]:
-    """Return the condition as a callable without arguments: one that needs an argument is given the cluster."""
+    """Return the condition as a callable without arguments, by passing the cluster if it needs an argument."""
     try:
         parameters = inspect.signature(condition).parameters.values()
     except (TypeError, ValueError):
@@ -94,14 +96,14 @@ def progress_bar(shown: bool, start_ns: int, end_ns: int) -> Iterator[Callable[[
 
 
 LATER = "later"
-"""Among what was saved beside a world: the version that did, if it is a later one than this."""
+"""Key of the version that saved a cluster. Present only if that version is newer than this one."""
 
 PROGRAMS = "programs"
-"""Beside that, though never saved: the functions that were given to open it, by their names."""
+"""Key of the functions that were passed to ``load``, by name. It is added when loading, and never saved."""
 
 
 def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
-    """Return a saved cluster's simulation, and the attributes saved with it: none, in a file of version 0.1.0."""
+    """Return a saved cluster's world and the attributes saved with it. Files of version 0.1.0 have no attributes."""
     listed = units.listed(nodes, "nodes", "a list of classes")
     functions = [it for it in listed if callable(it) and not isinstance(it, type)]
     programs = {it.__qualname__: it for it in functions if inspect.isfunction(it)}
@@ -110,7 +112,7 @@ def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tup
     if isinstance(source, bytearray | memoryview):
         source = bytes(source)
     elif not isinstance(source, bytes | str | os.PathLike):
-        raise ParameterTypeError("source", source, "what save() returned, or the path of a file")
+        raise ParameterTypeError("source", source, "the bytes that save() returned, or the path of a file")
     saved = source if isinstance(source, bytes) else units.path(source, "source").read_bytes()
     make_known()
     world, notes = World.open(saved, [it for it in listed if isinstance(it, type) or not callable(it)])

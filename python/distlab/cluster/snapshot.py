@@ -24,29 +24,33 @@ SnapshotAlgorithm = Literal["chandy_lamport", "lai_yang", "naive"]
 ALGORITHMS = ("chandy_lamport", "lai_yang", "naive")
 
 _CHANNEL_BYTES = {"chandy_lamport": 1_200, "lai_yang": 400, "naive": 400}
-"""The memory for one channel, with a margin: its entry in the result and, for Chandy-Lamport, its marker."""
+"""Bytes per channel, with a margin: its entry in the result and, for Chandy-Lamport, its marker."""
 
-_WRONG = {
-    "disorder": ("network.fifo", False, "fifo=True, or algorithm='lai_yang': what overtakes a marker is in no channel"),
+_UNSAFE_CHANNELS = {
+    "disorder": (
+        "network.fifo",
+        False,
+        "fifo=True, or algorithm='lai_yang', since a message that overtakes a marker breaks the snapshot",
+    ),
     "lose": (
         "network",
         "loses messages",
-        "links that lose nothing, nodes that are up: markers must arrive",
+        "lossless links and nodes that are up, since every marker must arrive",
     ),
     "double": (
         "network",
-        "doubles messages",
-        "links that double nothing: a copy would count as a message",
+        "duplicates messages",
+        "links without duplication, since a duplicate would be counted as another message",
     ),
 }
 
 
 def check_channels(channels: dict[str, bool], algorithm: str) -> None:
-    """Raise an error if the network lacks what an algorithm needs."""
-    bears = {"chandy_lamport": (), "lai_yang": ("disorder",), "naive": tuple(_WRONG)}[algorithm]
-    for what, (parameter, value, why) in _WRONG.items():
-        if channels[what] and what not in bears:
-            raise ParameterError(parameter, value, f"{why} (unsafe=True: try)")
+    """Raise an error if the network does not meet the assumptions of a snapshot algorithm."""
+    tolerated = {"chandy_lamport": (), "lai_yang": ("disorder",), "naive": tuple(_UNSAFE_CHANNELS)}[algorithm]
+    for flaw, (parameter, value, allowed) in _UNSAFE_CHANNELS.items():
+        if channels[flaw] and flaw not in tolerated:
+            raise ParameterError(parameter, value, f"{allowed} (pass unsafe=True to try anyway)")
 
 
 def check_size(nodes: int, algorithm: str) -> None:
@@ -64,20 +68,20 @@ class Snapshot:
     initiator : str
         The node that started it, and to which all others report.
     number : int
-        Identifies it; later snapshots have higher numbers. The trace has this number at the notes ``snapshot`` (a node
-        records its state) and ``snapshot complete``.
+        The id of the snapshot; later snapshots have higher numbers. It appears in the trace in the notes ``snapshot``
+        (a node records its state) and ``snapshot complete``.
     algorithm : str
         The name of the algorithm.
     complete : bool
         Whether all nodes have reported and all channels are recorded. It stays False if a node crashes before it has
         reported.
     consistent : bool
-        Whether on every channel, each message sent was either received or recorded as under way.
+        Whether, on every channel, each message sent was either received or recorded as in flight.
     problem : str or None
-        Describes the first channel on which this is not so; None if there is none.
+        A description of the first inconsistent channel; None if there is none.
     vacuous : str or None
-        If it is consistent only because there were no messages, that reason. Reading ``consistent`` then issues a
-        :class:`distlab.VacuousWarning`.
+        The reason, if the snapshot is consistent only because there were no messages. Reading ``consistent`` then
+        issues a :class:`distlab.VacuousWarning`.
 
     Examples
     --------
@@ -115,7 +119,7 @@ class Snapshot:
     @property
     def complete(self) -> bool:
         if self._found is None and self.cluster._world.is_complete(self.initiator, self.number):
-            # It is kept: the initiator may crash, and what it knows would be gone.
+            # Keep a fork, because the initiator loses the collected reports if it crashes.
             self._world = self.cluster._world.fork()
             self._found = self._world.snapshot(self.initiator, self.number)
         return self._found is not None
@@ -130,7 +134,7 @@ class Snapshot:
         """
         if not self.cluster.run_until(lambda: self.complete, timeout):
             missing = [name for name in self.cluster.nodes if name not in self._parts()["nodes"]]
-            allowed = f"more time, or channels that lose nothing: no report of {missing or 'all messages under way'}"
+            allowed = f"more time, or lossless channels: no report of {missing or 'some messages in flight'}"
             raise ParameterError("timeout", timeout, allowed)
         return self
 
@@ -184,15 +188,17 @@ class Snapshot:
         if not self.complete:
             return "it is not complete"
         for src, dst, sent, received, recorded in self._parts()["flaws"]:
-            said = f"{src} had sent {sent} to {dst}, which had received {received}; {recorded} recorded as under way"
-            return f"received but not sent: {said}" if received + recorded > sent else f"lost: {said}"
+            counts_text = (
+                f"{src} had sent {sent} to {dst}, which had received {received}; {recorded} recorded as in flight"
+            )
+            return f"received but not sent: {counts_text}" if received + recorded > sent else f"lost: {counts_text}"
         return None
 
     def cut(self, order: Causality | None = None) -> dict[str, int]:
         """Count each node's events before the snapshot, for :meth:`Causality.cut`, :func:`distlab.plot.spacetime`.
 
-        The last event of a node is the one before it recorded its state. A message that waited for a disk write at that
-        time had been sent by the node, but not yet according to the trace: with slow disks, rely on ``consistent``.
+        The last event of a node is the one before it recorded its state. A message that was waiting for a disk write at
+        that time counts as sent for the node, but not yet in the trace. So with slow disks, rely on ``consistent``.
 
         Parameters
         ----------
@@ -221,12 +227,12 @@ class Snapshot:
             if len(inputs) and order.place[inputs[-1]] > 0:
                 counts[order.nodes[node]] = int(order.place[inputs[-1]]) - 1
         if not self.complete:
-            raise ParameterError("snapshot", self, "one that is complete: snapshot.wait()")
+            raise ParameterError("snapshot", self, "a complete snapshot: call snapshot.wait() first")
         missing = [name for name in self.states if name not in counts]
         if missing:
             allowed = (
-                f'a trace that tells which input made {missing[0]!r} record its state: trace="full", no service times, '
-                "and no pauses then"
+                f'a trace that shows which input made {missing[0]!r} record its state: trace="full", no service times, '
+                "and no pauses at that time"
             )
             raise ParameterError("trace", order.trace, allowed)
         return counts
@@ -247,7 +253,7 @@ class Snapshot:
             If the snapshot is not complete.
         """
         if not self.complete or self._world is None:
-            raise ParameterError("snapshot", self, "one that is complete: snapshot.wait()")
+            raise ParameterError("snapshot", self, "a complete snapshot: call snapshot.wait() first")
         copy = self.cluster.fork()
         copy._world = self._world.restore(self.initiator, self.number)
         copy._world.clear_trace()
@@ -266,14 +272,15 @@ class Snapshot:
         if not callable(amount):
             raise ParameterTypeError("amount", amount, "a callable")
         if not self.complete:
-            raise ParameterError("snapshot", self, "one that is complete: snapshot.wait()")
+            raise ParameterError("snapshot", self, "a complete snapshot: call snapshot.wait() first")
         messages = [message for _, _, message in self.messages]
         return cast(float, sum(amount(it) for it in [*self.states.values(), *messages]))
 
     def __repr__(self) -> str:
-        how = self.algorithm.replace("_", "-")
+        algorithm = self.algorithm.replace("_", "-")
         if not self.complete:
             found = f"{len(self._parts()['nodes'])} of {len(self.cluster.nodes)} nodes so far"
-            return f"<Snapshot {self.number} of {self.initiator} by {how}: {found}>"
-        judged = f", vacuous: {self.vacuous}" if self.vacuous else "" if self.consistent else ", not consistent"
-        return f"<Snapshot {self.number} of {self.initiator} by {how}: {len(self.messages)} messages under way{judged}>"
+            return f"<Snapshot {self.number} of {self.initiator} by {algorithm}: {found}>"
+        verdict = f", vacuous: {self.vacuous}" if self.vacuous else "" if self.consistent else ", not consistent"
+        found = f"{len(self.messages)} messages in flight{verdict}"
+        return f"<Snapshot {self.number} of {self.initiator} by {algorithm}: {found}>"

@@ -36,7 +36,7 @@ def with_attributes(cls, attributes):
 _INSTALLED = ("stdlib", "purelib", "platlib")
 
 _PURE = set(vars(builtins)) - {"print", "open", "input", "next", "exec", "eval", "type", "globals", "setattr"}
-"""Built-in names that a constructor may use and still be called an extra time."""
+"""The built-in names without side effects. A constructor that uses only these can safely be called again."""
 
 
 def refusal(problem: str) -> str:
@@ -65,7 +65,7 @@ class Source(Definitions):
         return "\n\n".join(filter(None, parts)) + "\n"
 
     def _repeat_patches(self) -> None:
-        """Repeat changes that were made to the user's classes and modules at run time, as by ``monkeypatch``."""
+        """Repeat the run-time changes to the user's classes and modules, such as those made by ``monkeypatch``."""
         things = [it for it in self._known.values() if isinstance(it, type) or inspect.isfunction(it)]
         owners = [base for it in things for base in getattr(it, "__mro__", (it,)) if _is_users(base.__module__)]
         for kind in dict.fromkeys(it for it in owners if isinstance(it, type)):
@@ -149,7 +149,7 @@ def _is_plain_object(value: Any) -> bool:
 
 
 def _constructor_arguments(value: Any) -> dict[str, Any] | None:
-    """Guess the arguments of an object's constructor from attributes of the same name. None if it has side effects."""
+    """Guess an object's constructor arguments from its attributes. Return None if the call may have side effects."""
     kind, state, options = type(value), attributes_of(value), {}
     for base in kind.__mro__[:-1]:
         for name in ("__post_init__",) if "__dataclass_fields__" in vars(base) else ("__init__", "__new__"):
@@ -163,7 +163,7 @@ def _constructor_arguments(value: Any) -> dict[str, Any] | None:
 
 
 def _is_pure(function: Any) -> bool:
-    """Return whether a function uses no variable from outside other than harmless built-in ones."""
+    """Return whether a function uses no outer variables other than built-in names without side effects."""
     if not inspect.isfunction(function) or set(function.__code__.co_freevars) - {"__class__"}:
         return False
     return all(it.argval in _PURE for it in dis.get_instructions(function) if it.opname.endswith("_GLOBAL"))
@@ -177,7 +177,7 @@ def _changed_fields(value: Any) -> dict[str, Any]:
 
 
 def _same(value: Any, default: Any) -> bool:
-    with suppress(Exception):  # a user's own __eq__
+    with suppress(Exception):  # a user-defined __eq__ may raise
         return type(value) is type(default) and bool(value == default)
     return False
 

@@ -24,12 +24,12 @@ __all__ = ["Timed"]
 
 
 class Timed(Journal):
-    """Runs a cluster in simulated time, and calls planned Python code when it is due."""
+    """Runs a cluster in simulated time, and calls scheduled Python code when it is due."""
 
     _world: World
     _agenda: list[tuple[int, int, Callable[[Any], object]]]
     _planned: int
-    _kin: object  # forks have the same
+    _kin: object  # identifies a cluster and its forks
 
     if TYPE_CHECKING:
 
@@ -61,7 +61,7 @@ class Timed(Journal):
     def run(self, until: Duration | None = None, *, progress: bool = False) -> Self:
         """Run until a simulated time; with None, until no event is left. Returns the cluster.
 
-        With None, a cluster that sets timers again and again never comes to rest: it runs until you interrupt it.
+        With None, a cluster with periodic timers never runs out of events, so it runs until you interrupt it.
 
         Raises
         ------
@@ -79,7 +79,7 @@ class Timed(Journal):
         return self._run(time_ns, progress)
 
     def run_until(self, condition: Op | Callable[..., object], timeout: Duration = "60s") -> bool:
-        """Run until an operation is answered, or a condition holds; at most ``timeout`` of simulated time.
+        """Run until an operation completes or a condition holds, for at most ``timeout`` of simulated time.
 
         Parameters
         ----------
@@ -91,7 +91,7 @@ class Timed(Journal):
         Returns
         -------
         bool
-            Whether the operation was answered, or the condition holds.
+            Whether the operation has completed, or the condition holds.
 
         Examples
         --------
@@ -119,16 +119,16 @@ class Timed(Journal):
         return self
 
     def _through_agenda(self, time_ns: int, run: Callable[[int], bool]) -> bool:
-        """Runs up to a time, stopping on the way for planned Python code."""
+        """Run up to ``time_ns``, stopping to call scheduled Python code. Return True if ``run`` stopped early."""
         with self._explained():
             while self._agenda and self._agenda[0][0] <= time_ns:
-                between = self._is_between and self._agenda[0][0] < self._world.now  # a step went too far
+                between = self._is_between and self._agenda[0][0] < self._world.now  # step() has passed its time
                 self._is_between = True
                 if run(self._agenda[0][0]):
                     return True
                 _, _, action = self._agenda.pop(0)
                 self._is_between = between
-                with self._on_its_own():
+                with self._recording_nested_calls():
                     action(self)
             self._is_between = True
             self._is_between = run(time_ns)
@@ -139,7 +139,7 @@ class Timed(Journal):
         insort(self._agenda, (time_ns, self._planned, action), key=lambda it: it[:2])
 
     def at(self, time: Duration) -> Schedule:
-        """Plan faults for a time: ``raft.at("5s").crash("n0").at("8s").recover("n0")``.
+        """Schedule faults for a simulated time: ``raft.at("5s").crash("n0").at("8s").recover("n0")``.
 
         Raises
         ------

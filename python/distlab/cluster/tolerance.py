@@ -1,4 +1,4 @@
-"""The faults that a protocol tolerates, and what must hold after them, as data."""
+"""Fault models: the faults that a protocol tolerates, and its guarantees after they are repaired."""
 
 from __future__ import annotations
 
@@ -12,24 +12,27 @@ from ..units import Duration
 __all__ = ["Amid", "Tolerance", "under_leases"]
 
 CRASHES = ("crash", "torn_crash", "process_crash")
-"""Nodes go down, and come up with what is on their disks."""
+"""The hazards that crash a node, which later restarts from its disk."""
 
 DELAYS = ("pause", "slow", "disk_slow", "disk_full")
-"""Everything happens, but late."""
+"""The hazards that only delay events."""
 
 LOSSES = ("omit", "isolate", "partition", "ring", "bridge", "cut", "oneway_cut", "lossy", "corrupt")
-"""Messages do not arrive."""
+"""The hazards that lose messages."""
 
 CLOCKS = ("clock_jump", "clock_drift", "clock_freeze")
-"""Clocks are wrong, and timers with them."""
+"""The hazards that disturb clocks, and with them timers."""
 
 ALL = 2**31
-"""As ``most_down``: all nodes at once."""
+"""The value of ``most_down`` that allows all nodes to be down at once."""
 
 
 @dataclass(frozen=True)
 class Amid(Savable):
-    """A situation of a node, if in ``role``: one entry of its :meth:`Cluster.status` is above another, or above 0.
+    """A situation in which a fault can hit a node, for the coverage report of :func:`distlab.swarm`.
+
+    A node is in the situation if the entry ``fact`` of its :meth:`Cluster.status` is greater than the entry ``above``,
+    or than 0 if ``above`` is empty. A non-empty ``role`` restricts this to nodes with that role.
 
     Examples
     --------
@@ -45,32 +48,33 @@ class Amid(Savable):
 
 @dataclass(frozen=True)
 class Tolerance(Savable):
-    """The faults that a protocol tolerates, and what must hold after they are repaired.
+    """A fault model: the faults that a protocol tolerates, and what must hold after they are repaired.
 
     For a cluster of your own nodes, set it yourself: ``cluster.tolerance = dl.Tolerance(...)``. By default it is empty.
 
     Parameters
     ----------
     hazards : tuple of str
-        The faults that may happen, also together, by their names in ``distlab.faults.STRIKES``.
+        The names of the tolerated faults (see :class:`Hazard`). They may also occur together.
     most_down : int, optional
-        How many nodes may be crashed, wiped or paused at the same time; None means a minority.
+        The maximum number of nodes that are crashed, wiped or paused at once; None means a minority.
     heals : duration
-        The most time from the last repair until the cluster answers clients again and its nodes agree.
+        The maximum recovery time: from the last repair until the cluster serves clients again and its nodes converge.
     alike : tuple of str
-        Entries of :meth:`Cluster.status` that are then equal on all nodes that have every one of them. For nodes in
-        Python without a method ``status``, names of attributes. A name that no node reports is an error.
+        The entries of :meth:`Cluster.status` that must converge: after recovery they are equal on all nodes that report
+        all of them. For Python nodes without a method ``status``, these are names of attributes. A name that no node
+        reports is an error.
     idle : tuple of str
-        Entries that are then 0 on all nodes that have them, such as a number of pending requests.
+        The entries that are 0 after recovery on all nodes that report them, such as a number of pending requests.
     consistent : str, optional
-        The consistency model that its history satisfies.
+        The consistency model that the history must satisfy.
     load : mapping, optional
         The workload during the faults, as arguments of the cluster's ``workload``, such as ``{"rate": 50}``. None means
         no clients other than those of workloads that you start.
     liars : bool
-        Whether nodes may also send false messages, fewer than a third of them, and always the same ones.
+        Whether a fixed set of fewer than a third of the nodes may be Byzantine, and send false messages.
     amid : mapping of str to Amid
-        Situations in which a fault is of interest, by name: :func:`distlab.swarm` counts how often one hits them.
+        Named situations for coverage: :func:`distlab.swarm` counts how often a fault hits a node in each.
 
     Examples
     --------
@@ -91,6 +95,6 @@ class Tolerance(Savable):
 
 
 def under_leases(tolerance: Tolerance) -> Tolerance:
-    """Return what is left with leases, which rely on a limit on the drift of clocks."""
+    """Return the fault model without clock jumps and freezes, since leases rely on bounded clock drift."""
     hazards = tuple(it for it in tolerance.hazards if it not in ("clock_jump", "clock_freeze"))
     return replace(tolerance, hazards=hazards)

@@ -1,4 +1,4 @@
-"""Lets a test runner see the clusters and fault plans that a test makes, and replace the plans."""
+"""Lets a test runner observe the clusters and fault plans that a test creates, and replace the plans."""
 
 from __future__ import annotations
 
@@ -14,53 +14,53 @@ if TYPE_CHECKING:
 __all__ = ["Watcher", "watching"]
 
 
-MOST = 3
-"""How many clusters are kept: the last ones, because a test that fails does so in one of them."""
+MAX_CLUSTERS = 3
+"""Number of clusters to keep. The most recent ones are kept, because a test usually fails in one of them."""
 
 
 class Watcher:
-    """Records the clusters that are made while it is active, and the plans applied to them.
+    """Records the clusters that are created while it is active, and the plans applied to them.
 
     Parameters
     ----------
     instead : sequence of Plan
-        Plans to apply instead of the first, the second, ...; further plans are applied unchanged.
+        The plans that replace the first plan applied, the second, and so on. Further plans are applied unchanged.
     """
 
     def __init__(self, instead: Sequence[Plan] = ()) -> None:
-        self.clusters: deque[Cluster] = deque(maxlen=MOST)
+        self.clusters: deque[Cluster] = deque(maxlen=MAX_CLUSTERS)
         self.plans: list[Plan] = []
-        self.error: BaseException | None = None  # with which the test has failed
+        self.error: BaseException | None = None  # the exception with which the test failed
         self._instead = list(instead)
 
     def planned(self, plan: Plan) -> Plan:
         """Record a plan that is about to be applied, and return the one to apply instead."""
-        place = len(self.plans)
-        given = self._instead[place] if place < len(self._instead) else plan
+        index = len(self.plans)
+        given = self._instead[index] if index < len(self._instead) else plan
         self.plans.append(given)
         return given
 
 
-_present: list[Watcher] = []
+_active: list[Watcher] = []
 
 
 @contextmanager
 def watching(instead: Sequence[Plan] = ()) -> Iterator[Watcher]:
-    """Record the clusters and plans that this process makes inside the ``with`` block."""
+    """Record the clusters and plans that this process creates inside the ``with`` block."""
     watcher = Watcher(instead)
-    _present.append(watcher)
+    _active.append(watcher)
     try:
         yield watcher
     finally:
-        _present.remove(watcher)
+        _active.remove(watcher)
 
 
 def made(cluster: Any) -> None:
     """Report a new cluster to the active watcher, if there is one."""
-    if _present:
-        _present[-1].clusters.append(cluster)
+    if _active:
+        _active[-1].clusters.append(cluster)
 
 
 def planned(plan: Plan) -> Plan:
     """Return the plan, or the one that the active watcher replaces it with."""
-    return _present[-1].planned(plan) if _present else plan
+    return _active[-1].planned(plan) if _active else plan

@@ -1,4 +1,4 @@
-"""What happens to the next messages of a link, and how long nodes take to process messages and calls."""
+"""Scripted outcomes for the next messages on a link, and the service times of nodes."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from .journal import Journal, journaled
 __all__ = ["Wiring"]
 
 FATES = ("ok", "lost", "twice")
-"""What may happen to a message, besides a delay."""
+"""The outcomes that can be scripted for a message, apart from a delay."""
 
-EVERYBODY = "*"
-"""In a mapping of service times: all nodes, or all kinds, that are not listed."""
+WILDCARD = "*"
+"""The wildcard in a mapping of service times, for all nodes or kinds that are not listed."""
 
 
 class Wiring(Journal):
-    """Sets what happens to single messages, and how long nodes take to process them."""
+    """Scripts the outcomes of individual messages, and sets the service times of nodes."""
 
     _world: World
     _valid_kinds: frozenset[str] = frozenset()  # kinds of messages and calls that `_check_service` has accepted
@@ -31,8 +31,8 @@ class Wiring(Journal):
     def fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> Self:
         """Set what happens to each of the next messages from ``src`` to ``dst``.
 
-        Messages after these have the usual loss and latency of the network again. Another call for the same link adds
-        to the end of its list. A message that is lost to a cut link or an omission fault uses up no entry.
+        Later messages are again subject to the network's random loss and latency. Another call for the same link
+        appends to its list. A message that is lost to a cut link or an omission fault uses up no entry.
 
         Parameters
         ----------
@@ -67,17 +67,17 @@ class Wiring(Journal):
         """Validate the arguments of `fates`, and return them as data for the simulator."""
         if isinstance(fates, str) or not isinstance(fates, Iterable):
             raise ParameterTypeError("fates", fates, "a list of fates, one for each message")
-        told = [_fate(it, f"fates[{place}]") for place, it in enumerate(fates)]
+        outcomes = [_fate(it, f"fates[{index}]") for index, it in enumerate(fates)]
         source, target = units.name(src, "src", "the name of a node"), units.name(dst, "dst", "the name of a node")
         for node in source, target:
             self._world.is_up(node)  # raises UnknownNode
         if source == target:
-            raise ParameterError("dst", dst, "another node than `src`")
-        return source, target, told
+            raise ParameterError("dst", dst, "a node other than `src`")
+        return source, target, outcomes
 
     @journaled
     def service(self, takes: Any, node: str | None = None, kind: str | None = None) -> Self:
-        """Set how long nodes take, from now on, to process a message or call.
+        """Set the service time: how long nodes take, from now on, to process a message or call.
 
         The most specific setting applies: for a kind at a node, then for a node, then for a kind, then for all.
 
@@ -115,23 +115,23 @@ class Wiring(Journal):
                 self._valid_kinds |= {kind}
 
     def _serve(self, services: Mapping[str, Any]) -> None:
-        """Service times by node, or by node and kind."""
+        """Apply a mapping of service times by node, or by node and kind."""
         for node, takes in services.items():
             if not isinstance(node, str):
                 raise ParameterTypeError("service", node, "names of nodes, or '*' for all")
-            kinds = takes if isinstance(takes, Mapping) else {EVERYBODY: takes}
+            kinds = takes if isinstance(takes, Mapping) else {WILDCARD: takes}
             for kind, one in kinds.items():
                 if not isinstance(kind, str):
                     raise ParameterTypeError(f"service[{node!r}]", kind, "kinds of messages and calls, or '*' for all")
                 where = f"service[{node!r}]" + (f"[{kind!r}]" if isinstance(takes, Mapping) else "")
-                data = {"node": None if node == EVERYBODY else node, "kind": None if kind == EVERYBODY else kind}
+                data = {"node": None if node == WILDCARD else node, "kind": None if kind == WILDCARD else kind}
                 self._world.set_service({**data, "takes": distribution(one, where)})
 
 
 def _fate(fate: Any, parameter: str) -> Any:
     if fate in FATES:
         return fate
-    allowed = "'ok', 'lost', 'twice', or by how much it is late, such as '5ms'"
+    allowed = "'ok', 'lost', 'twice', or a delay such as '5ms'"
     if isinstance(fate, str) and not fate.strip()[:1].isdigit():
         raise ParameterError(parameter, fate, allowed)
     return {"late": nanoseconds(fate, parameter)}

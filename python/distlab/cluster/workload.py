@@ -1,4 +1,4 @@
-"""Workloads: which operations clients request, and when."""
+"""Workloads: the operations that clients request, their keys, and their arrival times."""
 
 from __future__ import annotations
 
@@ -132,12 +132,12 @@ Commands = Iterable[Any] | Callable[[random.Random], Iterable[Any]]
 """Commands of your own state machine, or a function that returns them."""
 
 MOST_COMMANDS = 1_000
-"""How many commands are taken if there is no ``limit``."""
+"""Number of commands that are taken from a generator if there is no ``limit``."""
 
 
 def _weights(mix: Mapping[str, float], kinds: Mapping[str, str]) -> dict[str, float]:
-    """How often is what, in the words of the core."""
-    allowed = "weights, 0 or more, of which one is above 0"
+    """Validate an operation mix, and return its weights under the simulator's names."""
+    allowed = "non-negative weights, at least one of them above 0"
     if not isinstance(mix, Mapping):
         raise ParameterTypeError("mix", mix, f"a mapping of {', '.join(kinds)} to {allowed}")
     known, weight = tuple(kinds), "a weight, 0 or more"
@@ -163,26 +163,26 @@ def for_machine(
     if isinstance(spec, type):
         for name, given in (("keys", keys), ("mix", mix)):
             if given is not None:
-                raise ParameterError(name, given, "None for a state machine of one's own, whose commands say all")
+                raise ParameterError(name, given, "None for a custom state machine, which takes commands= instead")
         return {"mix": {"command": 1.0}, "commands": _commands(spec, commands, limit, random.Random(seed))}
     if commands is not None:
-        raise ParameterError("commands", commands, f"None for {spec}: they are for a state machine of one's own")
+        raise ParameterError("commands", commands, f"None for {spec}: commands are only for a custom state machine")
     if spec is None or spec not in MACHINES:
         return {"keys": keys, "reads": reads, "mix": mix}
     kinds = MACHINES[spec]
     if spec == "counter" and keys is not None:
-        raise ParameterError("keys", keys, "None for a counter, of which there is one")
+        raise ParameterError("keys", keys, "None for a counter, which has no keys")
     if isinstance(mix, str):
-        raise ParameterError("mix", mix, f"weights of {', '.join(kinds)}: YCSB's workloads are for keys and values")
+        raise ParameterError("mix", mix, f"weights of {', '.join(kinds)}: YCSB workloads need a key-value store")
     if mix is None:
-        looks, *changes = kinds
+        read_kind, *changes = kinds
         share = units.probability(reads, "reads")
-        mix = {looks: share, **dict.fromkeys(changes, (1.0 - share) / len(changes))}
+        mix = {read_kind: share, **dict.fromkeys(changes, (1.0 - share) / len(changes))}
     return {"keys": UniformKeys(10) if keys is None else keys, "mix": _weights(mix, kinds)}
 
 
 def _commands(machine: type, given: Commands | None, limit: int | None, rng: random.Random) -> list[tuple[str, Any]]:
-    """The operations that commands of a state machine are: a tuple is one already."""
+    """Return the commands of a state machine as operations. A tuple is taken to be an operation already."""
     allowed = "a list of commands, or a callable that is given a random.Random and returns them"
     given = getattr(machine, "commands", None) if given is None else given
     if given is None:
@@ -193,17 +193,17 @@ def _commands(machine: type, given: Commands | None, limit: int | None, rng: ran
     most = MOST_COMMANDS if limit is None else units.count(limit, "limit")
     chosen = collected(made if isinstance(made, Sequence) else itertools.islice(made, most), "commands")
     if not chosen:
-        raise ParameterError("commands", chosen, "at least one")
+        raise ParameterError("commands", chosen, "at least one command")
     operations = [command if isinstance(command, tuple) else ("apply", command) for command in chosen]
-    for place, it in enumerate(operations):
+    for index, it in enumerate(operations):
         if len(it) != 2 or it[0] not in ("apply", "query"):
-            raise ParameterError(f"commands[{place}]", it, 'a command, ("apply", command) or ("query", question)')
+            raise ParameterError(f"commands[{index}]", it, 'a command, ("apply", command) or ("query", query)')
     return operations
 
 
 @dataclass(frozen=True)
 class Workload(Setting):
-    """A workload: which operations clients request, and when.
+    """A workload: the operations that clients request, their keys, and their arrival times.
 
     Parameters
     ----------
@@ -211,13 +211,14 @@ class Workload(Setting):
         The nodes that send the requests.
     rate : float or str, optional
         Operations per second of all clients together, such as ``200`` or ``"200/s"``, sent whether or not earlier ones
-        are answered (an open loop). None: each client waits for an answer before its next request (a closed loop).
+        have completed (an open loop). With None, each client waits for a response before its next request (a closed
+        loop).
     arrivals : {"poisson", "fixed"}
         In an open loop: whether requests come as a Poisson process or at equal intervals.
     think : Distribution, duration, or pair of durations
-        In a closed loop: how long a client waits before each request; by default not at all.
+        In a closed loop: the think time before each request; zero by default.
     keys : Keys or int
-        How keys are chosen; a number means that many keys, all equally likely. By default 100 keys, equally likely, or
+        The key distribution; a number means that many keys, all equally likely. By default 100 keys, equally likely, or
         for a YCSB workload 1,000 keys with the distribution of that workload.
     reads : float
         The fraction of operations that read; the others overwrite.
@@ -228,16 +229,16 @@ class Workload(Setting):
     first_value : int
         The first value that is written. Each further write adds one, so that a read shows which write it saw.
     width : int or (int, int)
-        The number of different keys in a request, or its least and greatest value. A request with several keys is a
+        The number of distinct keys in a request, or its minimum and maximum. A request with several keys is a
         transaction, for clients that support them: it reads all, writes all, or reads and then writes all; a transfer
         moves 1 from the first key to the second.
     start, until : duration, optional
-        The time of the first request, and the time from which on no more are sent; by default at once, and never.
+        The start and end times of the workload; by default it starts at once and never ends.
     limit : int, optional
-        The most operations; unlimited by default.
+        The maximum number of operations; unlimited by default.
     commands : sequence
-        The operations of kind ``command``, for your own state machine: ``("apply", command)`` or
-        ``("query", question)``, taken in turn and then from the first again.
+        The operations of kind ``command``, for your own state machine: ``("apply", command)`` or ``("query", query)``.
+        They are used in order, cyclically.
     """
 
     clients: Sequence[str]
@@ -296,7 +297,7 @@ class Workload(Setting):
         if isinstance(self.keys, Integral) and not isinstance(self.keys, bool):
             return UniformKeys(units.count(self.keys, "keys"))
         if self.keys is not None:
-            allowed = "distlab.Zipf, Hotspot, Sequential, Latest, UniformKeys, or how many keys there are"
+            allowed = "distlab.Zipf, Hotspot, Sequential, Latest, UniformKeys, or the number of keys"
             raise ParameterTypeError("keys", self.keys, allowed)
         if isinstance(self.mix, str) and self.mix in YCSB:
             return Latest(1_000) if self.mix == "D" else Zipf(1_000)
@@ -319,7 +320,7 @@ def think_time(options: Mapping[str, Any]) -> Any:
 
 
 class Load:
-    """A running workload: how long its operations took, and how they ended.
+    """A running workload, with the latencies and outcomes of its operations.
 
     Examples
     --------
@@ -360,7 +361,7 @@ class Load:
 
     @property
     def latency(self) -> Latency:
-        """The latencies of its operations, in seconds; nan for those without an answer.
+        """The latencies of its operations, in seconds; nan for those without a response.
 
         Failed and indeterminate responses count too; ``latency.only("ok")`` leaves them out.
         """
@@ -369,23 +370,23 @@ class Load:
 
     @property
     def status(self) -> Any:
-        """How its operations ended, as a numpy array: 0 is ok, 1 is failed, 2 is unknown or still pending."""
-        told = self._cluster._world.outcomes()
-        return told["outcome"][told["load"] == self.number]
+        """The outcomes of its operations, as a numpy array: 0 is ok, 1 is failed, 2 is unknown or still pending."""
+        outcomes = self._cluster._world.outcomes()
+        return outcomes["outcome"][outcomes["load"] == self.number]
 
     def counts(self) -> dict[str, int]:
-        """Count the operations by how they ended: ``"ok"``, ``"fail"``, and ``"info"`` (unknown or still pending)."""
+        """Count the operations by outcome: ``"ok"``, ``"fail"``, and ``"info"`` (unknown or still pending)."""
         found = np.bincount(self.status, minlength=3).tolist()
         return dict(zip(("ok", "fail", "info"), found, strict=True))
 
     def within(self, duration: Duration, start: Duration = 0.0, end: Duration | None = None) -> float:
-        """Return the fraction of operations that succeeded within a time: the availability that clients saw.
+        """Return the fraction of operations that succeeded within a deadline: the availability that clients saw.
 
         Parameters
         ----------
         duration : duration
-            How long an answer may take. An operation that failed or has no answer counts as not answered in time, but
-            one that waits and still has time is left out.
+            The maximum latency. An operation that failed or has exceeded it counts as unavailable. A pending operation
+            that can still meet the deadline is left out.
         start, end : duration, optional
             Only operations requested at ``start`` or later and before ``end``; by default all of them.
 
@@ -410,11 +411,11 @@ class Load:
             raise ParameterError("end", end, "a time after start")
         raw, now = self._cluster._world.outcomes(), self._cluster._world.now
         called, replied = raw["called_ns"], raw["replied_ns"]
-        asked = (raw["load"] == self.number) & (called >= begin) & ((replied >= 0) | (now - called > most))
+        counted = (raw["load"] == self.number) & (called >= begin) & ((replied >= 0) | (now - called > most))
         if until is not None:
-            asked &= called < until
-        in_time = asked & (raw["outcome"] == 0) & (replied >= 0) & (replied - called <= most)
-        count = int(asked.sum())
+            counted &= called < until
+        in_time = counted & (raw["outcome"] == 0) & (replied >= 0) & (replied - called <= most)
+        count = int(counted.sum())
         return int(in_time.sum()) / count if count else float("nan")
 
     def plot(self, ax: Any = None, **options: Any) -> Any:

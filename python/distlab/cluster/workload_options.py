@@ -23,7 +23,7 @@ __all__ = ["KEY_OPTIONS", "Clients", "WorkloadOptions", "calling_nodes", "worklo
 _Method = TypeVar("_Method", bound=Callable[..., Load])
 
 Clients = int | Sequence[str] | None
-"""The clients of a workload: how many, or their names. None is the system's default."""
+"""The clients of a workload: their number or their names. None selects the system's default."""
 
 KEY_OPTIONS = ("keys", "reads", "mix", "width")
 """The options that apply only to systems whose requests name keys."""
@@ -52,37 +52,39 @@ def workload_method(*, unused: Collection[str] = (), **defaults: Any) -> Callabl
     Parameters
     ----------
     unused : collection of str
-        The options that mean nothing in this system. A value other than the default is refused.
+        The options that do not apply to this system. A value other than the default is rejected.
     **defaults
         The defaults that differ from those of :class:`distlab.Workload`.
     """
     shared = _parameters(defaults)
-    usual = {it.name: it.default for it in shared}
+    default_values = {it.name: it.default for it in shared}
 
     def decorate(method: _Method) -> _Method:
         signature = inspect.signature(method)
         own = [it for it in signature.parameters.values() if it.kind is not it.VAR_KEYWORD]
         after = 1 + [it.name for it in own].index("clients")
-        known = {*signature.parameters, *usual} - {"options"}
+        known = {*signature.parameters, *default_values} - {"options"}
 
         @wraps(method)
         def call(self: Cluster, *arguments: Any, **options: Any) -> Load:
             system = type(self).__name__
             if unknown := sorted(options.keys() - known):
                 raise TypeError(f"{system}.workload() got an unexpected keyword argument {unknown[0]!r}")
-            options = usual | options
+            options = default_values | options
             # Invalid values are refused before the method adds any client.
             Workload(["client"], **{name: options[name] for name in ("rate", "arrivals", "reads", "until", "limit")})
             for name in unused:
-                if type(options[name]) is not type(usual[name]) or options[name] != usual[name]:
-                    raise ParameterError(name, options[name], f"{usual[name]}: a workload of {system} does not use it")
+                if type(options[name]) is not type(default_values[name]) or options[name] != default_values[name]:
+                    raise ParameterError(
+                        name, options[name], f"{default_values[name]}: a workload of {system} does not use it"
+                    )
             return method(self, *arguments, **options)
 
         vars(call)["__signature__"] = signature.replace(parameters=[*own[:after], *shared, *own[after:]])
         if method.__doc__ and Workload.__doc__:
             texts = entries(inspect.cleandoc(Workload.__doc__))
             texts |= dict.fromkeys(unused, f"{', '.join(unused)}\n    Not used by this system.")
-            call.__doc__ = documented(inspect.cleandoc(method.__doc__), texts, usual)
+            call.__doc__ = documented(inspect.cleandoc(method.__doc__), texts, default_values)
         return cast("_Method", journaled(call))
 
     return decorate
@@ -103,7 +105,7 @@ def workload_of(cluster: Cluster, clients: Sequence[str], options: WorkloadOptio
 
 
 def calling_nodes(cluster: Cluster, clients: Clients, nodes: Sequence[str], options: WorkloadOptions) -> list[str]:
-    """Return the nodes that get the requests in a system without client nodes: those named, or the first so many."""
+    """Return the nodes that receive the requests in a system without client nodes: the named ones, or the first n."""
     if clients is None:
         return list(nodes)
     if not isinstance(clients, Integral):

@@ -187,6 +187,19 @@ class MachineError(DistlabError, RuntimeError):
         return type(self), (self.machine, *map(_portable, (self.question, self.before, self.after)))
 
 
+_RECOVERY_CHECKS = {
+    "serves again": "liveness after repair",
+    "converges": "convergence after repair",
+    "comes to rest": "quiescence after repair",
+}
+"""The displayed titles of the recovery checks, by the names that programs compare with."""
+
+
+def property_title(name: str) -> str:
+    """Return the title under which a violated property is displayed."""
+    return _RECOVERY_CHECKS.get(name, name)
+
+
 class InvariantViolation(DistlabError, AssertionError):
     """An invariant that the cluster checks was violated.
 
@@ -238,7 +251,8 @@ class InvariantViolation(DistlabError, AssertionError):
         self.plan = plan
 
     def __str__(self) -> str:
-        text = f"{self.invariant}: {self.detail} (seed {self.seed}, step {self.step}, t = {self.time:.9g} s)"
+        title = property_title(self.invariant)
+        text = f"{title}: {self.detail} (seed {self.seed}, step {self.step}, t = {self.time:.9g} s)"
         return text + _replayed(self.replay)
 
     def __reduce__(self) -> tuple[Any, ...]:

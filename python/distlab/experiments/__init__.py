@@ -1,7 +1,7 @@
 """Experiments: runs under random faults, sweeps over parameters, and a pytest plugin."""
 
 from .elections import election_times
-from .ordeal import endure
+from .fault_run import endure
 from .promises import Promises, promises
 from .scorecard import Scorecard, scorecard
 from .swarm import Failure, Swarm, swarm

@@ -1,4 +1,4 @@
-"""A bar that shows how many runs are done."""
+"""The progress bar of experiments."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .._extras import optional
 
 @contextmanager
 def progress_bar(shown: bool, total: int, unit: str, begun: int = 0) -> Iterator[Callable[..., object]]:
-    """Something to call after each run, or after so many; it needs ``tqdm`` only where the bar is wanted."""
+    """Yield a function to call with the number of newly completed runs. ``tqdm`` is needed only if ``shown``."""
     if not shown:
         yield lambda _count=1: None
         return

@@ -1,7 +1,7 @@
-"""Processes that run what they are sent.
+"""A pool of worker processes.
 
-Unlike those of ``multiprocessing`` they do not run the main script again, so that it needs no guard; and one that dies
-takes nothing with it but what it was running.
+Unlike the workers of ``multiprocessing``, these do not import the main script again, so it needs no ``__main__`` guard.
+A worker that dies loses only the task that it was running.
 """
 
 from __future__ import annotations
@@ -16,34 +16,34 @@ from collections.abc import Callable
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from typing import Any
 
-BEGIN = "import pickle, sys; sys.path[:] = pickle.load(sys.stdin.buffer); from {} import serve; serve()"
+BOOTSTRAP = "import pickle, sys; sys.path[:] = pickle.load(sys.stdin.buffer); from {} import serve; serve()"
 
-MOST_SECONDS_TO_END = 5
-"""How long a process may take to end after its last word."""
+EXIT_TIMEOUT_SECONDS = 5
+"""Seconds to wait for a worker to exit after its pipe has closed."""
 
 
 class WorkerDied(Exception):
-    """A process has ended in the middle of its work."""
+    """A worker process exited while it was running a task."""
 
 
 class Workers(Executor):
-    """An executor with processes of its own; each begins when it is first needed."""
+    """An executor with its own worker processes, which are started on demand."""
 
     def __init__(self, count: int) -> None:
         self._max_workers = count
-        self._threads = ThreadPoolExecutor(count)  # each waits for a process
+        self._threads = ThreadPoolExecutor(count)  # each thread waits for one worker
         self._idle: queue.SimpleQueue[subprocess.Popen[bytes]] = queue.SimpleQueue()
         self._all: list[subprocess.Popen[bytes]] = []
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
-        """Has a process call a function."""
-        return self._threads.submit(self._ask, pickle.dumps((fn, args, kwargs)))
+        """Schedule a function call in a worker process."""
+        return self._threads.submit(self._call, pickle.dumps((fn, args, kwargs)))
 
-    def _ask(self, work: bytes) -> Any:
+    def _call(self, work: bytes) -> Any:
         try:
             process = self._idle.get_nowait()
         except queue.Empty:
-            process = self._begin()
+            process = self._spawn()
         assert process.stdin is not None
         assert process.stdout is not None
         try:
@@ -51,14 +51,14 @@ class Workers(Executor):
             process.stdin.flush()
             found, error = pickle.load(process.stdout)
         except (EOFError, OSError, pickle.UnpicklingError):
-            raise WorkerDied(_end_of(process)) from None
+            raise WorkerDied(_exit_reason(process)) from None
         self._idle.put(process)
         if error is not None:
             raise error
         return found
 
-    def _begin(self) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-c", BEGIN.format(__name__)]
+    def _spawn(self) -> subprocess.Popen[bytes]:
+        command = [sys.executable, "-c", BOOTSTRAP.format(__name__)]
         process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert process.stdin is not None
         self._all.append(process)
@@ -66,7 +66,7 @@ class Workers(Executor):
         return process
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """Ends the processes: at once unless it is to wait for what they are doing."""
+        """Stop the workers, after their current tasks if ``wait`` is true and immediately otherwise."""
         if not wait:
             for process in self._all:
                 process.kill()
@@ -76,10 +76,10 @@ class Workers(Executor):
             process.communicate()
 
 
-def _end_of(process: subprocess.Popen[bytes]) -> str:
-    """How a process that answers no more has ended; one that is still there is killed."""
+def _exit_reason(process: subprocess.Popen[bytes]) -> str:
+    """Describe how an unresponsive worker exited, and kill it if it is still running."""
     try:
-        code = process.wait(timeout=MOST_SECONDS_TO_END)
+        code = process.wait(timeout=EXIT_TIMEOUT_SECONDS)
     except subprocess.TimeoutExpired:
         process.kill()
         code = process.wait()
@@ -89,10 +89,10 @@ def _end_of(process: subprocess.Popen[bytes]) -> str:
 
 
 def serve() -> None:
-    """What a process does: it calls what it is sent, until nobody sends anything more."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # whoever has begun it ends it
-    answers = os.fdopen(os.dup(1), "wb")
-    os.dup2(2, 1)  # what is printed is no answer
+    """Run a worker's main loop: execute the calls that arrive on stdin, until it is closed."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent process stops the workers
+    results = os.fdopen(os.dup(1), "wb")
+    os.dup2(2, 1)  # redirect stdout to stderr, so that printed text does not corrupt the results
     while True:
         try:
             function, arguments, options = pickle.load(sys.stdin.buffer)
@@ -104,5 +104,5 @@ def serve() -> None:
             found = function(*arguments, **options)
         except Exception as error:
             problem = error
-        pickle.dump((found, problem), answers)
-        answers.flush()
+        pickle.dump((found, problem), results)
+        results.flush()

@@ -1,4 +1,4 @@
-"""Files kept for a failed test: its fault plan, and for each cluster the trace, the history, a player and the code."""
+"""The artifacts of a failed test: its fault plan, and each cluster's trace, history, player and replay code."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ if TYPE_CHECKING:
     from ..cluster import Cluster
     from ..cluster.watching import Watcher
 
-MOST_EVENTS = 2_500
-"""How many of the last events the page plays."""
+MAX_EVENTS = 2_500
+"""Number of events, counted from the end of the run, that the saved player shows."""
 
 
-def kept(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str]:
-    """Write all files into a folder for this test. Return lines for the report, which say where they are."""
+def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str]:
+    """Write the artifacts into a folder for this test, and return the report lines that point to them."""
     if not watcher.clusters and not watcher.plans:
         return []
     folder = _folder(config) / re.sub(r"[^\w.-]+", "-", test).strip("-")[-120:]
@@ -34,19 +34,19 @@ def kept(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str
     missing = []
     for number, cluster in enumerate(watcher.clusters):
         name = "" if len(watcher.clusters) == 1 else f"{number}-"
-        for what, write in (
+        for file_name, write in (
             ("trace.jsonl", _trace),
             ("history.jsonl", _history),
             ("replay.py", partial(_replay, error=watcher.error, command=lines[0])),
             ("player.html", _page),
         ):
             try:
-                write(cluster, folder / (name + what))
-            except Exception as error:  # what cannot be had must not hide the failure
-                missing.append(f"no {name + what}: {type(error).__name__}: {error}".split("\n")[0])
+                write(cluster, folder / (name + file_name))
+            except Exception as error:  # a missing artifact must not hide the test's failure
+                missing.append(f"no {name + file_name}: {type(error).__name__}: {error}".split("\n")[0])
     here = Path.cwd()
     shown = folder.relative_to(here) if folder.is_relative_to(here) else folder
-    return [f"kept in {shown}: {', '.join(sorted(it.name for it in folder.iterdir()))}", *missing]
+    return [f"artifacts saved in {shown}: {', '.join(sorted(it.name for it in folder.iterdir()))}", *missing]
 
 
 def _folder(config: Any) -> Path:
@@ -74,10 +74,10 @@ def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: 
 
 
 def _page(cluster: Cluster, path: Path) -> None:
-    """Makes the cluster again, leads it near to where it ended, and records the rest."""
+    """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
     from ..widgets import player
 
-    again = cluster._diary().again(cluster._world.events - MOST_EVENTS)
+    again = cluster._diary().again(cluster._world.events - MAX_EVENTS)
     again.watch(False)
     until, title = max(cluster.now, again.now), path.parent.name
-    player(again, until, events=MOST_EVENTS + 100, title=title).to_html(path)
+    player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)

@@ -1,4 +1,4 @@
-"""Measure how long a Raft cluster has no leader, in many runs on all cores."""
+"""Measure Raft's failover time, the time without a leader, in many runs on all cores."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def election_times(
     unequal_logs : bool
         Whether the logs differ in length, so that some servers cannot win.
     deadline : duration
-        How much simulated time a trial may take before it is given up.
+        The simulated time after which a trial is abandoned.
     seed : int
         The seed of the random numbers. Trial ``i`` has the seed ``seed * count + i``.
     servers
@@ -79,11 +79,11 @@ def election_times(
     expect(INTEGER, count=count, nodes=nodes, seed=seed)
     expect(FLAG, unequal_logs=unequal_logs)
     fits(200 * units.count(count, "count"), "count", count)
-    begun = _Begun.of(timeout, nodes, latency, sync, heartbeat, unequal_logs, units.seed(seed))
+    scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs, units.seed(seed))
     first = seed * count
-    took = begun.trials([it % 2**64 for it in range(first, first + count)], deadline)
-    crashed_after = np.random.Generator(np.random.PCG64(seed)).random(count) * begun.beat_ns
-    return begun.without_a_leader(took, crashed_after)
+    took = scenario.trials([it % 2**64 for it in range(first, first + count)], deadline)
+    crashed_after = np.random.Generator(np.random.PCG64(seed)).random(count) * scenario.beat_ns
+    return scenario.without_a_leader(took, crashed_after)
 
 
 @aliases(servers="nodes")
@@ -98,24 +98,24 @@ def _of_seeds(
     unequal_logs: bool = True,
     deadline: Duration = "1000s",
 ) -> NDArray[np.float64]:
-    """The same for a sweep: a trial for each seed, which decides when the leader crashes, too."""
-    begun = _Begun.of(timeout, nodes, latency, sync, heartbeat, unequal_logs)
-    return begun.without_a_leader(begun.trials(seeds, deadline), _shares(seeds) * begun.beat_ns)
+    """Run one trial per seed, for a sweep. Each seed also determines the time of the leader's crash."""
+    scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs)
+    return scenario.without_a_leader(scenario.trials(seeds, deadline), _uniform(seeds) * scenario.beat_ns)
 
 
 election_times.of_seeds = _of_seeds  # type: ignore[attr-defined]
 
 
-def _shares(seeds: Sequence[int]) -> NDArray[np.float64]:
-    """A number from 0 to below 1 for each seed: SplitMix64, once."""
+def _uniform(seeds: Sequence[int]) -> NDArray[np.float64]:
+    """Return a uniform number in [0, 1) for each seed, by one step of SplitMix64."""
     mixed: NDArray[np.uint64] = np.array(seeds, np.uint64) + np.uint64(0x9E3779B97F4A7C15)
     mixed = (mixed ^ (mixed >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
     mixed = (mixed ^ (mixed >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
     return np.asarray(((mixed ^ (mixed >> np.uint64(31))) >> np.uint64(11)) * 2.0**-53, np.float64)
 
 
-class _Begun(NamedTuple):
-    """A cluster whose leader has just crashed, and what it had sent before."""
+class _Scenario(NamedTuple):
+    """A cluster whose leader has just crashed, and the heartbeats that the leader sent before."""
 
     raft: Raft
     messages: list[Any]
@@ -144,19 +144,19 @@ class _Begun(NamedTuple):
         for i, follower in enumerate(followers):
             length = nodes - i if unequal_logs else nodes
             raft.set_state(follower, term=1, voted_for=leader, leader=leader, log=[1] * length)
-            heard: dict[str, Any] = {"term": 1, "prev_log_index": length, "prev_log_term": 1}
-            heard |= {"entries": [], "leader_commit": 0, "round": 0}
-            messages.append((leader, follower, {"raft": {"append_entries": heard}}))
+            fields: dict[str, Any] = {"term": 1, "prev_log_index": length, "prev_log_term": 1}
+            fields |= {"entries": [], "leader_commit": 0, "round": 0}
+            messages.append((leader, follower, {"raft": {"append_entries": fields}}))
         raft.crash(leader)
         return cls(raft, messages, beat)
 
     def trials(self, seeds: Sequence[int], deadline: Duration) -> NDArray[np.int64]:
-        """For each seed the nanoseconds until somebody leads; -1: the deadline came first."""
+        """Return for each seed the nanoseconds until a new leader is elected, or -1 if the deadline came first."""
         limit = nanoseconds(deadline, "deadline")
         found: NDArray[np.int64] = self.raft._world.trials(seeds, "leader", limit, messages=self.messages)["took_ns"]
         return found
 
     @staticmethod
     def without_a_leader(took: NDArray[np.int64], crashed_after: NDArray[np.float64]) -> NDArray[np.float64]:
-        """Seconds, from the crash on."""
+        """Return the seconds from the crash to the election, or nan if the deadline came first."""
         return np.where(took < 0, np.nan, (took - crashed_after) / units.SECOND)

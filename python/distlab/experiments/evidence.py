@@ -1,4 +1,4 @@
-"""Counts what runs under faults have exercised, to tell a pass from a run that tested nothing."""
+"""Counts what fault runs have exercised, to distinguish a real pass from a vacuous one."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from ..cluster import Cluster
 
 __all__ = ["Evidence"]
 
-ENOUGH = 10
-"""Fewer requests of one kind may all fail by chance."""
+MIN_REQUESTS = 10
+"""Minimum number of requests of a kind before it is suspicious that all fail. Fewer may all fail by chance."""
 
 
 @dataclass(frozen=True)
@@ -25,8 +25,8 @@ class Evidence(Savable):
     faults : int
         The number of injected faults, without their repairs.
     requests, successes : int
-        The number of client requests, and of those that were answered with ``"ok"``. If there are workloads, only
-        their requests count.
+        The number of client requests, and of those that completed with ``"ok"``. If there are workloads, only their
+        requests count.
     events : int
         The number of messages, timers and disk writes.
     requested, succeeded : Counter
@@ -45,7 +45,7 @@ class Evidence(Savable):
         """Return the evidence of a cluster's run so far."""
         ops = cluster._world.outcomes()
         is_load = ops["load"] >= 0
-        outcomes = ops["outcome"][is_load] if is_load.any() else ops["outcome"]  # some systems make calls to set up
+        outcomes = ops["outcome"][is_load] if is_load.any() else ops["outcome"]  # skip a system's setup calls
         events = sum(cluster.metrics[it] for it in ("sent", "timers", "writes"))
         found = cls(cluster._fault_count(), len(outcomes), int(np.count_nonzero(outcomes == 0)), events)
         if cluster._world.python_nodes() and cluster.tolerance.consistent:
@@ -59,7 +59,7 @@ class Evidence(Savable):
         return Evidence(**{name: it + getattr(other, name) for name, it in vars(self).items()})
 
     def gaps(self, cluster: Cluster, *, expects_faults: bool, has_check: bool) -> str | None:
-        """Return why the runs of a cluster like this one show nothing, or None if they are evidence.
+        """Return the reason why these runs are vacuous, or None if they tested something.
 
         Parameters
         ----------
@@ -80,7 +80,9 @@ class Evidence(Savable):
         has_property = has_check or cluster._checked or tolerance.alike or tolerance.idle or not cluster._is_all_python
         if self.requests and not self.successes:
             reasons.append(f"none of {self.requests:,} requests succeeded")
-        elif never := [kind for kind, count in self.requested.items() if count >= ENOUGH and not self.succeeded[kind]]:
+        elif never := [
+            kind for kind, count in self.requested.items() if count >= MIN_REQUESTS and not self.succeeded[kind]
+        ]:
             reasons.append(f"none of {self.requested[never[0]]:,} requests of the kind {never[0]!r} succeeded")
         elif self.succeeded.keys() == {"write"}:
             reasons.append("only writes succeeded, so no history could be inconsistent")

@@ -1,4 +1,4 @@
-"""One run of a swarm: how it is made and repeated, its outcome, and the shrinking of a failure."""
+"""A single run of a swarm: its execution, its outcome, and the shrinking of a failure."""
 
 from __future__ import annotations
 
@@ -28,16 +28,17 @@ from ..errors import (
     UnknownNode,
     VacuousWarning,
 )
+from ..errors.runs import property_title
 from ..exploring.exploration import Exploration
-from .ordeal import go_through, lead, prepare, violated
+from .fault_run import prepare, run_and_check, run_plan, violated
 
 __all__ = ["Failure", "Make", "Outcome", "Run"]
 
-STAGE = units.SECOND // 4
+CHECKPOINT_INTERVAL = units.SECOND // 4
 """Interval between the checkpoints of a run without faults, from which shrinking resumes, in nanoseconds."""
 
 Make = Callable[[int], Cluster]
-"""Makes the cluster of a seed."""
+"""A function that creates the cluster for a seed."""
 
 
 @dataclass(frozen=True)
@@ -49,14 +50,15 @@ class Failure(Savable):
     seed : int
         The seed of the cluster.
     broken : str
-        What does not hold: an invariant, a consistency model, ``"serves again"`` (after the repair, requests are
-        answered), ``"converges"`` (after the repair, nodes agree), or the name of an exception.
+        The violated property: the name of an invariant, a consistency model or an exception, or one of the recovery
+        checks. These are ``"serves again"`` (liveness: requests complete after the last repair), ``"converges"`` (the
+        nodes end up in the same state), and ``"comes to rest"`` (quiescence: no work stays pending).
     detail : str
-        What is wrong, in words.
+        A description of the violation.
     time : float
-        When it happened, in seconds of simulated time.
+        The simulated time of the violation, in seconds.
     plan : Plan
-        The faults.
+        The fault plan of the run.
     replay : str
         Code that repeats the run in any process, and ends with the same exception. It imports or contains your classes
         and functions. If it cannot, it raises an error that names what you must define first.
@@ -69,7 +71,7 @@ class Failure(Savable):
     plan: Plan
     replay: str
     run: Run = field(repr=False)
-    _stopped: Exception | None = field(default=None, repr=False, compare=False)  # if a handler did not return
+    _stopped: Exception | None = field(default=None, repr=False, compare=False)  # set if a handler timed out
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)
@@ -87,20 +89,20 @@ class Failure(Savable):
         """
         if self._stopped is not None:
             return self  # each attempt would take the handler's whole time limit
-        return self._least(Undisturbed(self.run, self.seed)) or self._least(None) or self
+        return self._shrink(Checkpoints(self.run, self.seed)) or self._shrink(None) or self
 
-    def _least(self, undisturbed: Undisturbed | None) -> Failure | None:
-        """The least plan, by runs that share their beginning or by whole ones; None: as a whole it does not fail."""
+    def _shrink(self, checkpoints: Checkpoints | None) -> Failure | None:
+        """Shrink the plan, resuming from ``checkpoints`` if given. Return None if no full run confirms the failure."""
         time = self.time
 
         def fails(plan: Plan) -> bool:
             nonlocal time
-            soon = round((time + 1) * units.SECOND)  # what fails amid the faults needs not go on for long
-            most = soon if soon < self.run.healed else None
-            if undisturbed is not None:
-                error, now = undisturbed.go_through(plan, most)
+            soon = round((time + 1) * units.SECOND)  # a failure during the faults needs only a short run
+            stop_ns = soon if soon < self.run.healed else None
+            if checkpoints is not None:
+                error, now = checkpoints.run_plan(plan, stop_ns)
             else:
-                found = self.run(self.seed, self.run.make(self.seed), plan, most)
+                found = self.run(self.seed, self.run.make(self.seed), plan, stop_ns)
                 error, now = found.error, found.cluster.now
             if error is None or violated(error) != self.broken:
                 return False
@@ -109,35 +111,35 @@ class Failure(Savable):
 
         if not fails(self.plan):
             return None
-        least = self._again(self.plan.shrink(fails, weaken=True))
-        while least is not None:
+        shrunk = self._rerun(self.plan.shrink(fails, weaken=True))
+        while shrunk is not None:
             # The shrunk plan may fail earlier than the original. Faults after that time have no effect.
-            earlier = self._again(least.plan["0s" : f"{least.time + 1e-9:.9f}s"])
-            if earlier is None or len(earlier.plan) >= len(least.plan):
+            earlier = self._rerun(shrunk.plan["0s" : f"{shrunk.time + 1e-9:.9f}s"])
+            if earlier is None or len(earlier.plan) >= len(shrunk.plan):
                 break
-            least = earlier
-        return least
+            shrunk = earlier
+        return shrunk
 
-    def _again(self, plan: Plan) -> Failure | None:
-        """The same failure under another plan, if there is one."""
+    def _rerun(self, plan: Plan) -> Failure | None:
+        """Run another plan, and return its failure if it violates the same property."""
         found = self.run(self.seed, self.run.make(self.seed), plan)
         return found.failure() if found.error is not None and violated(found.error) == self.broken else None
 
     def _shrunk_exception(self) -> Exception:
         """Return the exception of the shrunk run, with its replay code in the message or in a note."""
-        least, error = self, self._stopped
+        shrunk, error = self, self._stopped
         repeats = error is None and self.run.make is not _not_pickled
         if repeats:
-            least = self.shrink()
-            error = self.run(self.seed, self.run.make(self.seed), least.plan).error
+            shrunk = self.shrink()
+            error = self.run(self.seed, self.run.make(self.seed), shrunk.plan).error
         if error is None:
             error = InvariantViolation(self.broken, self.detail, self.seed, time=self.time, plan=self.plan)
             if repeats:
                 error.add_note("it did not fail again with the same seed: the code under test is not deterministic")
         if isinstance(error, InvariantViolation | ConsistencyViolation):
-            error.replay = least.replay
+            error.replay = shrunk.replay
         else:
-            error.add_note(f"seed {self.seed}, replay:\n{least.replay}")
+            error.add_note(f"seed {self.seed}, replay:\n{shrunk.replay}")
         return error
 
     def cluster(self, trace: str | None = None) -> Cluster:
@@ -149,9 +151,9 @@ class Failure(Savable):
         return self.run(self.seed, cluster, self.plan).cluster
 
     def __str__(self) -> str:
-        faults = "\n".join(f"  {begin:g} s to {end:g} s: {brief(fault)}" for begin, end, fault in self.plan.strikes)
-        what = f"{self.broken}: {self.detail} (seed {self.seed}, t = {self.time:.9g} s)"
-        return f"{what}\n{faults}\nreplay:\n{self.replay}"
+        faults = "\n".join(f"  {begin:g} s to {end:g} s: {brief(fault)}" for begin, end, fault in self.plan.episodes)
+        headline = f"{property_title(self.broken)}: {self.detail} (seed {self.seed}, t = {self.time:.9g} s)"
+        return f"{headline}\n{faults}\nreplay:\n{self.replay}"
 
     __repr__ = __str__
 
@@ -166,18 +168,18 @@ class Run:
     invariants: Invariants = True
 
     def __call__(
-        self, seed: int, cluster: Cluster, plan: Plan, most: int | None = None, cancelled: Event | None = None
+        self, seed: int, cluster: Cluster, plan: Plan, stop_ns: int | None = None, cancelled: Event | None = None
     ) -> Outcome:
-        """Run the cluster of a seed through a plan, or only up to the time ``most``. A wrong set-up is raised."""
-        seen: list[dict[str, int]] = []  # empty until the faults are planned
-        said: object = None
+        """Run a cluster through a plan, optionally stopping at ``stop_ns``. An invalid setup raises its error."""
+        seen: list[dict[str, int]] = []  # empty until the faults are scheduled
+        result: object = None
         unchecked: Diary | None = None
         try:
-            lead(cluster, plan, self.healed, self.invariants, seen.append, most, cancelled)
-            if self.check is not None and most is None:
+            run_and_check(cluster, plan, self.healed, self.invariants, seen.append, stop_ns, cancelled)
+            if self.check is not None and stop_ns is None:
                 unchecked = cluster._diary()
-                said = self.check(cluster)
-                heed(said)
+                result = self.check(cluster)
+                raise_if_failed(result)
         except Exception as error:
             is_argument = isinstance(error, ParameterError | TypeError | UnknownNode)
             is_set_up = not seen or str(getattr(error, "parameter", "")).startswith(
@@ -185,11 +187,11 @@ class Run:
             )
             if (is_argument and is_set_up) or isinstance(error, VacuousWarning):
                 raise
-            return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, said, unchecked)
+            return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, result, unchecked)
         return Outcome(self, seed, cluster, plan, seen[0], None)
 
     def picklable(self) -> Run:
-        """Return this run, or one that refuses to be repeated if its functions cannot be pickled."""
+        """Return this run or, if its functions cannot be pickled, a stub that raises an error when it is repeated."""
         try:
             pickle.dumps(self)
         except (pickle.PicklingError, AttributeError, TypeError, DistlabError):
@@ -203,61 +205,63 @@ def _not_pickled(seed: int) -> Cluster:
     raise ParameterError("make, check and invariants", seed, allowed, problem)
 
 
-def heed(said: object) -> None:
-    """Raise what is wrong with a run if its check has returned that."""
-    if isinstance(said, list | tuple) and any(isinstance(it, Verdict | bool) and not it for it in said):
-        raise ParameterTypeError("check()", said, "one result, such as all(...) of these")
-    if inspect.iscoroutine(said) or inspect.isgenerator(said):
-        said.close()
-        raise ParameterTypeError("check()", said, "a result: an async def or a generator would never run")
-    if isinstance(said, Verdict) or (isinstance(said, Exploration) and said.ok is False):
-        said.raise_if_bad()
-    if isinstance(said, bool | np.bool_) and not said:
+def raise_if_failed(result: object) -> None:
+    """Raise an error if the result of the caller's check indicates a failure."""
+    if isinstance(result, list | tuple) and any(isinstance(it, Verdict | bool) and not it for it in result):
+        raise ParameterTypeError("check()", result, "a single result: combine several with all(...)")
+    if inspect.iscoroutine(result) or inspect.isgenerator(result):
+        result.close()
+        raise ParameterTypeError(
+            "check()", result, "a plain function's result: a coroutine or generator would never run"
+        )
+    if isinstance(result, Verdict) or (isinstance(result, Exploration) and result.ok is False):
+        result.raise_if_bad()
+    if isinstance(result, bool | np.bool_) and not result:
         raise AssertionError("the check returned False")
 
 
-class Undisturbed:
-    """Copies of a run without faults at several times, to simulate only once what happens before the first fault."""
+class Checkpoints:
+    """Checkpoints of a run without faults, so that shrinking simulates the time before the first fault only once."""
 
     def __init__(self, run: Run, seed: int) -> None:
         cluster = run.make(seed)
         self._run = run
-        self._terms = prepare(cluster, run.healed, run.invariants)
-        self._stages = [cluster]
-        self._end: tuple[Exception, float] | None = None  # what broke without any fault, and when
+        self._criteria = prepare(cluster, run.healed, run.invariants)
+        self._checkpoints = [cluster]
+        self._end: tuple[Exception, float] | None = None  # the error without any fault, and its time
 
-    def go_through(self, plan: Plan, most: int | None) -> tuple[Exception | None, float]:
-        """Run a plan, to its end or up to a time. Return the exception, if there was one, and when."""
+    def run_plan(self, plan: Plan, stop_ns: int | None) -> tuple[Exception | None, float]:
+        """Run a plan to its end or to ``stop_ns``. Return the exception, if any, and the time reached."""
         first = min((round(at * units.SECOND) for at, _ in plan), default=self._run.healed)
-        cluster = self._before(first if most is None else min(first, most))
+        cluster = self._before(first if stop_ns is None else min(first, stop_ns))
         if cluster is None:
             assert self._end is not None
             return self._end
         try:
-            go_through(cluster, plan, self._terms, most=most)
-            if self._run.check is not None and most is None:
-                heed(self._run.check(cluster))
+            run_plan(cluster, plan, self._criteria, stop_ns=stop_ns)
+            if self._run.check is not None and stop_ns is None:
+                raise_if_failed(self._run.check(cluster))
         except Exception as error:
             return error, cluster.now
         return None, cluster.now
 
     def _before(self, time_ns: int) -> Cluster | None:
-        """The cluster at some time before, or just before, this one; None: it has broken by then."""
-        latest = next((it for it in reversed(self._stages) if it._world.now < time_ns), self._stages[0])
-        aim = time_ns - time_ns % STAGE - 1
-        if aim - latest._world.now < STAGE:
+        """Return a fork from shortly before ``time_ns``, or None if the run fails by then without any fault."""
+        latest = next((it for it in reversed(self._checkpoints) if it._world.now < time_ns), self._checkpoints[0])
+        target = time_ns - time_ns % CHECKPOINT_INTERVAL - 1
+        if target - latest._world.now < CHECKPOINT_INTERVAL:
             return latest.fork()
         if self._end is not None:
             return None
-        stage = latest.fork()
+        checkpoint = latest.fork()
         try:
-            stage._run(aim, False)
+            checkpoint._run(target, False)
         except Exception as error:
-            self._end = error, stage.now
+            self._end = error, checkpoint.now
             return None
-        self._stages.append(stage)
-        self._stages.sort(key=lambda it: it._world.now)
-        return stage.fork()
+        self._checkpoints.append(checkpoint)
+        self._checkpoints.sort(key=lambda it: it._world.now)
+        return checkpoint.fork()
 
 
 class Outcome(NamedTuple):
@@ -269,23 +273,25 @@ class Outcome(NamedTuple):
     plan: Plan
     seen: dict[str, int]
     error: Exception | None
-    said: object = None
+    result: object = None
     """The result of the caller's check."""
     unchecked: Diary | None = None
-    """The run before the caller's check, if it is that check that failed."""
+    """The record of the run before the caller's check, if that check failed."""
 
     def failure(self) -> Failure:
         """Return the failure, with everything needed to repeat it."""
         error = self.error
         assert error is not None
         detail = getattr(error, "detail", None)
-        words = detail if isinstance(detail, str) and detail else str(error).split("\n")[0]
-        words = "; ".join([words, *getattr(error, "__notes__", ())])
+        message = detail if isinstance(detail, str) and detail else str(error).split("\n")[0]
+        message = "; ".join([message, *getattr(error, "__notes__", ())])
         if self.unchecked is None:
             replay = self.cluster._diary().replay
         else:
-            is_flag = isinstance(self.said, bool | np.bool_)
-            line = "assert {}(cluster)" if is_flag else "{}(cluster)" + ("" if self.said is None else ".raise_if_bad()")
+            is_flag = isinstance(self.result, bool | np.bool_)
+            line = (
+                "assert {}(cluster)" if is_flag else "{}(cluster)" + ("" if self.result is None else ".raise_if_bad()")
+            )
             replay = self.unchecked.replay_then(line, self.run.check)
         stopped = error if was_stopped(error) else None
-        return Failure(self.seed, violated(error), words, self.cluster.now, self.plan, replay, self.run, stopped)
+        return Failure(self.seed, violated(error), message, self.cluster.now, self.plan, replay, self.run, stopped)

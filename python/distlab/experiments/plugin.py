@@ -1,4 +1,4 @@
-"""The pytest plugin: seeds derived from test names, several runs of a test, and what is needed to repeat a failure.
+"""The pytest plugin: seeds derived from test names, several runs per test, and reproducible, shrunk failures.
 
 pytest loads it automatically if distlab is installed. It does nothing for tests that use neither the fixture
 ``dl_seed`` nor the marker ``distlab``.
@@ -21,45 +21,45 @@ from _pytest.runner import runtestprotocol
 from .._usercode.watchdog import was_stopped
 from ..cluster.watching import Watcher, watching
 from ..errors import VacuousWarning
-from .artifacts import kept
-from .ordeal import violated
+from .artifacts import save_artifacts
+from .fault_run import violated
 
 if TYPE_CHECKING:
     from ..cluster.plan import Plan
 
 PACKAGE = Path(__file__).resolve().parent.parent
 
-MOST_RERUNS, MOST_SECONDS = 400, 30
-"""How many runs a plan may take to shrink, and for how long."""
+MAX_RERUNS, MAX_SECONDS = 400, 30
+"""Limits on shrinking a test's fault plans: the number of runs, and the seconds of real time."""
 
-MOST_SHOWN = 12
-"""How many faults are written into the report; more are in a file."""
+MAX_SHOWN = 12
+"""Maximum number of faults that the report lists. A longer plan is only saved to a file."""
 
 SEED = pytest.StashKey[int]()
 FAILED = pytest.StashKey[tuple[str, str]]()
-"""What kind of failure it was."""
+"""The kind of the latest failure, for recognizing the same failure while shrinking."""
 ERROR = pytest.StashKey[BaseException]()
 """The exception of the latest run that failed."""
 VACUOUS = pytest.StashKey[bool]()
-"""Whether a check of the latest run had nothing to check."""
+"""Whether the latest run issued a ``VacuousWarning``."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the command line options."""
     group = parser.getgroup("distlab", "experiments with simulated clusters")
     group.addoption(
-        "--dl-runs", type=_count, help="run each test with dl_seed this many times, whatever its marker says"
+        "--dl-runs", type=_count, help="number of seeds for each distlab test; overrides the marker's runs="
     )
-    group.addoption("--dl-seed", type=_number, help="run each test once, with this seed: replays a failure")
-    group.addoption("--dl-base", type=_number, default=0, help="another number gives each test other seeds")
+    group.addoption("--dl-seed", type=_number, help="run each test once with this seed, to reproduce a failure")
+    group.addoption("--dl-base", type=_number, default=0, help="base from which the seeds are derived (default: 0)")
     group.addoption(
-        "--dl-artifacts", metavar="DIR", help="where failures leave what they did (default: pytest's cache)"
+        "--dl-artifacts", metavar="DIR", help="folder for the artifacts of failed tests (default: pytest's cache)"
     )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker ``distlab``."""
-    config.addinivalue_line("markers", "distlab(runs=1): run the test with this many seeds; it gets each as dl_seed")
+    config.addinivalue_line("markers", "distlab(runs=1): run the test with this many seeds, passed as dl_seed")
 
 
 @pytest.fixture
@@ -72,7 +72,7 @@ def dl_seed(request: pytest.FixtureRequest) -> int:
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
     """Run a test with each of its seeds until one fails. pytest reports it as one test.
 
-    Seeds that skip count only if all do. What is expected to fail has failed if one seed does.
+    The test is skipped only if all its seeds skip. An ``xfail`` test counts as failing if one seed fails.
     """
     marker = item.get_closest_marker("distlab")
     if marker is None and "dl_seed" not in getattr(item, "fixturenames", ()):
@@ -86,12 +86,12 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
         is_vacuous &= item.stash[VACUOUS] or _is_skipped(latest)
         if not reports or not _is_skipped(latest):
             reports = latest
-        if _is_over(item, latest):
+        if _has_failed(item, latest):
             if FAILED in item.stash:
                 _explain(item, seed, reports, watcher)
             break
     ended = pytest.CallInfo.from_call(lambda: item.session._setupstate.teardown_exact(nextitem), when="teardown")
-    if ended.excinfo is not None:  # a fixture of its module, say, does not end well
+    if ended.excinfo is not None:  # a module or session fixture failed in its teardown
         reports.append(pytest.TestReport.from_item_and_call(item, ended))
     for report in reports:
         if report.when == "call":
@@ -104,13 +104,13 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, tuple[str, dict[str, bool]]] | None:
-    """Show a test as vacuous instead of passed if, under every seed, a check had nothing to check."""
+    """Report a test as vacuous instead of passed if every seed issued a ``VacuousWarning``."""
     return ("vacuous", "v", ("VACUOUS", {"yellow": True})) if getattr(report, "distlab_vacuous", False) else None
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    """Allow Hypothesis tests to use ``dl_seed``, although its scope is a single test: the number does not change."""
+    """Allow Hypothesis tests to use ``dl_seed`` despite its function scope: the seed is the same for all examples."""
     definition: Any = None
     if _is_hypothesis(item) and "dl_seed" in getattr(item, "fixturenames", ()):
         definition = item._request._get_active_fixturedef("dl_seed")  # type: ignore[attr-defined]
@@ -150,8 +150,8 @@ def _is_hypothesis(item: pytest.Item) -> bool:
 # -- one test -----------------------------------------------------------------------------------------
 
 
-class _Again:
-    """Stands for the next run of a test, so that what belongs to its module and its session stays."""
+class _NextRun:
+    """A placeholder for the test's next run, so that pytest does not tear down module and session fixtures."""
 
     def __init__(self, item: pytest.Item) -> None:
         self._chain = item.listchain()[:-1]
@@ -161,14 +161,14 @@ class _Again:
 
 
 def _run(item: pytest.Item, seed: int, instead: list[Plan] | None = None) -> tuple[list[pytest.TestReport], Watcher]:
-    """One run, with fixtures of its own."""
+    """Run the test once with fresh function-scoped fixtures, replacing its fault plans with ``instead`` if given."""
     item.stash[SEED] = seed
     if FAILED in item.stash:
         del item.stash[FAILED]
     with watching(instead or ()) as watcher, warnings.catch_warnings(record=True) as caught:
-        reports = runtestprotocol(item, log=False, nextitem=_Again(item))  # type: ignore[arg-type]
+        reports = runtestprotocol(item, log=False, nextitem=_NextRun(item))  # type: ignore[arg-type]
     item.stash[VACUOUS] = any(issubclass(it.category, VacuousWarning) for it in caught)
-    for it in caught if instead is None else ():  # pytest lists them; those of runs that shrink a plan are noise
+    for it in caught if instead is None else ():  # pass warnings on to pytest, except while shrinking
         warnings.showwarning(it.message, it.category, it.filename, it.lineno)
     return reports, watcher
 
@@ -177,8 +177,8 @@ def _is_skipped(reports: list[pytest.TestReport]) -> bool:
     return any(it.skipped and not hasattr(it, "wasxfail") for it in reports)
 
 
-def _is_over(item: pytest.Item, reports: list[pytest.TestReport]) -> bool:
-    """Whether a run has failed, expected or not, so that no other is needed."""
+def _has_failed(item: pytest.Item, reports: list[pytest.TestReport]) -> bool:
+    """Return whether a run has failed, expectedly or not, so that the remaining seeds can be skipped."""
     for it in reports:
         is_unexpectedly_fine = it.failed and it.when == "call" and FAILED not in item.stash  # a strict xfail
         if (it.failed and not is_unexpectedly_fine) or (it.skipped and hasattr(it, "wasxfail")):
@@ -187,17 +187,17 @@ def _is_over(item: pytest.Item, reports: list[pytest.TestReport]) -> bool:
 
 
 def _seeds(item: pytest.Item, marker: pytest.Mark | None) -> list[int]:
-    """The seeds of a test; with a seed on the command line that one."""
+    """Return the seeds of a test, or only the one given with ``--dl-seed``."""
     options = item.config.option
     if options.dl_seed is not None:
         return [options.dl_seed]
     runs = 1
     if marker is not None:
         if marker.args or set(marker.kwargs) - {"runs"}:
-            raise pytest.UsageError(f"{item.nodeid}: the marker distlab takes runs=..., and nothing else")
+            raise pytest.UsageError(f"{item.nodeid}: the marker distlab takes only the keyword runs=")
         runs = marker.kwargs.get("runs", 1)
         if not isinstance(runs, int) or runs < 1:
-            raise pytest.UsageError(f"{item.nodeid}: runs={runs!r}, expected a whole number, 1 or more")
+            raise pytest.UsageError(f"{item.nodeid}: runs={runs!r}, expected an integer of at least 1")
     if options.dl_runs is not None:
         runs = options.dl_runs
     return [seed_of(item.nodeid, run, options.dl_base) for run in range(runs)]
@@ -210,7 +210,7 @@ def seed_of(name: str, run: int, base: int = 0) -> int:
 
 
 def _explain(item: pytest.Item, seed: int, reports: list[pytest.TestReport], watcher: Watcher) -> None:
-    """Adds to the report of a failure how to have it again, the least of its plan, and where the rest is."""
+    """Add to a failure's report the command that reproduces it, the shrunk plan, and the folder of artifacts."""
     name, here = item.nodeid, item.config.invocation_params.dir
     if here != item.config.rootpath and item.path.anchor == here.anchor:
         name = "::".join([os.path.relpath(item.path, here), *name.split("::", 1)[1:]])
@@ -220,9 +220,9 @@ def _explain(item: pytest.Item, seed: int, reports: list[pytest.TestReport], wat
     if any(watcher.plans) and can_shrink:
         watcher, runs = _shrunk(item, seed, watcher)
         for plan in watcher.plans:
-            shown = plan.to_code() if len(plan) <= 2 * MOST_SHOWN else f"{len(plan.strikes)} faults, in plan.json"
-            lines.append(f"the least of its plan that fails, found in {runs} runs:\n{shown}")
-    lines += kept(item.config, item.nodeid, watcher, lines)
+            shown = plan.to_code() if len(plan) <= 2 * MAX_SHOWN else f"{len(plan.episodes)} faults, in plan.json"
+            lines.append(f"minimal failing fault plan, found in {runs} runs:\n{shown}")
+    lines += save_artifacts(item.config, item.nodeid, watcher, lines)
     del item.stash[ERROR]  # its frames hold the clusters
     for report in reports:
         if report.when == "call":
@@ -230,14 +230,14 @@ def _explain(item: pytest.Item, seed: int, reports: list[pytest.TestReport], wat
 
 
 def _shrunk(item: pytest.Item, seed: int, watcher: Watcher) -> tuple[Watcher, int]:
-    """Runs the test again and again under less of its plans, as long as it fails in the same way."""
+    """Shrink the test's fault plans, by rerunning it with smaller plans for as long as it fails in the same way."""
     same, best, runs, began = item.stash[FAILED], watcher, 0, time.monotonic()
 
     for place in range(len(watcher.plans)):
 
         def fails(plan: Plan, place: int = place) -> bool:
             nonlocal best, runs
-            if runs >= MOST_RERUNS or time.monotonic() - began > MOST_SECONDS:
+            if runs >= MAX_RERUNS or time.monotonic() - began > MAX_SECONDS:
                 return False
             runs += 1
             plans = [*best.plans[:place], plan, *watcher.plans[place + 1 :]]

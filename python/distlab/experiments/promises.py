@@ -1,4 +1,4 @@
-"""What every system promises to survive, whether it does, and what is one too many."""
+"""Tests each system within its fault model, and with the faults just beyond it."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from ..cluster import Cluster
 from ..cluster.provocation import Limit
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterTypeError
+from ..errors.runs import property_title
 from ..errors.vacuous import warn_vacuous
 from ..units import Duration
 from ._progress import progress_bar
@@ -29,27 +30,27 @@ from .swarm import Swarm, search
 __all__ = ["Promises", "promises"]
 
 KINDS = {"crashes": CRASHES, "delays": DELAYS, "losses": LOSSES, "wrong clocks": CLOCKS}
-"""Hazards that have a name together."""
+"""The groups of hazards that the table shows under one name."""
 
-HEAD = ["system", "survives", "holds", "one too many", "what breaks", "the fewest faults"]
+HEAD = ["system", "tolerates", "holds", "breaks under", "violated property", "minimal faults"]
 
 
 @savable
 class Promise(NamedTuple):
-    """The promise of one system.
+    """The result of testing one system's fault model.
 
     Attributes
     ----------
     system : str
         The name of its class.
     survives : str
-        What it promises to survive.
+        The faults that the system tolerates, as text.
     holds : bool
-        Whether no run failed. See also ``Promises.undecided``.
+        Whether no run within the fault model failed. See also ``Promises.undecided``.
     beyond : str
-        What is one too many. Empty: no fault that ends does lasting harm.
+        The faults beyond the fault model that were tried. Empty if no temporary fault does lasting harm.
     failure : Failure or None
-        The run that this broke, with the fewest faults; None if it broke none.
+        The shrunk failure that those faults caused; None if no run failed.
     """
 
     system: str
@@ -68,8 +69,8 @@ class Promises(Savable):
     promises : list of Promise
         The result for each system.
     undecided : dict of str to str
-        The systems whose runs neither failed nor showed anything, each with the reason: the runs were vacuous, or a
-        consistency checker gave up.
+        The systems whose runs were inconclusive, each with the reason: the runs were vacuous, or a consistency checker
+        gave up.
     """
 
     promises: list[Promise]
@@ -82,18 +83,18 @@ class Promises(Savable):
 
     @property
     def broken(self) -> list[str]:
-        """The systems that do not keep their promise."""
+        """The systems that failed within their fault model."""
         return [it.system for it in self.promises if not it.holds]
 
     def _rows(self) -> list[list[str]]:
         def holds(it: Promise) -> str:
             return "untested" if it.system in self.undecided else "yes" if it.holds else "NO"
 
-        return [[it.system, it.survives, holds(it), it.beyond or "-", *_words(it)] for it in self.promises]
+        return [[it.system, it.survives, holds(it), it.beyond or "-", *_failure_cells(it)] for it in self.promises]
 
     def __repr__(self) -> str:
         rows = [HEAD, *self._rows()]
-        widths = [max(len(row[place]) for row in rows) for place in range(len(HEAD))]
+        widths = [max(len(row[column]) for row in rows) for column in range(len(HEAD))]
         lines = ("  ".join(f"{it:<{width}}" for it, width in zip(row, widths, strict=True)) for row in rows)
         return "\n".join(line.rstrip() for line in lines)
 
@@ -101,26 +102,26 @@ class Promises(Savable):
         return table(HEAD, self._rows(), f"{len(self.promises)} systems")
 
 
-def _words(promise: Promise) -> tuple[str, str]:
-    """What has broken, and by which faults."""
-    if promise.failure is None:  # more runs may find what these have not
+def _failure_cells(promise: Promise) -> tuple[str, str]:
+    """Return the violated property and the minimal faults, as table cells."""
+    if promise.failure is None:  # more runs might still find a failure
         return ("not found" if promise.beyond else "nothing", "")
-    faults = (f"{next(iter(fault))} at {begin:.2f} s" for begin, _, fault in promise.failure.plan.strikes)
-    return (promise.failure.broken, ", ".join(faults) or "none")
+    faults = (f"{next(iter(fault))} at {begin:.2f} s" for begin, _, fault in promise.failure.plan.episodes)
+    return (property_title(promise.failure.broken), ", ".join(faults) or "none")
 
 
 def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", progress: bool = False) -> Promises:
-    """Try what systems promise to survive, and what is one too many for them.
+    """Test that systems tolerate the faults of their fault model, and that they break just beyond it.
 
-    A swarm of random faults tries all that a system tolerates (``Dsm.tolerance``, as data), and then what it does not.
-    The run that breaks is cut down to the fewest faults.
+    For each system, one swarm injects random faults from its fault model (such as ``Dsm.tolerance``), and a second one
+    adds faults that it does not tolerate. The first failure of the second swarm is shrunk to a minimal plan.
 
     Parameters
     ----------
     *systems : type
-        The classes of clusters, such as :class:`distlab.Raft`; by default all that there are.
+        The classes of clusters, such as :class:`distlab.Raft`; by default all built-in systems.
     runs : int
-        The number of runs in which the promise must hold. What is one too many may take 20 times as many.
+        The number of runs within the fault model. The search beyond it uses up to 20 times as many.
     until, progress
         As for :func:`distlab.swarm`.
 
@@ -141,13 +142,13 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
     found = Promises([])
     with progress_bar(progress, len(chosen), "system") as done:
         for system in chosen:
-            promise, tolerated = _tried(system, system._limit or Limit(), count, nanoseconds(until, "until"))
+            promise, tolerated = _test_system(system, system._limit or Limit(), count, nanoseconds(until, "until"))
             found.promises.append(promise)
             if reason := tolerated.vacuous or (tolerated.ok is None and "the consistency checker gave up"):
                 found.undecided[promise.system] = reason
             done()
     if found.vacuous:
-        warn_vacuous(f"some promises were not tested: {found.vacuous}")
+        warn_vacuous(f"some fault models were not tested: {found.vacuous}")
     return found
 
 
@@ -158,14 +159,14 @@ def every_system() -> list[type[Cluster]]:
     return [it for it in named if isinstance(it, type) and issubclass(it, Cluster) and it._protocol]
 
 
-def _tried(system: type[Cluster], limit: Limit, runs: int, healed: int) -> tuple[Promise, Swarm]:
-    """Return the promise of a system, and the swarm of the faults that it tolerates."""
+def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) -> tuple[Promise, Swarm]:
+    """Test one system. Return its result, and the swarm within its fault model."""
     tolerated = search(Run(partial(_make, system, False), healed, limit.check), range(runs))
-    held, survives = not tolerated.failures, limit.promise or _in_words(system.tolerance)
+    held, survives = not tolerated.failures, limit.promise or _describe(system.tolerance)
     if not limit.beyond and not limit.weaker:
         return Promise(system.__name__, survives, held, "", None), tolerated
     run = Run(partial(_make, system, True), healed, limit.check)
-    broken = search(run, range(20 * runs), limit.within, limit.beyond, enough=1).failures
+    broken = search(run, range(20 * runs), limit.within, limit.beyond, max_failures=1).failures
     more = [f"{name}={_brief(value)}" for name, value in limit.weaker.items()]
     beyond = ", ".join([*limit.beyond, *more])
     return Promise(system.__name__, survives, held, beyond, broken[0].shrink() if broken else None), tolerated
@@ -183,11 +184,11 @@ def _brief(value: Any) -> str:
     return repr(value) if value is None or isinstance(value, int) else type(value).__name__
 
 
-def _in_words(tolerance: Tolerance) -> str:
-    """The faults that a protocol tolerates: kinds by their names, and what is left."""
+def _describe(tolerance: Tolerance) -> str:
+    """Describe a fault model, with complete groups of hazards under their group name."""
     left, words = list(tolerance.hazards), []
     for name, kind in KINDS.items():
         if {*kind} <= {*left}:
             words.append(name)
             left = [it for it in left if it not in kind]
-    return ", ".join([*words, *left, *(["liars"] if tolerance.liars else [])])
+    return ", ".join([*words, *left, *(["Byzantine nodes"] if tolerance.liars else [])])

@@ -1,4 +1,4 @@
-"""Checks that a pass rests on observations after the last repair: requests that succeeded, and compared values."""
+"""Recovery checks: after the last repair, a request must succeed and the convergence check must compare something."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PROBES = 5
 
 
 def require_reported(cluster: Cluster) -> None:
-    """Refuse names in ``alike`` and ``idle`` of the tolerance that no node reports: they would compare nothing."""
+    """Reject names in the tolerance's ``alike`` and ``idle`` that no node reports, since they would check nothing."""
     tolerance, world = cluster.tolerance, cluster._world
     if not tolerance.alike and not tolerance.idle:
         return
@@ -38,13 +38,13 @@ def require_reported(cluster: Cluster) -> None:
 def require_service(cluster: Cluster, healed: int, drain: Callable[[Cluster], None]) -> None:
     """Raise an error unless the cluster serves its clients after the repair at ``healed``.
 
-    A workload that has ended by then, or waits for a lost request, shows nothing about that. Its clients send a few
-    more requests to a fork, so that a cluster that passes keeps the history that its own workloads made.
+    A workload that has ended by then, or is stuck on a lost request, cannot show this. Its clients therefore send a few
+    more requests to a fork, so that the history of a passing cluster contains only its own workloads.
 
     Parameters
     ----------
     drain : callable
-        Runs a cluster until its requests are answered, and checks it.
+        Runs a cluster until its requests have completed, and checks it.
     """
     if not _untested(cluster, healed):
         return
@@ -73,7 +73,7 @@ def _untested(cluster: Cluster, healed: int) -> list[dict[str, Any]]:
 
 
 def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None]) -> None:
-    """Send rounds of requests until one has succeeded, or the time to recover is over."""
+    """Send rounds of requests until one succeeds or the recovery deadline passes."""
     world, workloads = cluster._world, _untested(cluster, healed)
     deadline = world.now + units.positive(cluster.tolerance.heals, "heals")
     while True:
@@ -90,13 +90,13 @@ def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None]) -> N
 
 def _repeat(cluster: Cluster, workload: dict[str, Any]) -> None:
     """Start a short closed loop with the clients, keys and operations of a workload."""
-    most = PROBES * len(workload["clients"])
+    max_requests = PROBES * len(workload["clients"])
     again = workload | {
         "arrivals": {"closed": {"think": {"constant": 0}}},
         "from": cluster._world.now + 1,
         "until": None,
-        "limit": min(most, workload["limit"] or most),
+        "limit": min(max_requests, workload["limit"] or max_requests),
         "first_value": cluster._unused_value(),
     }
-    with cluster._on_its_own(), cluster._written("", (), {}, lambda it: it._world.add_load(again)):
+    with cluster._recording_nested_calls(), cluster._written("", (), {}, lambda it: it._world.add_load(again)):
         cluster._world.add_load(again)

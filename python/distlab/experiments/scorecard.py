@@ -1,4 +1,4 @@
-"""Mutation tests: which deliberate bugs a swarm finds, and after how many runs."""
+"""Mutation testing: finds out which deliberate bugs a swarm detects, and after how many runs."""
 
 from __future__ import annotations
 
@@ -14,13 +14,14 @@ from .._expect import FLAG, INTEGER, LIST, NONE, expect
 from .._saved import Savable, savable
 from ..checkers.records import table
 from ..cluster import Cluster
-from ..cluster.provocation import Provocation
+from ..cluster.provocation import MutantScenario
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.runs import property_title
 from ..errors.vacuous import warn_vacuous
 from ..units import Duration
 from ._progress import progress_bar
 from .failure import Failure, Run
-from .ordeal import violated
+from .fault_run import violated
 from .swarm import search
 
 __all__ = ["Scorecard", "scorecard"]
@@ -37,7 +38,7 @@ class Score(NamedTuple):
     found : str or None
         The check that found it: an invariant, a consistency model, ...; None if it was not found.
     runs : int
-        How many seeds were tried.
+        The number of seeds that were tried.
     failure : Failure or None
         The run that failed.
     """
@@ -59,7 +60,7 @@ class Scorecard(Savable):
     scores : list of Score
         The result for each mutant.
     vacuous : str or None
-        Why the card shows nothing: no mutant was tried, or the runs for a mutant that was not found tested nothing.
+        The reason why the result is vacuous: no mutant was tried, or the runs for a missed mutant tested nothing.
     """
 
     name: str
@@ -78,13 +79,13 @@ class Scorecard(Savable):
         return "\n".join([head, *(f"  {it.mutant:<{width}}  {_outcome(it)}" for it in self.scores)])
 
     def _repr_html_(self) -> str:
-        rows = [[it.mutant, it.found or "not found", str(it.runs)] for it in self.scores]
+        rows = [[it.mutant, property_title(it.found or "not found"), str(it.runs)] for it in self.scores]
         return table(["mutant", "found by", "seeds"], rows, repr(self).split("\n")[0])
 
 
 def _outcome(score: Score) -> str:
     seeds = f"{score.runs} seed{'s' if score.runs != 1 else ''}"
-    return f"not found in {seeds}" if score.found is None else f"{score.found}, after {seeds}"
+    return f"not found in {seeds}" if score.found is None else f"{property_title(score.found)}, after {seeds}"
 
 
 def scorecard(
@@ -96,10 +97,10 @@ def scorecard(
     progress: bool = False,
     **options: Any,
 ) -> Scorecard:
-    """Check that the deliberate bugs of a protocol (its mutants) are found: by which check, and after how many seeds.
+    """Run mutation tests: report which check finds each deliberate bug (mutant), and after how many seeds.
 
-    Many bugs show only in some situations. For each of its mutants the protocol defines the options, loads and faults
-    that provoke it. A mutant counts as found if a run fails with it but not without it.
+    Many bugs show only in particular situations. For each of its mutants, the protocol defines a scenario of options,
+    workloads and faults that exposes it. A mutant counts as found if a run fails with it but not without it.
 
     Parameters
     ----------
@@ -107,7 +108,7 @@ def scorecard(
         The class of a cluster with mutants, such as :class:`distlab.Raft`. For your own nodes, a function that is
         called as ``protocol(seed=seed, mutant=name)``, and returns the correct cluster for ``mutant=None``.
     runs : int
-        The most seeds to try for each mutant.
+        The maximum number of seeds to try for each mutant.
     mutants : iterable of str, optional
         The names of the mutants to test; all by default. Required if ``protocol`` is a function.
     until, progress
@@ -125,11 +126,11 @@ def scorecard(
     expect(INTEGER, runs=runs)
     expect(LIST, NONE, mutants=mutants)
     expect(FLAG, progress=progress)
-    chosen, most, healed = _chosen(protocol, mutants), units.count(runs, "runs"), nanoseconds(until, "until")
+    chosen, max_runs, healed = _chosen(protocol, mutants), units.count(runs, "runs"), nanoseconds(until, "until")
     card = Scorecard(getattr(protocol, "__name__", "protocol"), [], None if chosen else "no mutant was tried")
     with progress_bar(progress, len(chosen), "mutant") as done:
         for mutant in chosen:
-            score, vacuous = _score(protocol, mutant, most, healed, options)
+            score, vacuous = _score(protocol, mutant, max_runs, healed, options)
             card.scores.append(score)
             card.vacuous = card.vacuous or vacuous
             done()
@@ -153,35 +154,35 @@ def _chosen(protocol: Callable[..., Cluster], mutants: Iterable[str] | None) -> 
     return [units.choice(it, "mutants", known) if known else units.name(it, "mutants") for it in names]
 
 
-def _provocation(protocol: Callable[..., Cluster], mutant: str) -> Provocation:
-    provoked: Mapping[str, Provocation] = getattr(protocol, "_provoked", {})
-    return provoked.get(mutant, Provocation())
+def _scenario(protocol: Callable[..., Cluster], mutant: str) -> MutantScenario:
+    scenarios: Mapping[str, MutantScenario] = getattr(protocol, "_provoked", {})
+    return scenarios.get(mutant, MutantScenario())
 
 
 def _make(
     protocol: Callable[..., Cluster], options: Mapping[str, Any], mutant: str, broken: bool, seed: int
 ) -> Cluster:
     """Return a cluster in the scenario that exposes a mutant, with or without the mutant."""
-    looked = _provocation(protocol, mutant)
-    given = with_defaults(protocol, looked.options, options)
+    scenario = _scenario(protocol, mutant)
+    given = with_defaults(protocol, scenario.options, options)
     cluster = protocol(seed=seed, **{**given, "mutant": mutant if broken else None})
-    looked.prepare(cluster)
+    scenario.prepare(cluster)
     return cluster
 
 
 def _score(
     protocol: Callable[..., Cluster], mutant: str, runs: int, healed: int, options: Mapping[str, Any]
 ) -> tuple[Score, str | None]:
-    """Look for a mutant in one run after the other. Also returns why these runs are vacuous, if they are.
+    """Try seeds until a run exposes the mutant. Return its score and, if the runs were vacuous, the reason.
 
-    A failure that also occurs without the mutant says nothing about it, and is skipped.
+    A failure that also occurs without the mutant is not caused by it, and is skipped.
     """
-    looked = _provocation(protocol, mutant)
-    run = Run(partial(_make, protocol, options, mutant, True), healed, None, looked.invariants)
+    scenario = _scenario(protocol, mutant)
+    run = Run(partial(_make, protocol, options, mutant, True), healed, None, scenario.invariants)
     correct = replace(run, make=partial(_make, protocol, options, mutant, False))
     done = skipped = 0
     while done < runs:
-        found = search(run, range(done, runs), looked.within, enough=1)
+        found = search(run, range(done, runs), scenario.within, max_failures=1)
         if not found.failures:
             return Score(mutant, None, runs, None), None if done else found.vacuous
         failure = found.failures[0]

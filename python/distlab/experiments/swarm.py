@@ -1,4 +1,4 @@
-"""Many runs under random faults that a cluster must survive."""
+"""Swarm testing: many runs of a cluster, each under its own random mix of faults."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from threading import Event
 from typing import Any
 
 from .. import units
+from .._aliases import aliases
 from .._core import nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
 from .._saved import Savable
@@ -32,12 +33,12 @@ from ..units import Duration
 from ._progress import progress_bar
 from .evidence import Evidence
 from .failure import Failure, Make, Outcome, Run
-from .ordeal import draw, possible, wants_faults
+from .fault_run import random_plan, validate_setup, wants_faults
 
 __all__ = ["Failure", "Swarm", "swarm"]
 
 CANCEL_SECONDS = 1.0
-"""Longest wait for the runs in other threads to end, after Ctrl+C or enough failures."""
+"""Maximum time to wait for the runs in other threads to stop, after Ctrl+C or ``max_failures`` failures."""
 
 
 def _gave_up(error: Exception | None) -> bool:
@@ -47,7 +48,7 @@ def _gave_up(error: Exception | None) -> bool:
 
 @dataclass
 class Swarm(Savable):
-    """What :func:`swarm` found.
+    """The result of :func:`swarm`.
 
     Attributes
     ----------
@@ -56,15 +57,15 @@ class Swarm(Savable):
     failures : list of Failure
         The runs that failed, in the order of their seeds.
     coverage : dict of str to int
-        How often faults met each situation, and how often nodes noted each event.
+        The number of faults that hit each situation, and the number of times that nodes logged each note.
     missing : list of str
-        The situations in ``sometimes`` that no run met.
+        The situations in ``sometimes`` that no run reached.
     unknown : list of Failure
         The runs in which the consistency checker gave up. They have neither passed nor failed.
     evidence : Evidence
         The numbers of ``faults``, ``requests`` and ``successes`` in all runs.
     vacuous : str or None
-        Why the runs show nothing although none failed, such as that no request was sent. None if they are evidence.
+        The reason why the runs tested nothing, such as that no request was sent; None if they are not vacuous.
     """
 
     runs: int = 0
@@ -90,7 +91,7 @@ class Swarm(Savable):
         InvariantViolation, ConsistencyViolation
             The error of the first failure, with its faults shrunk.
         PropertyViolation
-            If no run met a situation in ``sometimes``.
+            If no run reached a situation in ``sometimes``.
         BudgetExceeded
             If the consistency checker gave up in some run.
         """
@@ -115,6 +116,7 @@ class Swarm(Savable):
         return table(["situation", "times"], rows, repr(self))
 
 
+@aliases(enough="max_failures")
 def swarm(
     make: Make,
     runs: int = 100,
@@ -126,13 +128,13 @@ def swarm(
     sometimes: Iterable[str] | Mapping[str, Callable[[Cluster], object]] = (),
     check: Callable[[Cluster], object] | None = None,
     invariants: Invariants = True,
-    enough: int | None = None,
+    max_failures: int | None = None,
     progress: bool = False,
 ) -> Swarm:
-    """Run a cluster under many seeds, each with random faults that the protocol promises to survive.
+    """Run a cluster with many seeds, each with random faults from the protocol's fault model (swarm testing).
 
-    Each run has its own random choice of faults. Then everything is repaired, after which requests must be answered and
-    nodes must agree: see :func:`distlab.endure`. Runs use all cores.
+    Each run has its own random mix of faults. Then all faults are repaired, after which requests must complete and the
+    nodes must converge: see :func:`distlab.endure`. Runs use all cores.
 
     Parameters
     ----------
@@ -145,24 +147,27 @@ def swarm(
     within, beyond : sequence of str
         The kinds of faults, as for ``endure``.
     sometimes : sequence of str, or mapping of str to callable
-        Situations that at least one run must meet, by their names in ``coverage``; or predicates, called with each
+        Situations that at least one run must reach, by their names in ``coverage``; or predicates, called with each
         cluster after its run. Otherwise the swarm is not ok.
     check : callable, optional
-        Called with each cluster that has survived. The run has failed if it raises an exception, or returns False, a
-        :class:`distlab.Verdict` that is not ok, or a :class:`distlab.Exploration` that found a counterexample.
+        Called with each cluster that has passed the other checks. The run fails if it raises an exception, or returns
+        False, a :class:`distlab.Verdict` that is not ok, or a :class:`distlab.Exploration` with a counterexample.
     invariants : bool, list of str, or mapping of str to callable
         The invariants to check after every step, as for :meth:`Cluster.watch`.
-    enough : int, optional
-        After how many failures to stop; by default all runs are made. A handler that never returns stops it at once.
+    max_failures : int, optional
+        The number of failures after which to stop; by default all runs are made. A handler that never returns stops the
+        swarm at once.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
+    enough
+        The old name of ``max_failures``.
 
     Warns
     -----
     VacuousWarning
         If no run failed and the runs tested nothing: there was no fault, no request, or no request that succeeded.
     RuntimeWarning
-        If two runs are the same, as when ``make`` forgets its seed.
+        If two runs are identical, as when ``make`` ignores its seed.
 
     Returns
     -------
@@ -181,15 +186,15 @@ def swarm(
     expect(LIST, beyond=beyond)
     expect(LIST, MAPPING, sometimes=sometimes)
     expect(CALLABLE, NONE, check=check)
-    expect(INTEGER, NONE, enough=enough)
+    expect(INTEGER, NONE, max_failures=max_failures)
     expect(FLAG, progress=progress)
     first, wanted = units.count(units.seed(seed), "seed", least=0), _wanted(sometimes)
     if not callable(make):
         raise ParameterTypeError("make", make, "a callable that is given a seed and returns a cluster")
-    most = None if enough is None else units.count(enough, "enough")
+    limit = None if max_failures is None else units.count(max_failures, "max_failures")
     seeds = range(first, first + units.count(runs, "runs"))
     run = Run(make, nanoseconds(until, "until"), check, selection(invariants, "invariants"))
-    found = search(run, seeds, within, beyond, wanted, most, progress)
+    found = search(run, seeds, within, beyond, wanted, limit, progress)
     if found.vacuous:
         warn_vacuous(f"the swarm is vacuous: {found.vacuous}")
     return found
@@ -201,7 +206,7 @@ def search(
     within: Sequence[str] | None = None,
     beyond: Sequence[str] = (),
     wanted: Mapping[str, Callable[[Cluster], object] | None] | None = None,
-    enough: int | None = None,
+    max_failures: int | None = None,
     progress: bool = False,
 ) -> Swarm:
     """Make the runs of :func:`swarm`, without warning if they are vacuous."""
@@ -212,21 +217,21 @@ def search(
         cluster = run.make(seed)
         if not isinstance(cluster, Cluster):
             raise ParameterTypeError("make(seed)", cluster, "a cluster")
-        possible(cluster, run.healed, run.invariants)
-        return cluster, draw(cluster, run.healed, within, beyond)
+        validate_setup(cluster, run.healed, run.invariants)
+        return cluster, random_plan(cluster, run.healed, within, beyond)
 
     with closing(_on_all_cores(run, begin, seeds)) as outcomes, progress_bar(progress, len(seeds), "run") as done:
         for outcome in outcomes:
             done()
             found.runs += 1
             found.evidence += Evidence.of(outcome.cluster)
-            _warn_if_known(outcome, known)
+            _warn_if_duplicate(outcome, known)
             seen.update(outcome.seen)
             seen.update(outcome.cluster.metrics["notes"])
             reached.update(name for name, holds in wanted.items() if holds is not None and holds(outcome.cluster))
             if outcome.error is not None:
                 (found.unknown if _gave_up(outcome.error) else found.failures).append(outcome.failure())
-                if len(found.failures) == enough or was_stopped(outcome.error):
+                if len(found.failures) == max_failures or was_stopped(outcome.error):
                     break
     found.coverage = dict(sorted(seen.items(), key=lambda it: (-it[1], it[0])))
     found.missing = [name for name in wanted if name not in reached and name not in found.coverage]
@@ -239,16 +244,14 @@ def search(
 def _on_all_cores(
     run: Run, begin: Callable[[int], tuple[Cluster, Plan]], seeds: range
 ) -> Generator[Outcome, None, None]:
-    """Yield runs in the order of their seeds. Clusters are made here, and run in threads."""
+    """Yield outcomes in the order of their seeds. Clusters are created on this thread, and run in a thread pool."""
     cores, cancelled = os.cpu_count() or 1, Event()
     in_flight: deque[tuple[Cluster, Future[Outcome]]] = deque()
     pool = ThreadPoolExecutor(cores)
     try:
         for seed in seeds:
             cluster, plan = begin(seed)
-            if (
-                not in_flight and cluster._world.python_nodes()
-            ):  # they hold the interpreter lock, so threads gain nothing
+            if not in_flight and cluster._world.python_nodes():  # Python nodes hold the GIL, so threads gain nothing
                 yield run(seed, cluster, plan)
                 continue
             in_flight.append((cluster, pool.submit(run, seed, cluster, plan, None, cancelled)))
@@ -262,7 +265,7 @@ def _on_all_cores(
 
 
 def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome]]]) -> None:
-    """Interrupt runs repeatedly, since one that is still being set up misses it. A checker is left to finish."""
+    """Cancel runs repeatedly, since one that is still being set up misses the signal. Checkers are not cancelled."""
     deadline = time.monotonic() + CANCEL_SECONDS
     while (left := [it for it in runs if not it[1].done()]) and time.monotonic() < deadline:
         for cluster, _ in left:
@@ -270,10 +273,10 @@ def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome]]]) -> None:
         wait([future for _, future in left], timeout=0.01)
 
 
-def _warn_if_known(outcome: Outcome, known: dict[tuple[int, int], int]) -> None:
+def _warn_if_duplicate(outcome: Outcome, known: dict[tuple[int, int], int]) -> None:
     if known.setdefault((outcome.cluster.seed, outcome.cluster.fingerprint), outcome.seed) != outcome.seed:
-        text = "runs of this swarm are the same: make(seed) must pass its seed on, as in dl.Raft(5, seed=seed)"
-        warnings.warn(text, RuntimeWarning, stacklevel=4)
+        text = "runs of this swarm are identical: make(seed) must pass its seed on, as in dl.Raft(5, seed=seed)"
+        warnings.warn(text, RuntimeWarning, stacklevel=5)
 
 
 def _wanted(sometimes: Any) -> dict[str, Callable[[Cluster], object] | None]:

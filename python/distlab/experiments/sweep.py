@@ -20,7 +20,7 @@ from .._room import collected, fits
 from ..checkers.records import table
 from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns, alike
-from ._done import Done
+from ._checkpoint import Checkpoint
 from ._pool import Row, rows_of
 from ._progress import progress_bar
 
@@ -29,20 +29,21 @@ __all__ = ["Sweep", "sweep"]
 Experiment = Callable[..., Any]
 
 FIRST_BATCH = 256
-"""How many runs of a built-in experiment go at once at first."""
+"""Size of the first batch of a built-in experiment. Batches double until they take ``BATCH_SECONDS``."""
 
 RUN_BYTES = 500
-"""The memory that a point of the grid, or the row of a run of a Python function, takes at least."""
+"""Minimum memory in bytes per grid point, and per row of a Python experiment."""
 
 BATCH_SECONDS = 0.3
-"""How long they should take at least: then it costs nothing to look up in between."""
+"""Target duration of a batch, which makes the progress updates between batches negligible."""
 
 
 class Sweep(Columns):
     """The result of :func:`sweep`: a dict of columns, which pandas and polars accept as a data frame.
 
-    Every column has one value for each run. The columns are the parameters, ``seed``, the results, and ``error``: why
-    a run has no result, or empty. Where there is no result, numbers are nan; beside it, True and False are 1 and 0.
+    Every column has one value per run. The columns are the parameters, ``seed``, the results, and ``error``, which
+    holds the exception of a failed run and is empty otherwise. Missing numbers are nan, and a boolean column with
+    missing values has 1 and 0 for True and False.
 
     Attributes
     ----------
@@ -78,7 +79,7 @@ class Sweep(Columns):
     def _of_batches(
         cls, grid: Mapping[str, Sequence[Any]], seeds: Sequence[int], points: Sequence[Mapping[str, Any]], batches: Any
     ) -> Sweep:
-        """What built-in experiments found at each point, as columns; without an object for any run."""
+        """Build a sweep from the result arrays of a built-in experiment, without creating an object per run."""
         found = cls(grid, (), ())
         found.update({name: _column([point[name] for point in points]).repeat(len(seeds)) for name in found.grid})
         values, errors = zip(*batches, strict=True)
@@ -154,8 +155,8 @@ def sweep(
         cores, or threads if the function cannot be sent to another process (such as one defined in a notebook, if
         cloudpickle is not installed).
     keep : path, optional
-        A file to which every row is written as soon as it is ready. If the sweep is interrupted, call it again with the
-        same file to continue: only runs that are new, or have failed, are made.
+        A checkpoint file, to which every row is written as soon as it is ready. If the sweep is interrupted, call it
+        again with the same file to resume: only new and failed runs are executed.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
 
@@ -167,8 +168,7 @@ def sweep(
     Raises
     ------
     ParameterError
-        If ``keep`` is the file of another experiment, or of this one before its code, or a value that it holds, was
-        changed.
+        If ``keep`` is the file of another experiment, or the experiment's code or captured values have changed.
     ParameterTypeError
         If the experiment does not take the parameters.
 
@@ -194,14 +194,14 @@ def sweep(
     total = combinations * len(chosen)
     fits(RUN_BYTES * combinations + (RUN_BYTES if native is None else 64) * total, "grid points * seeds", total)
     points = [dict(zip(varied, it, strict=True)) for it in itertools.product(*varied.values())]
-    _takes(experiment, points[0])
+    _check_signature(experiment, points[0])
     if native is not None:
         with progress_bar(progress, len(points) * len(chosen), "run") as tick:
             first = FIRST_BATCH if progress else len(chosen)
             found = [_batches(native, point, chosen, first, tick) for point in points]
         return Sweep._of_batches(varied, chosen, points, found)
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
-    done = Done(keep, experiment, points)
+    done = Checkpoint(keep, experiment, points)
     rows = {run: Row(*run, done.results[run], "") for run in runs if run in done.results}
     left = [run for run in runs if run not in rows]
     with (
@@ -219,7 +219,7 @@ def sweep(
 def _batches(
     batch: Callable[..., Any], point: dict[str, Any], seeds: list[int], size: int, tick: Callable[..., object]
 ) -> tuple[NDArray[Any], NDArray[np.str_]]:
-    """What a built-in experiment finds at a point, and why not: at first of ``size`` runs at once, then of more."""
+    """Return a built-in experiment's results and errors at one grid point, in batches that grow from ``size``."""
     values, errors, done = [], [], 0
     while done < len(seeds):
         some, began, error = seeds[done : done + size], time.perf_counter(), ""
@@ -238,7 +238,7 @@ def _batches(
 def _rows(
     experiment: Experiment, points: Sequence[dict[str, Any]], runs: list[tuple[int, int]], executor: Any
 ) -> Generator[Row, None, None]:
-    """The runs, as they are done."""
+    """Yield the rows of the runs in the order of their completion."""
     batch = getattr(experiment, "of_seeds", None)
     if batch is None:
         yield from rows_of(experiment, points, runs, executor)
@@ -259,13 +259,13 @@ def _rows(
             yield from (Row(point, seed, value, "") for seed, value in zip(some, values, strict=True))
 
 
-def _takes(experiment: Experiment, point: Mapping[str, Any]) -> None:
-    """Whether it can be called with what it is to be given: otherwise every run would say so."""
+def _check_signature(experiment: Experiment, point: Mapping[str, Any]) -> None:
+    """Check that the experiment accepts the parameters, so that a mismatch is one error and not one per run."""
     batch = getattr(experiment, "of_seeds", None)
     try:
         found = inspect.signature(experiment if batch is None else batch)
         found.bind(**point, **{"seed" if batch is None else "seeds": 0})
-    except ValueError:  # something built in, which does not tell
+    except ValueError:  # a native function without a signature
         return
     except TypeError as error:
         allowed = f"a callable that takes {', '.join([*point, 'seed'])} by name ({error})"
@@ -284,12 +284,12 @@ def _grid(grid: Mapping[str, Iterable[Any]]) -> dict[str, list[Any]]:
         if not found[name]:
             raise ParameterError(f"grid[{name!r}]", values, "at least one value")
     if "seed" in found:
-        raise ParameterError("grid", "seed", "other parameters: pass seeds as seeds=")
+        raise ParameterError("grid", "seed", "parameters other than seed: pass seeds as seeds=")
     return found
 
 
 def _seeds(seeds: Iterable[int] | int) -> list[int]:
-    allowed = "whole numbers from 0 to 2**64 - 1, none twice, or how many there are"
+    allowed = "distinct integers from 0 to 2**64 - 1, or the number of seeds"
     if isinstance(seeds, int | np.integer) and not isinstance(seeds, bool):
         return collected(range(units.count(int(seeds), "seeds")), "seeds")
     if isinstance(seeds, str) or not isinstance(seeds, Iterable):
@@ -304,7 +304,7 @@ def _seeds(seeds: Iterable[int] | int) -> list[int]:
 
 
 def _with_gaps(results: list[Any]) -> list[Any]:
-    """True and False as 1 and 0 if runs without a result are among them, since only numbers have a nan."""
+    """Convert booleans to 1.0 and 0.0 if some results are missing, since only floats have a nan."""
     known = [it is not None and it == it for it in results]
     if all(known) or {type(it) for it, is_known in zip(results, known, strict=True) if is_known} != {bool}:
         return results
@@ -312,7 +312,7 @@ def _with_gaps(results: list[Any]) -> list[Any]:
 
 
 def _column(values: list[Any]) -> Any:
-    """Numbers as numbers, gaps among them as nan; what is neither number nor text as text."""
+    """Convert values to a numpy column of numbers (with nan for missing ones), of booleans, or else of text."""
     cells = alike([list(it) if isinstance(it, tuple) else it for it in values])
     kinds = {type(it) for it in cells}
     if kinds <= {int, float, type(None)} and kinds & {int, float}:

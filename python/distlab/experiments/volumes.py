@@ -1,4 +1,4 @@
-"""Measure how long volumes with copies on many servers stay available, and what their clients get."""
+"""Measure the availability and throughput of volumes that are replicated across many servers."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ __all__ = ["Throughput", "chain_throughput", "unavailability_times"]
 
 PLACEMENTS = ("ring", "random", "random_sequential")
 
-MOST_SERVERS, MOST_VOLUMES = 10_000, 10_000_000
+MAX_SERVERS, MAX_VOLUMES = 10_000, 10_000_000
 
 
 @aliases(servers="nodes")
@@ -38,35 +38,35 @@ def unavailability_times(
     deadline: Duration = "10000d",
     seed: int = 0,
 ) -> NDArray[np.float64]:
-    """Measure how long it takes until some volume has no copy left, on servers that fail at random.
+    """Measure the time until some volume loses its last replica, on servers that fail at random.
 
-    Each volume has copies on several servers. When one of them fails, its data is lost, and other servers copy what
-    they have of the same volumes. The mean of these times is the mean time between unavailability, as in figure 7 of
-    the paper on chain replication (van Renesse and Schneider 2004).
+    Each volume has replicas on several servers. When a server fails, its data is lost, and the surviving replicas are
+    copied to other servers. The mean of these times is the mean time between unavailability, as in figure 7 of the
+    paper on chain replication (van Renesse and Schneider 2004).
 
     Parameters
     ----------
     nodes : int
         The number of servers, up to 10,000.
     replicas : int
-        The number of copies of each volume.
+        The number of replicas of each volume.
     count : int
         The number of trials.
     placement : {"ring", "random", "random_sequential"}
-        Which servers have the copies of a volume: neighbours on a ring, as with consistent hashing, or any. With
-        ``"random"`` the data of a lost server is copied by many servers at once, with ``"random_sequential"`` only by
-        as many as on a ring.
+        The placement of a volume's replicas: on neighbours in a ring, as with consistent hashing, or on random servers.
+        With ``"random"`` many servers re-replicate the data of a lost server in parallel; with ``"random_sequential"``
+        only as many as on a ring.
     volumes : int, optional
         The number of volumes; by default 100 for each server.
     mtbf : duration
         The mean time between failures of a server, which are exponentially distributed.
     copy : duration
-        How long a server would need to send all its data. It sends one volume at a time, first those with the fewest
-        copies, and at most 40 % of the servers send at the same time.
+        The time that a server would need to send all its data. It sends one volume at a time, starting with those that
+        have the fewest replicas, and at most 40 % of the servers send at the same time.
     reboot : duration
-        How long a server is down after a failure. Then it is empty.
+        The downtime of a server after a failure. It comes back empty.
     deadline : duration
-        How much simulated time a trial may take before it is given up.
+        The simulated time after which a trial is abandoned.
     seed : int
         The seed of the random numbers. Trial ``i`` has the seed ``seed * count + i``.
     servers
@@ -79,7 +79,7 @@ def unavailability_times(
 
     Examples
     --------
-    What a second and a third copy are worth, in hours:
+    The mean time to unavailability with one, two and three replicas, in hours:
 
     >>> import distlab as dl
     >>> [round(dl.unavailability_times(24, replicas, count=20).mean() / 3_600) for replicas in (1, 2, 3)]
@@ -98,16 +98,16 @@ def unavailability_times(
 
 @savable
 class Throughput(NamedTuple):
-    """What :func:`chain_throughput` measured: an array for each quantity, with an entry for each interval.
+    """The result of :func:`chain_throughput`: an array for each quantity, with one entry per interval.
 
     Attributes
     ----------
     time : numpy array
         The end of the interval in seconds.
     queries, updates : numpy array
-        How many were answered per second.
+        The number of completed requests per second.
     incomplete : numpy array
-        How many volumes lacked a copy at the end of the interval.
+        The number of under-replicated volumes at the end of the interval.
     """
 
     time: NDArray[np.float64]
@@ -137,11 +137,11 @@ def chain_throughput(
     copy: Duration = "24000s",
     seed: int = 0,
 ) -> Throughput:
-    """Measure what clients get from many chains on the same servers, also while servers fail.
+    """Measure the throughput of many replication chains on shared servers, also while servers fail.
 
-    Each volume has a chain of its own, and each server belongs to many chains. Clients choose volumes at random, and
-    each has one request under way. The default values are those of figure 6 in the paper on chain replication (van
-    Renesse and Schneider 2004). For the protocol itself see :class:`distlab.Chain`.
+    Each volume has its own chain, and each server belongs to many chains. Clients choose volumes at random, and each
+    has one request in flight. The default values are those of figure 6 in the paper on chain replication (van Renesse
+    and Schneider 2004). For the protocol itself see :class:`distlab.Chain`.
 
     Parameters
     ----------
@@ -150,22 +150,22 @@ def chain_throughput(
     updates : sequence of float
         For each client, the share of updates among its requests; the others are queries.
     losses : sequence of (duration, int)
-        When servers are lost, and which (from 0 on). They come back empty.
+        The server failures, as pairs of a time and a server index (from 0). Failed servers come back empty.
     volumes, replicas : int
         The number of volumes, and of servers in each chain.
     placement : {"ring", "random", "random_sequential"}
         As for :func:`unavailability_times`.
     until, every : duration
-        How long the run takes, and the length of an interval of the result.
+        The length of the run, and of each interval of the result.
     query_time, update_time, forward_time : duration
-        How long a tail works on a query, a head on an update, and every other server on an update. Servers do one thing
-        at a time.
+        The service time of a query at the tail, of an update at the head, and of an update at every other server.
+        Servers process one request at a time.
     latency : duration
         How long a message takes. Requests pass through a dispatcher.
     timeout : duration
-        How long a client waits for an answer before it asks something else.
+        The time that a client waits for a response before it sends its next request.
     detect : duration
-        How long it takes until a lost server is removed from its chains.
+        The time until a failed server is removed from its chains.
     reboot, copy : duration
         As for :func:`unavailability_times`. By default 150 GB are sent with 6.25 MB/s.
     seed : int
@@ -194,12 +194,13 @@ def chain_throughput(
     expect(TEXT, placement=placement)
     setup = _setup(nodes, replicas, volumes, placement, copy, reboot)
     shares = [
-        units.probability(it, "updates") for it in units.listed(updates, "updates", "a list of shares, one a client")
+        units.probability(it, "updates")
+        for it in units.listed(updates, "updates", "a list of fractions, one per client")
     ]
     if not shares:
-        raise ParameterError("updates", updates, "the share of at least one client")
+        raise ParameterError("updates", updates, "a fraction for at least one client")
     until_ns, every_ns = units.positive(until, "until"), units.positive(every, "every")
-    if until_ns // every_ns > MOST_VOLUMES or until_ns < every_ns:
+    if until_ns // every_ns > MAX_VOLUMES or until_ns < every_ns:
         raise ParameterError("every", every, f"a duration from a ten-millionth of until to until ({until})")
     load: dict[str, Any] = {
         "updates": shares,
@@ -228,14 +229,14 @@ def _loss(loss: Any, servers: int) -> tuple[int, int]:
 def _setup(
     servers: int, replicas: int, volumes: int | None, placement: str, copy: Duration, reboot: Duration
 ) -> dict[str, Any]:
-    """How volumes are kept, as data for the native module."""
-    units.count(servers, "nodes", most=MOST_SERVERS)
+    """Return the configuration of servers and volumes as data for the native module."""
+    units.count(servers, "nodes", most=MAX_SERVERS)
     units.count(replicas, "replicas", most=servers)
-    most = MOST_VOLUMES // replicas
+    most = MAX_VOLUMES // replicas
     total = 100 * servers if volumes is None else units.count(volumes, "volumes", most=most)
     if total > most:
-        raise ParameterError("replicas", replicas, f"at most {MOST_VOLUMES // total} for {total:,} volumes")
-    each = nanoseconds(copy, "copy") * servers // (total * replicas)  # a server has its share of all copies
+        raise ParameterError("replicas", replicas, f"at most {MAX_VOLUMES // total} for {total:,} volumes")
+    each = nanoseconds(copy, "copy") * servers // (total * replicas)  # time to copy one volume
     return {
         "servers": servers,
         "volumes": total,

@@ -1,4 +1,4 @@
-"""Explore all possible runs of clusters and specifications, and find counterexamples (model checking)."""
+"""Model checking: explore all possible runs of clusters and specifications, and find counterexamples."""
 
 from .clusters import View, replay, setup
 

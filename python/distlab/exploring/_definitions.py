@@ -1,4 +1,4 @@
-"""The definitions that a pasted test needs: imported where that works, and written out where it does not."""
+"""Generates the definitions that a generated test needs: an import where possible, and otherwise the source code."""
 
 from __future__ import annotations
 
@@ -26,18 +26,18 @@ from .._usercode.shared_lists import functions_of
 from .._usercode.syntax import parse
 
 _MAIN = ("__main__", "__mp_main__")
-"""What no test can import: a notebook or a script."""
+"""The module names of notebooks and scripts, from which a test cannot import."""
 
 
 class Definitions:
-    """Code that defines classes, functions and constants, each after those that it names.
+    """Code that defines classes, functions and constants, each after its dependencies.
 
     Attributes
     ----------
     lines : list of str
         The code.
     written : dict of str to type or function
-        By their names, what is written out, since no test can import it.
+        The classes and functions whose source code is included because they cannot be imported, by name.
     missing : list of str
         Descriptions of what could not be written as code. The code has ``...`` there, and must not be run as it is.
     """
@@ -49,7 +49,7 @@ class Definitions:
         self._known: dict[str, Any] = {}
 
     def use(self, thing: Any, name: str = "") -> str:
-        """Define a class or function under its own name or another one. Return the name."""
+        """Define a class or function under its own name or under ``name``, and return that name."""
         name = name or str(thing.__name__)
         self._define(name, thing)
         return name
@@ -57,7 +57,7 @@ class Definitions:
     def code(self, value: Any) -> str:
         """Return a value, such as a state of a specification, as code; define the classes that it names."""
         if isinstance(value, Enum):
-            is_member = value.name in type(value).__members__  # a combination of flags is none
+            is_member = value.name in type(value).__members__  # a combination of flags is not a member
             return self.use(type(value)) + (f"[{value.name!r}]" if is_member else f"({value.value!r})")
         if is_dataclass(value) and not isinstance(value, type):
             given = (f"{it.name}={self.code(getattr(value, it.name))}" for it in fields(value) if it.init)
@@ -112,11 +112,11 @@ class Definitions:
             self.missing.append(f"another name for one of the two different values called {name}")
         if name in self._known or getattr(builtins, name, None) is value:
             return
-        self._known[name] = value  # before what it names, which may name it
+        self._known[name] = value  # register it before its dependencies, which may refer back to it
         if isinstance(value, ModuleType):
             self.lines.append(f"import {value.__name__}" + (f" as {name}" if name != value.__name__ else ""))
-        elif (place := _place(name, value)) is not None:
-            module, path = place
+        elif (location := _import_path(name, value)) is not None:
+            module, path = location
             outer = path.partition(".")[0]
             self.lines.append(f"from {module} import {outer}" + (f" as {name}" if path == outer != name else ""))
             self.lines += [f"{name} = {path}"] if path != outer else []
@@ -131,22 +131,22 @@ class Definitions:
         self.written[name] = value
         try:
             text = self._text(name, value)
-            named = set(_named(symtable.symtable(text, name, "exec")))
+            named = set(_global_names(symtable.symtable(text, name, "exec")))
         except (OSError, TypeError, SyntaxError):
             self.lines.append(self._short_form(name, value))
             return
-        around = _around(value)
+        visible = _visible_variables(value)
         if isinstance(value, type):
-            around |= {
-                it: getattr(value, key) for key, it in _copied_names(text) if it not in around and hasattr(value, key)
+            visible |= {
+                it: getattr(value, key) for key, it in _copied_names(text) if it not in visible and hasattr(value, key)
             }
-        for it in sorted(named & set(around)):
-            if around[it] is not value:
-                self._define(it, around[it])
+        for it in sorted(named & set(visible)):
+            if visible[it] is not value:
+                self._define(it, visible[it])
         self.lines += [*([""] if self.lines and self.lines[-1] else []), *text.splitlines(), ""]
 
     def _short_form(self, name: str, value: Any) -> str:
-        """A named tuple, which needs no class statement; of anything else without source code, a place to fill in."""
+        """Define a value without source code: a named tuple by ``namedtuple``, anything else by a placeholder."""
         if not hasattr(value, "_field_defaults"):
             self.missing.append(f"{name}, whose source code is not available")
             return f"{name} = ...  # as you have defined it"
@@ -184,7 +184,7 @@ class Definitions:
 
 
 def _lambda_of(code: CodeType, tree: ast.Module) -> ast.Lambda:
-    """Return the lambda that was compiled to this code: of those on its line, the innermost that contains all of it."""
+    """Return the lambda that was compiled to ``code``: the innermost one on its line that spans all its positions."""
     spans = [(line, column) for line, _, column, end in code.co_positions() if line and column is not None and end]
 
     def contains(it: ast.expr) -> bool:
@@ -226,7 +226,7 @@ def _text_of_class(value: type) -> str:
         return inspect.getsource(value)
     for entry in reversed(linecache.cache.values()):
         if len(entry) != 4 or entry[1] is not None:
-            continue  # a file; what has no time is a cell of a notebook, and the last one counts
+            continue  # a file; entries without a modification time are notebook cells, of which the latest wins
         with suppress(SyntaxError):
             for it in ast.walk(parse("".join(entry[2]))):
                 if isinstance(it, ast.ClassDef) and it.name == value.__name__:
@@ -235,8 +235,8 @@ def _text_of_class(value: type) -> str:
     raise OSError("no source code")
 
 
-def _place(name: str, value: Any) -> tuple[str, str] | None:
-    """The module from which a test can import a value, and what it is there."""
+def _import_path(name: str, value: Any) -> tuple[str, str] | None:
+    """Return the module from which a test can import a value, and the value's qualified name in it."""
     module = str(getattr(value, "__module__", None))
     for path in (getattr(value, "__qualname__", name), name):
         found: Any = None if module in _MAIN else sys.modules.get(module)
@@ -247,17 +247,17 @@ def _place(name: str, value: Any) -> tuple[str, str] | None:
     return None
 
 
-def _named(scope: symtable.SymbolTable) -> Iterator[str]:
-    """The names that a piece of code takes from around it."""
+def _global_names(scope: symtable.SymbolTable) -> Iterator[str]:
+    """Yield the global names that a piece of code refers to."""
     for symbol in scope.get_symbols():
         if symbol.is_referenced() and symbol.is_global():
             yield symbol.get_name()
     for inner in scope.get_children():
-        yield from _named(inner)
+        yield from _global_names(inner)
 
 
-def _around(value: Any) -> dict[str, Any]:
-    """What a class or function can name: what is in its module, and in the functions around it."""
+def _visible_variables(value: Any) -> dict[str, Any]:
+    """Return the variables that are visible to a class or function: its module's globals and its closures."""
     found = dict(vars(sys.modules[value.__module__])) if value.__module__ in sys.modules else {}
     for function in functions_of(value).values() if isinstance(value, type) else (value,):
         found |= function.__globals__ | closure_of(function)

@@ -28,7 +28,7 @@ def source(found: Counterexample, name: str) -> str:
     if needed.missing:
         message = f"fill in what could not be written as code, then delete this line: {'; '.join(needed.missing)}"
         refusal = [f"raise NotImplementedError({message!r})"]
-    if needed.written:  # at the top level, since a saved cluster knows a class by its qualified name
+    if needed.written:  # at the top level, since a saved cluster refers to classes by qualified name
         return "\n".join(needed.lines).strip() + "\n\n\n" + "\n".join([f"def {name}():", *_indented(refusal + body)])
     return "\n".join([f"def {name}():", *_indented([*refusal, *needed.lines, "", *body])])
 
@@ -47,9 +47,9 @@ def _cluster_test(found: Counterexample, needed: Definitions) -> list[str]:
             f"cluster.replay(steps, calls=calls, strict=False, {claim})",
         ]
     else:
-        check = _explored_again(found, needed, "cluster", [claim] if is_built_in else [claim, "invariants=False"])
+        check = _exploration_code(found, needed, "cluster", [claim] if is_built_in else [claim, "invariants=False"])
     for name, it in needed.written.items():
-        if isinstance(it, type):  # of the nodes or of their data, which the saved cluster knows by this name
+        if isinstance(it, type):  # a class of nodes or of their data, which the saved cluster refers to by name
             names += [name] if name not in names else []
             needed.lines += [f"{name}.__qualname__ = {it.__qualname__!r}"] if name != it.__qualname__ else []
     listed = f", nodes=[{', '.join(names)}]" if names else ""
@@ -82,7 +82,7 @@ def _replay_fails(found: Counterexample) -> bool:
     return False
 
 
-def _explored_again(found: Counterexample, needed: Definitions, system: str, claims: Sequence[str]) -> list[str]:
+def _exploration_code(found: Counterexample, needed: Definitions, system: str, claims: Sequence[str]) -> list[str]:
     """Return code that repeats the exploration for this one property, no deeper than is needed."""
     needed.use(sys.modules["distlab"], "dl")
     if found._options is None:
@@ -100,7 +100,7 @@ def _explored_again(found: Counterexample, needed: Definitions, system: str, cla
 
 
 def _built_in_test(found: Counterexample, needed: Definitions) -> list[str]:
-    """Python cannot follow the states of a built-in specification, so the test looks for the counterexample again."""
+    """Return a test that repeats the exploration, since Python cannot step through a built-in specification."""
     needed.use(sys.modules["distlab"], "dl")
     options = "all_violations=True" + (", deadlock=True" if found.claim == "deadlock" else "")
     return [
@@ -110,11 +110,11 @@ def _built_in_test(found: Counterexample, needed: Definitions) -> list[str]:
 
 
 def _spec_test(found: Counterexample, needed: Definitions) -> list[str]:
-    spec = _made_again(found.system, needed)
+    spec = _spec_code(found.system, needed)
     is_own = found.property in [name for name, _, _ in found.system.claims()]
-    # Names of actions do not always determine the states: two actions may have one name, or two starts allow the path.
+    # Action names do not always determine the states: two actions may share a name, or two initial states a path.
     if found.system.follow(found.actions, strict=False)[: len(found.states)] != found.states:
-        return [*spec, *_explored_again(found, needed, "spec", [] if is_own else [_claim(found, needed)])]
+        return [*spec, *_exploration_code(found, needed, "spec", [] if is_own else [_claim(found, needed)])]
     if found.claim == "deadlock":
         claim = "list(spec.actions(states[-1]))"
     else:
@@ -128,11 +128,11 @@ def _spec_test(found: Counterexample, needed: Definitions) -> list[str]:
     ]
 
 
-def _made_again(spec: Spec, needed: Definitions) -> list[str]:
-    """Return code that creates the specification: by its class, if that makes an equal one of the attributes."""
+def _spec_code(spec: Spec, needed: Definitions) -> list[str]:
+    """Return code that creates the specification, with its constructor if that reproduces all its attributes."""
     kind = needed.use(type(spec))
     public = {name: it for name, it in vars(spec).items() if not name.startswith("_")}
-    with suppress(Exception):  # the constructor is the user's, and was not written for these arguments
+    with suppress(Exception):  # the user's constructor may not accept these arguments
         if vars(type(spec)(**public)) == vars(spec):
             return [f"spec = {kind}({', '.join(f'{name}={needed.code(it)}' for name, it in public.items())})"]
     listed = ", ".join(f"{name}={needed.code(it)}" for name, it in vars(spec).items())

@@ -5,34 +5,42 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-_WORDS = {
-    "deliver": "{to} gets {msg} from {from}",
-    "fire": "timer {timer} of {node} goes off",
-    "start": "{node} comes up",
-    "call": "{node} is asked {call}",
+_TEMPLATES = {
+    "deliver": "{to} receives {msg} from {from}",
+    "fire": "timer {timer} of {node} fires",
+    "start": "{node} starts",
+    "call": "{node} receives the request {call}",
     "sync": "the disk of {node} has synced",
-    "notice": "{node} is told that {of} has crashed",
+    "notice": "{node} is notified that {of} has crashed",
     "crash": "{node} crashes",
     "recover": "{node} recovers",
     "drop": "{msg} from {from} to {to} is lost",
-    "duplicate": "{to} gets {msg} from {from}, and will once more",
-    "lie": "{from} lies to {to}: {instead}, not {msg}",
-    "cut": "the network falls apart: {groups}",
+    "duplicate": "{to} receives {msg} from {from}, and a duplicate stays in flight",
+    "lie": "{from} lies to {to}: it sends {instead} instead of {msg}",
+    "cut": "the network is partitioned: {groups}",
     "heal": "the network heals",
 }
 
-_PAYLOADS = ("msg", "instead", "timer", "call")
-"""The fields of a step that hold a protocol's data, in the form that the receiving node has."""
+_OLD_TEMPLATES = _TEMPLATES | {
+    "deliver": "{to} gets {msg} from {from}",
+    "fire": "timer {timer} of {node} goes off",
+    "call": "{node} is asked {call}",
+}
+"""The wording of version 0.1.0, in which the counterexamples of its files are still printed."""
 
-_LONGEST = 200
-"""The most characters shown of one attribute of a node."""
+_PAYLOADS = ("msg", "instead", "timer", "call")
+"""The fields of a step that hold protocol data, which is formatted as the receiving node sees it."""
+
+_MAX_CHARS = 200
+"""Maximum number of characters shown for one attribute of a node."""
 
 
 class StepText:
     """Formats the data of a node written in Python with ``repr``, and that of a built-in protocol briefly."""
 
-    def __init__(self, in_python: Collection[str]) -> None:
+    def __init__(self, in_python: Collection[str], *, old_wording: bool = False) -> None:
         self._in_python = in_python
+        self._old_wording = old_wording
 
     def rows(self, steps: Sequence[Any], replies: Sequence[tuple[int, str, Any, Any]]) -> list[list[Any]]:
         """Return each step with its number, followed by the replies that it caused, which have no number."""
@@ -48,14 +56,14 @@ class StepText:
         return rows
 
     def state(self, state: Mapping[str, Any]) -> list[list[str]]:
-        """Return a row for each node that is down or has something to show, and one for the messages in flight."""
+        """Return a row for each node that is down or has any state to show, and one for the messages in flight."""
         rows = []
         for name, facts in state.items():
             if not isinstance(facts, Mapping):
                 rows.append(["in flight", ", ".join(facts)])
                 continue
             parts = [] if facts.get("up", True) else ["down"]
-            parts += [f"{key}={_cut(repr(it))}" for key, it in facts.items() if key != "up"]
+            parts += [f"{key}={_truncate(repr(it))}" for key, it in facts.items() if key != "up"]
             rows.append([name, ", ".join(parts)])
         return [row for row in rows if row[1]]
 
@@ -65,22 +73,22 @@ class StepText:
         ((kind, facts),) = step.items()
         node = facts.get("to", facts.get("node"))
         shown = {name: self._data(node, it) if name in _PAYLOADS else _brief(it) for name, it in facts.items()}
-        text: str = _WORDS.get(kind, kind).format(**shown)
+        text: str = (_OLD_TEMPLATES if self._old_wording else _TEMPLATES).get(kind, kind).format(**shown)
         if facts.get("lost"):
             lost = ", ".join(f"{self._data(row[-2], row[-1])} to {row[-2]}" for row in facts["lost"])
-            text += f", and with it is lost {lost}"
+            text += f", and with it is lost {lost}" if self._old_wording else f", which loses {lost}"
         return text + (f" (choices {facts['choices']})" if facts.get("choices") else "")
 
     def _data(self, node: str, value: Any) -> str:
         return repr(value) if node in self._in_python else _brief(value)
 
 
-def _cut(text: str) -> str:
-    return text if len(text) <= _LONGEST else text[:_LONGEST] + "..."
+def _truncate(text: str) -> str:
+    return text if len(text) <= _MAX_CHARS else text[:_MAX_CHARS] + "..."
 
 
 def _brief(value: Any) -> str:
-    """Return data without the names around it: ``{"raft": {"vote": {"term": 2}}}`` is ``vote(term=2)``."""
+    """Format data without its enclosing names: ``{"raft": {"vote": {"term": 2}}}`` becomes ``vote(term=2)``."""
     if isinstance(value, Mapping) and len(value) == 1:
         ((name, inner),) = value.items()
         if isinstance(inner, str):
@@ -95,7 +103,7 @@ def _brief(value: Any) -> str:
 
 
 def _inside(value: Any) -> str:
-    """Return a part of a message; of a dict, only its values."""
+    """Format a field of a message. A dict is shown without its keys."""
     if isinstance(value, Mapping):
         return "(" + ", ".join(_inside(it) for it in value.values()) + ")"
     if isinstance(value, list | tuple):

@@ -1,4 +1,4 @@
-"""Explorations of clusters: their options as data for the native module, and the replay of steps."""
+"""Model checking of clusters: converts the options for the native module, and replays steps."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from .. import units
+from .._aliases import renamed
 from .._core import View
 from ..errors import ParameterTypeError, PropertyViolation, StepImpossible
 from ..errors.vacuous import quietly
@@ -20,12 +21,15 @@ _DEFAULTS: dict[str, Any] = {
     "messages": None,
     "partial_sends": None,
     "crashable": None,
-    "liars": None,
+    "byzantine": None,
     "partitionable": None,
-    "mending": False,
+    "eventual_repair": False,
     "history": False,
     "clock": "refused",
 }
+
+_NEW_BY_OLD = {"liars": "byzantine", "mending": "eventual_repair"}
+"""The old names of options, which the native module still uses."""
 
 
 def setup(
@@ -36,23 +40,26 @@ def setup(
     given: Mapping[str, Any],
 ) -> dict[str, Any]:
     """Return the options of an exploration of a cluster as data for the native module."""
-    if unknown := sorted(set(given) - set(_DEFAULTS)):
+    if unknown := sorted(set(given) - set(_DEFAULTS) - set(_NEW_BY_OLD)):
         raise TypeError(f"explore() got unexpected keyword arguments {', '.join(unknown)}")
-    options = {**_DEFAULTS, **given}
+    options = {**_DEFAULTS, **renamed(given, _NEW_BY_OLD)}
+    keyword = {new: old for old, new in _NEW_BY_OLD.items() if old in given}  # errors name the caller's keyword
     units.choice(options["timing"], "timing", ("asynchronous", "synchronous"))
     units.choice(options["clock"], "clock", ("refused", "frozen"))
     if options["partial_sends"] is not None:
         options["partial_sends"] = units.flag(options["partial_sends"], "partial_sends")
     if options["messages"] is not None:
         units.choice(options["messages"], "messages", ("bag", "set", "fifo"))
-    for name in ("crashable", "liars", "partitionable"):
+    for name in ("crashable", "byzantine", "partitionable"):
         if options[name] is not None:
-            options[name] = [cluster._known(it) for it in units.members(options[name], name, _NAMES)]
+            options[name] = [cluster._known(it) for it in units.members(options[name], keyword.get(name, name), _NAMES)]
+    byzantine, eventual_repair = options.pop("byzantine"), options.pop("eventual_repair")
     return {
         **options,
         "calls": list(_calls(cluster, options["calls"])),
         "history": units.flag(options["history"], "history"),
-        "mending": units.flag(options["mending"], "mending"),
+        "liars": byzantine,
+        "mending": units.flag(eventual_repair, keyword.get("eventual_repair", "eventual_repair")),
         "faults": budget.to_data(),
         "invariants": invariants,
         "symmetric": [[cluster._known(it) for it in group] for group in groups or ()],
@@ -67,10 +74,10 @@ def _calls(cluster: Explorable, calls: Any) -> Iterable[tuple[str, list[Any]]]:
         return
     if not isinstance(calls, Mapping):
         raise ParameterTypeError("calls", calls, "a mapping of names of nodes to lists of calls")
-    for node, asked in calls.items():
-        if not isinstance(asked, list | tuple):
-            raise ParameterTypeError(f"calls[{node!r}]", asked, "a list of calls")
-        yield cluster._known(node), list(asked)
+    for node, requests in calls.items():
+        if not isinstance(requests, list | tuple):
+            raise ParameterTypeError(f"calls[{node!r}]", requests, "a list of calls")
+        yield cluster._known(node), list(requests)
 
 
 def replay(
@@ -81,7 +88,7 @@ def replay(
     invariants: bool | Iterable[str],
     always: Mapping[str, Callable[[Any], object]],
 ) -> Any:
-    """Return a fork of a cluster that has made these steps: see :meth:`Cluster.replay`."""
+    """Return a fork of a cluster that has replayed these steps: see :meth:`Cluster.replay`."""
     if not isinstance(always, Mapping):
         raise ParameterTypeError("always", always, "a mapping of names to predicates of a cluster")
     for name, predicate in always.items():
@@ -108,10 +115,10 @@ def replay(
             with quietly():
                 holds = predicate(fork)
             if not holds:
-                raise PropertyViolation(name, _so_far(cluster, name, steps[: index + 1], calls))
+                raise PropertyViolation(name, _counterexample(cluster, name, steps[: index + 1], calls))
     return fork
 
 
-def _so_far(cluster: Explorable, name: str, steps: list[Any], calls: Any) -> Any:
+def _counterexample(cluster: Explorable, name: str, steps: list[Any], calls: Any) -> Any:
     kinds = [next(iter(it)) if isinstance(it, Mapping) else str(it) for it in steps]
     return Counterexample(cluster.fork(), name, "always", steps, kinds, [], calls=calls, replies=[])

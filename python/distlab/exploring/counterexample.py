@@ -1,4 +1,4 @@
-"""Counterexamples: the steps that lead to a violation, to read, plot, replay, save and turn into tests."""
+"""Counterexamples: the steps that lead to a violation. They can be printed, plotted, replayed and turned into tests."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ from .specs import BuiltIn
 __all__ = ["Counterexample"]
 
 _KIND = "counterexample"
-_FORMAT_1 = "distlab counterexample 1"  # text, of version 0.1.0
+_FORMAT_1 = "distlab counterexample 1"  # the text format of version 0.1.0
 
 
 class Counterexample:
-    """A counterexample: steps of a system that violate a property.
+    """A counterexample: a sequence of steps that violates a property.
 
     For a specification, ``states`` has its own values and ``actions`` the names of its actions. For a cluster, actions
     are steps (a message is delivered, a timer fires, a node crashes, ...) as data, and a state has the status of every
@@ -45,7 +45,7 @@ class Counterexample:
     property : str
         The property that does not hold; ``"deadlock"`` if no action is possible in the last state.
     claim : str
-        ``always``, ``eventually``, or ``deadlock``.
+        The kind of violation: ``always`` (safety), ``eventually`` (liveness), or ``deadlock``.
     actions : list
         The actions, in order.
     kinds : list of str
@@ -53,15 +53,15 @@ class Counterexample:
     states : list
         The initial state, and the state after each action (except an action that leads back, see ``lasso``).
     lasso : int or None
-        For an ``eventually`` property: the index of the state to which the last action leads back. The cycle from there
-        can repeat for ever. If no action leads back, the system stays in the last state for ever.
+        For an ``eventually`` property: the index of the state to which the last action leads back, forming a cycle that
+        can repeat forever. If no action leads back, the system stays in the last state forever.
     detail : str
-        What is wrong, in words; empty if the property does not say.
+        A description of the violation; empty if the property provides none.
     before : list
         For a cluster whose nodes had not started yet: the steps by which they start, before the first state.
     replies : list of (int, str, object, object), or None
-        For a cluster, the replies to calls: the number of the step (from 1), the node, the call and the reply. None
-        for a file of a version that did not record them, which is printed as that version did: only its steps.
+        For a cluster, the replies to calls: the number of the step (from 1), the node, the call and the reply. None for
+        a file from a version that did not record replies; only the steps of such a file are printed.
     system : object
         The explored system; for a cluster, a fork in the state in which the exploration began.
 
@@ -107,10 +107,10 @@ class Counterexample:
         self.lasso = lasso
         self.detail = detail
         self.before = list(before)
-        self.calls = {node: list(asked) for node, asked in dict(calls or {}).items()}
+        self.calls = {node: list(requests) for node, requests in dict(calls or {}).items()}
         self.replies = None if replies is None else list(replies)
         self._predicate = predicate
-        self._options: Mapping[str, Any] | None = None  # of explore(), if it was found in this process
+        self._options: Mapping[str, Any] | None = None  # the options of explore(); None after loading
 
     @classmethod
     def _of(
@@ -121,7 +121,7 @@ class Counterexample:
         calls: Sequence[tuple[str, Sequence[Any]]] = (),
         options: Mapping[str, Any] | None = None,
     ) -> Counterexample:
-        """From what the core found."""
+        """Build a counterexample from the result of the native module."""
         name = found["property"]
         made = cls(
             system,
@@ -151,10 +151,10 @@ class Counterexample:
 
     @property
     def closes(self) -> bool:
-        """Whether the steps end in a cycle, which can repeat for ever."""
+        """Whether the steps end in a cycle, which can repeat forever."""
         return len(self.actions) == len(self.states)
 
-    # -- to read --------------------------------------------------------------------------------------
+    # -- printing -------------------------------------------------------------------------------------
 
     def __str__(self) -> str:
         width = len(str(len(self.actions)))
@@ -167,17 +167,17 @@ class Counterexample:
         else:
             lines.append(f" {'':>{width}}  {_shown(self.states[0])}")
             for i, action in enumerate(self.actions, 1):
-                after = _shown(self.states[i]) if i < len(self.states) else f"back to after {self.lasso}"
+                after = _shown(self.states[i]) if i < len(self.states) else f"back to the state after step {self.lasso}"
                 lines.append(f" {i:>{width}}  {_shown(action)} -> {after}")
         return "\n".join(lines)
 
     def _headline(self) -> str:
         steps = f"{len(self.actions)} step{'s' if len(self.actions) != 1 else ''}"
         if self.claim == "deadlock":
-            return f"deadlock: nothing can happen after {steps}"
+            return f"deadlock: no action is possible after {steps}"
         if self.claim == "eventually":
-            loop = f"repeats from step {self.lasso}" if self.closes else "stays as it is"
-            return f"{self.property} never comes: after {steps} the behavior {loop} forever"
+            loop = f"repeats from step {self.lasso}" if self.closes else "stays in the same state"
+            return f"{self.property} never holds: after {steps} the behavior {loop} forever"
         detail = f": {self.detail}" if self.detail else ""
         return f"{self.property} fails after {steps}{detail}"
 
@@ -198,7 +198,7 @@ class Counterexample:
     def _rows(self) -> tuple[list[list[Any]], list[list[str]]]:
         """Return the steps of a cluster with their replies, and its state after the last one, as rows of text."""
         if self.replies is None:
-            return StepText(()).rows(self.actions, ()), []
+            return StepText((), old_wording=True).rows(self.actions, ()), []
         text = StepText(self.system._world.python_nodes().keys())
         last = self.lasso if self.closes and self.lasso is not None else -1
         return text.rows(self.actions, self.replies), text.state(self.states[last]) if self.states else []
@@ -207,15 +207,15 @@ class Counterexample:
     def _is_cluster(self) -> bool:
         return is_cluster(self.system)
 
-    # -- to see again ---------------------------------------------------------------------------------
+    # -- replaying and plotting -----------------------------------------------------------------------
 
     def replay(self, steps: int | None = None) -> Any:
-        """Repeat the steps, on a copy of the cluster or on the specification.
+        """Replay the steps, on a copy of the cluster or on the specification.
 
         Parameters
         ----------
         steps : int, optional
-            How many steps to repeat; all by default.
+            The number of steps to replay; all by default.
 
         Returns
         -------
@@ -257,7 +257,7 @@ class Counterexample:
         drawn.set_xlabel("step")
         return drawn
 
-    # -- to keep --------------------------------------------------------------------------------------
+    # -- saving ---------------------------------------------------------------------------------------
 
     def save(self, path: str | os.PathLike[str]) -> Path:
         """Write the counterexample to a file. It contains data only, no code.
@@ -270,7 +270,7 @@ class Counterexample:
         return where
 
     def _data(self) -> dict[str, Any]:
-        """All of it as data, but a specification."""
+        """Return the counterexample as data. It includes a cluster, but not a specification."""
         names = ("property", "claim", "kinds", "lasso", "detail", "actions", "before", "calls", "states", "replies")
         cluster = self.system.save() if self._is_cluster else None
         return {**{name: getattr(self, name) for name in names}, "cluster": cluster}
@@ -343,11 +343,11 @@ def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[
 
 
 def _of_format_1(content: bytes) -> dict[str, Any]:
-    """The data of a file of version 0.1.0."""
+    """Parse a file of version 0.1.0."""
     try:
         saved = json.loads(content)
         if saved.pop("format") != _FORMAT_1:
-            raise SaveFileError("this is no saved counterexample")
+            raise SaveFileError("this is not a saved counterexample")
         packed = {name: decode(unpacked(saved[name])) for name in ("actions", "states", "before", "calls")}
         return {**saved, **packed, "cluster": None if saved["cluster"] is None else unpacked(saved["cluster"])}
     except (AttributeError, KeyError, TypeError, ValueError, zlib.error) as error:
@@ -365,7 +365,7 @@ def _made(system: Any, known: Mapping[str, Any]) -> Counterexample:
 
 
 def _restored(saved: bytes, known: Mapping[str, Any]) -> Counterexample:
-    """From a pickle of version 0.1.0."""
+    """Restore a counterexample from a pickle of version 0.1.0."""
     from ..cluster import load
 
     return _made(load(saved), known)
@@ -376,11 +376,11 @@ def unpacked(text: str) -> bytes:
     try:
         return zlib.decompress(base64.b85decode(units.text(text, "text")))
     except (ValueError, zlib.error):
-        raise ParameterError("text", text, "what Counterexample.to_pytest wrote") from None
+        raise ParameterError("text", text, "text that Counterexample.to_pytest wrote") from None
 
 
 def _by_steps(columns: Mapping[str, Any], ends: Sequence[int]) -> dict[str, Any]:
-    """A trace in which every row has the number of its step for its time; 0: before the first."""
+    """Return trace columns in which each row's time is the number of its step, or 0 before the first step."""
     rows = np.arange(len(columns["kind"]))
     step = np.searchsorted(np.asarray(ends), rows, side="right").astype(np.float64)
     kinds = list(columns["kinds"])
@@ -389,7 +389,7 @@ def _by_steps(columns: Mapping[str, Any], ends: Sequence[int]) -> dict[str, Any]
     }
     for row in np.flatnonzero(columns["kind"] == kinds.index("drop")):
         if sent.get(int(columns["id"][row])) == step[row]:
-            step[row] += 0.4  # lost on the way, at once
+            step[row] += 0.4  # dropped in the step that sent it: give the arrow some length
     return {**columns, "time": step}
 
 

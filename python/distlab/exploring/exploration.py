@@ -1,4 +1,4 @@
-"""Exhaustive exploration: visit every state that any order of events can lead to, and check properties."""
+"""The model checker: visits every state that any order of events can lead to, and checks properties."""
 
 from __future__ import annotations
 
@@ -34,25 +34,25 @@ _Properties = Mapping[str, _Predicate] | Iterable[_Predicate] | _Predicate | Non
 
 @dataclass(frozen=True)
 class Budget(Savable):
-    """How often each kind of fault may happen in an exploration. None means any number of times.
+    """The fault budget of an exploration: the maximum number of each kind of fault on a path. None means unlimited.
 
     Attributes
     ----------
     crashes : int or None
-        How many crashes; a crash loses memory, timers, and writes that are not durable.
+        The number of crashes. A crash loses memory, timers, and writes that are not durable.
     recoveries : int or None
-        How many restarts of crashed nodes.
+        The number of restarts of crashed nodes.
     drops : int or None
-        How many lost messages.
+        The number of lost messages.
     duplicates : int or None
-        How many messages that arrive a second time.
+        The number of messages that are delivered a second time.
     partitions : int or None
-        How many partitions of the network into two groups; each may heal again.
+        The number of partitions of the network into two groups; each may heal again.
     timeouts : int or None
-        How many timers that fire.
+        The number of timers that fire.
     lies : int or None
-        How many Byzantine messages, which are slightly wrong: a boolean is inverted, a number is off by one, or an item
-        is missing. Each affects one receiver only; others may get the correct message.
+        The number of Byzantine messages, which are slightly wrong: a boolean is inverted, a number is off by one, or an
+        item is missing. Each affects one receiver only; others may get the correct message.
 
     Examples
     --------
@@ -80,7 +80,7 @@ class Budget(Savable):
     def to_data(self) -> dict[str, int | None]:
         """Return the budget as data for the native module."""
         data = {it.name: getattr(self, it.name) for it in fields(self)}
-        if self.lies == 0:  # version 0.1.0 knew of none
+        if self.lies == 0:  # omitted, as in version 0.1.0, which had no lies
             del data["lies"]
         return data
 
@@ -177,8 +177,8 @@ class Exploration(Savable):
     complete : bool
         Whether every reachable state was visited.
     stopped : str or None
-        If not complete, what ended the exploration: ``counterexample``, ``depth``, ``states``, ``memory``, ``time``,
-        ``cancelled``, ``walks``.
+        If not complete, the reason: ``counterexample``, ``depth``, ``states``, ``memory``, ``time``, ``cancelled`` or
+        ``walks``.
     terminal : int
         The number of states in which no action is possible.
     properties : tuple of PropertyResult
@@ -194,13 +194,13 @@ class Exploration(Savable):
     collision : float
         The approximate probability that two different states had the same hash, so that one was missed.
     memory_bytes : int
-        The peak memory for remembered states, in bytes.
+        The peak memory of the search, in bytes.
     seconds : float
         How long the exploration took, in real time.
     graph : StateGraph or None
         The states and edges, if ``graph=True``.
     deadlock : bool
-        Whether states in which no action is possible were looked for.
+        Whether the search checked for deadlocks: states in which no action is possible.
     vacuous : str or None
         If ``ok`` is True only because there was nothing to check, the reason: there is one state or no property, only
         faults happen, or no call ever succeeds. :func:`explore` then issues a :class:`VacuousWarning`.
@@ -239,7 +239,7 @@ class Exploration(Savable):
     def ok(self) -> bool | None:
         """Whether all properties hold. None if no counterexample was found, but not every state was visited.
 
-        If all that was asked for are properties of the kind ``sometimes``, it is enough that each was seen.
+        If all properties are of the kind ``sometimes``, it is enough that each was satisfied in some state.
         """
         if self.violations or any(it.outcome == "fails" for it in self.properties):
             return False
@@ -265,7 +265,9 @@ class Exploration(Savable):
             raise PropertyViolation(failed[0].name)
         if not self.complete:
             allow = "max_depth=, max_states=, memory= or time_limit="
-            raise BudgetExceeded(str(self.stopped), f"{self!r}: allow more with {allow}, or make the system smaller")
+            raise BudgetExceeded(
+                str(self.stopped), f"{self!r}: raise the limit with {allow}, or make the system smaller"
+            )
         return self
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
@@ -275,20 +277,20 @@ class Exploration(Savable):
         return plot.exploration(self, ax, **options)
 
     def __repr__(self) -> str:
-        said = {True: "all holds", False: "fails", None: "unknown, nothing found yet"}[self.ok]
+        summary = {True: "all properties hold", False: "fails", None: "unknown, no violation found"}[self.ok]
         if self.vacuous:
-            said = f"vacuous: {self.vacuous}"
+            summary = f"vacuous: {self.vacuous}"
         if self.violation is not None:
-            said = f"{self.violation.property} fails after {len(self.violation)} steps"
+            summary = f"{self.violation.property} fails after {len(self.violation)} steps"
         size = f"{self.distinct:,} distinct states of {self.generated:,} generated, depth {self.depth}"
         end = "complete" if self.complete else f"incomplete ({self.stopped})"
-        return f"<Exploration: {said}; {size}; {end}>"
+        return f"<Exploration: {summary}; {size}; {end}>"
 
     def _repr_html_(self) -> str:
         rows = [[it.name, it.claim, "vacuous" if self.vacuous else it.outcome] for it in self.properties]
         taken = [[kind, f"{all_:,}", f"{new:,}"] for kind, (all_, new) in self.coverage.items()]
-        text = table(["property", "claim", "outcome"], rows, repr(self))
-        text += table(["action", "taken", "to new states"], taken)
+        text = table(["property", "kind", "outcome"], rows, repr(self))
+        text += table(["action", "taken", "new states"], taken)
         return text + (self.violation._repr_html_() if self.violation is not None else "")
 
 
@@ -317,7 +319,7 @@ def explore(
     progress: bool = False,
     **of_cluster: Any,
 ) -> Exploration:
-    """Explore every state that a system can reach, and check properties in each of them.
+    """Model-check a system: visit every state that it can reach, and check properties in each of them.
 
     Parameters
     ----------
@@ -328,29 +330,31 @@ def explore(
         For a cluster: whether to check the invariants of its protocols, or the names of those to check. Predicates, or
         a mapping of names to predicates, are further properties as in ``always``.
     always, sometimes, eventually : mapping of str to callable, or callables, or callable
-        Properties that must hold in every state, in at least one state, and at some time in every run. Predicates are
-        called with a state of the specification, or with a :class:`View` of the cluster. ``eventually`` assumes weak
-        fairness: an action that stays possible for ever happens at some time, except faults.
+        Properties that must hold in every state (safety), in at least one state (reachability), and at some time in
+        every run (liveness). Predicates are called with a state of the specification, or with a :class:`View` of the
+        cluster. ``eventually`` assumes weak fairness: an action that stays enabled forever is eventually taken, unless
+        it is a fault.
     faults : Budget, optional
-        For a cluster: which faults may happen, and how often. None by default.
+        For a cluster: the maximum number of faults of each kind. By default there are no faults.
     max_depth, max_states : int, optional
-        The longest path (in states, including the initial one), and the most distinct states; no limit by default.
+        The maximum length of a path (in states, including the initial one), and the maximum number of distinct states;
+        unlimited by default.
     memory : int or str
-        The most memory for remembered states: a number of bytes, or text such as ``"4GB"``.
+        The memory limit of the search: a number of bytes, or text such as ``"4GB"``.
     time_limit : duration, optional
         How long to explore, in real time; no limit by default.
     strategy : {"breadth-first", "depth-first", "walks"}
         ``"breadth-first"`` finds the shortest counterexamples. ``"depth-first"`` follows one path to its end first.
-        ``"walks"`` makes random walks and remembers no states, for systems that are too large to explore.
+        ``"walks"`` makes random walks and stores no states, for systems that are too large to search exhaustively.
     walks, seed : int
         The number of random walks (of ``max_depth`` states each), and the seed of their random numbers.
     threads : int, optional
         The number of threads; by default one for each core. Code in Python runs on one. The result does not depend on
         this number.
     symmetry : bool, or groups of nodes
-        Whether to count states as one if they differ only in the names of interchangeable parts. For a specification,
-        its method ``representative(state)`` decides. For a cluster, give the groups of interchangeable nodes: they must
-        differ only in their names, and no other node may be configured with an order of them.
+        Enables symmetry reduction: states count as one if they differ only in the names of interchangeable parts. For a
+        specification, its method ``representative(state)`` decides. For a cluster, give the groups of interchangeable
+        nodes: they must differ only in their names, and no other node may be configured with an order of them.
     reduction : bool
         Whether to try only one order of independent actions (partial-order reduction). Switched off automatically where
         it would be unsound.
@@ -361,7 +365,7 @@ def explore(
     graph : bool
         Whether to keep the graph of states.
     hash_bits : {64, 128}
-        The size of the hashes by which states are told apart.
+        The size in bits of the fingerprints that identify states.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
     **of_cluster
@@ -388,8 +392,8 @@ def explore(
 
     Notes
     -----
-    A visited state takes about 11 bytes; states whose successors are not known yet take more. Lecture notes 2.14;
-    Lamport, *Specifying Systems*; Clarke, Grumberg, Peled, *Model Checking*.
+    A visited state takes about 11 bytes; states in the frontier take more. See Lamport, *Specifying Systems*, and
+    Clarke, Grumberg and Peled, *Model Checking* (lecture notes 2.14).
 
     Examples
     --------
@@ -415,7 +419,7 @@ def explore(
     if is_cluster(system):
         groups = None if isinstance(symmetry, bool) else _groups(symmetry)
         if symmetry is True:
-            raise ParameterError("symmetry", symmetry, "the groups of nodes that are alike, such as [['db0', 'db1']]")
+            raise ParameterError("symmetry", symmetry, "groups of interchangeable nodes, such as [['db0', 'db1']]")
         names = _named(invariants, system)
         return _of_cluster(system, settings, claims, names, faults or Budget(), groups, progress, of_cluster, again)
     if isinstance(invariants, str) or (
@@ -435,7 +439,7 @@ def explore(
         if symmetry is not False and getattr(system, "representative", None) is None:
             raise ParameterError("symmetry", symmetry, "False, or a specification with a method representative(state)")
         if reduction:
-            raise ParameterError("reduction", reduction, "False: for specifications written in Python there is none")
+            raise ParameterError("reduction", reduction, "False: Python specifications have no partial-order reduction")
         settings["threads"] = 1
         own, given = parts(system, claims), {name: predicate for name, _, predicate in claims}
         more = {"predicates": given, "options": again}
@@ -499,13 +503,13 @@ def _settings(
 
 
 def _groups(symmetry: Any) -> list[list[str]]:
-    """Groups of nodes that are alike."""
-    allowed = "True, False, or lists of names of nodes that are alike"
+    """Validate and return the groups of interchangeable nodes."""
+    allowed = "True, False, or lists of names of interchangeable nodes"
     return [units.members(it, "symmetry", allowed) for it in units.listed(symmetry, "symmetry", allowed)]
 
 
 def _predicates(invariants: Any) -> _Properties:
-    """Of what was given as invariants, the predicates."""
+    """Return the predicates in the argument ``invariants``."""
     if isinstance(invariants, bool | str):
         return None
     if isinstance(invariants, Mapping) or callable(invariants):
@@ -516,7 +520,7 @@ def _predicates(invariants: Any) -> _Properties:
 
 
 def _named(invariants: Any, cluster: Any) -> bool | list[str]:
-    """Of what was given as invariants, the names of the protocols' own."""
+    """Return the named invariants in the argument ``invariants``, or a bool for all or none."""
     if isinstance(invariants, bool):
         return invariants
     if isinstance(invariants, str):
@@ -548,7 +552,7 @@ def _claims(parameter: str, claim: str, given: _Properties) -> Iterator[tuple[st
 def _explored(
     system: Any, run: Callable[[Any], dict[str, Any]], settings: Mapping[str, Any], progress: bool, **more: Any
 ) -> Exploration:
-    """Runs an exploration, and makes what it found an :class:`Exploration`."""
+    """Run a search, and convert its result to an :class:`Exploration`."""
     begin = time.perf_counter()
     with _bar(progress) as report, quietly():
         found = run(report)
@@ -583,7 +587,7 @@ _WITHOUT_WORK = frozenset(("start", "crash", "recover", "cut", "heal"))
 def _vacuity(
     found: Exploration, system: Any, given: Mapping[str, Any], operations: tuple[int, bool, bool] | None
 ) -> str | None:
-    """Return why an exploration without a violation shows nothing; None if it is evidence.
+    """Return the reason why an exploration without a violation is vacuous, or None if it checked something.
 
     ``given`` has the user's ``predicates`` and ``calls``. ``operations`` is None except for a cluster: the number of
     calls, whether any is answered, and whether any succeeds.
@@ -594,13 +598,13 @@ def _vacuity(
     if operations is not None:
         calls, answered, succeeded = operations
         in_python = len(system._world.python_nodes())
-        # An open request to a built-in system may be meant to abort: its invariants are checked all the same.
+        # An earlier request to a built-in system may be meant to abort; its invariants are still checked.
         if found.complete and calls and not succeeded and (given["calls"] or in_python):
             return "no call ever succeeds" if answered else "no call is ever answered"
         if found.complete and found.coverage.keys() <= _WITHOUT_WORK:
             return "no message, timer or call is ever handled"
         if not given["predicates"] and in_python == len(system._world.names):
-            has_property = False  # the invariants of the built-in protocols say nothing about these nodes
+            has_property = False  # built-in invariants do not apply to Python nodes
     return None if has_property or found.deadlock else "there is no property to check"
 
 
@@ -630,15 +634,17 @@ def _of_cluster(
     given: Mapping[str, Any],
     again: Mapping[str, Any],
 ) -> Exploration:
-    """Explores a cluster from where it is; its counterexamples hold a fork that stands there."""
+    """Explore a cluster from its current state. The counterexamples hold a fork in that state."""
     if not isinstance(budget, Budget):
         raise ParameterTypeError("faults", budget, "a distlab.Budget")
     built_in, own = cluster._split_invariants(invariants)
-    asked = setup(cluster, budget, not cluster._is_all_python and built_in, groups, given)
+    native_setup = setup(cluster, budget, not cluster._is_all_python and built_in, groups, given)
     base = cluster.fork()
     base._check_each_step({})  # the exploration checks them, as properties
     taken = {name for name, _, _ in claims}
     claims = [*((name, "always", it) for name, it in own.items() if name not in taken), *claims]
     predicates = {name: predicate for name, _, predicate in claims}
-    more = {"predicates": predicates, "calls": asked["calls"], "options": again}
-    return _explored(base, lambda it: base._world.explore(asked, claims, settings, it), settings, progress, **more)
+    more = {"predicates": predicates, "calls": native_setup["calls"], "options": again}
+    return _explored(
+        base, lambda it: base._world.explore(native_setup, claims, settings, it), settings, progress, **more
+    )

@@ -1,4 +1,4 @@
-"""Write your own specifications to explore: states, actions and properties."""
+"""Specifications written in Python, for model checking: states, actions and properties."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _Predicate = TypeVar("_Predicate", bound=Callable[..., object])
 
 
 def _marked(predicate: _Predicate, claim: str) -> _Predicate:
-    """A predicate that knows what it claims."""
+    """Mark a predicate as a property of the given kind, and return it."""
     if not callable(predicate):
         raise ParameterTypeError("predicate", predicate, "a method (self, state)")
     setattr(predicate, _CLAIM, claim)
@@ -43,8 +43,8 @@ class Spec:
         Further properties that must hold in every state. It may also be a method: ``invariants(self)`` returns the
         mapping, and ``invariants(self, state)`` returns a bool, or a mapping of names to bools.
     unfair : collection of str
-        Kinds of actions that need not ever happen, such as crashes and losses. All others are weakly fair: if they stay
-        possible for ever, they happen at some time. This matters only for ``eventually``.
+        Kinds of actions that need never happen, such as crashes and losses. All others are weakly fair: if they stay
+        enabled forever, they are eventually taken. This affects only ``eventually`` properties.
 
     Examples
     --------
@@ -92,7 +92,7 @@ class Spec:
             type(self).__name__, "actions(self, state) is missing: it yields pairs (name, next state)", state
         )
 
-    # -- what is claimed ------------------------------------------------------------------------------
+    # -- properties -----------------------------------------------------------------------------------
 
     @staticmethod
     def always(predicate: _Predicate) -> _Predicate:
@@ -101,7 +101,7 @@ class Spec:
 
     @staticmethod
     def sometimes(predicate: _Predicate) -> _Predicate:
-        """Mark a method as a property that must hold in at least one state: something that should be possible."""
+        """Mark a method as a property that must hold in at least one state (reachability)."""
         return _marked(predicate, "sometimes")
 
     @staticmethod
@@ -109,7 +109,7 @@ class Spec:
         """Mark a method as a property that must hold at some time in every fair run (liveness)."""
         return _marked(predicate, "eventually")
 
-    # -- by hand --------------------------------------------------------------------------------------
+    # -- stepping through states ----------------------------------------------------------------------
 
     def initial(self) -> list[Any]:
         """Return the states from :meth:`init` as a list."""
@@ -121,7 +121,7 @@ class Spec:
         else:
             given = [given]
         if not given:
-            raise SpecError(type(self).__name__, "init(self) returned no state to begin with")
+            raise SpecError(type(self).__name__, "init(self) returned no initial state")
         return given
 
     def follow(self, actions: Iterable[Any], start: Any = None, *, strict: bool = True) -> list[Any]:
@@ -198,12 +198,12 @@ class Spec:
             yield str(name), "always", predicate
 
     def _of_state(self, check: Callable[[Any], Any]) -> Iterator[tuple[str, str, Callable[[Any], object]]]:
-        """``invariants(self, state)`` answers for one state: a bool, or a bool for every name."""
-        answer = check(self.initial()[0])
-        if not isinstance(answer, Mapping):
+        """Yield the properties of a method ``invariants(self, state)``, which returns a bool or a mapping to bools."""
+        result = check(self.initial()[0])
+        if not isinstance(result, Mapping):
             yield "invariants", "always", check
             return
-        for name in answer:
+        for name in result:
             yield str(name), "always", partial(_one_of, check, name)
 
     def holds(self, name: str, state: Any) -> bool:

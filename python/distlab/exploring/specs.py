@@ -1,4 +1,4 @@
-"""Published specifications with known numbers of states, which test the explorer.
+"""Published specifications with known state counts, which test the model checker.
 
 The classes here are the same systems, rewritten in Rust. Most have a parameter ``flaw`` that introduces a bug, so that
 a property fails.
@@ -13,7 +13,7 @@ class                       from                                               c
 :class:`EWD840`             TLA+ examples, ``ewd840``                          N = 3                302
 :class:`ChangRoberts`       TLA+ examples, ``chang_roberts``                   N = 3                137
 :class:`AlternatingBit`     TLA+ examples, ``SpecifyingSystems/TLC``           2 values, 2 + 2      240
-                                                                               under way
+                                                                               in flight
 :class:`Paxos`              Stateright 0.31, ``examples/paxos.rs``             1, 2, 3 clients      265, 16,668,
                                                                                                     1,194,428
 :class:`Pings`              arithmetic                                         k clients, m pings   (2m+1)^k,
@@ -123,7 +123,7 @@ class DiningPhilosophers(BuiltIn):
     seats : int
         The number of philosophers, from 2 to 8.
     flaw : {None, "everybody_holds_left", "eats_dirty"}
-        ``"everybody_holds_left"``: at the beginning everybody holds one fork. ``"eats_dirty"``: a hungry philosopher
+        ``"everybody_holds_left"``: initially every philosopher holds one fork. ``"eats_dirty"``: a hungry philosopher
         also eats with dirty forks.
     """
 
@@ -179,7 +179,7 @@ class AlternatingBit(BuiltIn):
     values : int
         The number of different values that are sent, from 1 to 4.
     under_way : int
-        The most messages, and the most acknowledgements, in transit at a time, from 1 to 4.
+        The maximum number of messages in flight, and of acknowledgements in flight, from 1 to 4.
     loss : bool
         Whether the channels can lose messages.
     flaw : {None, "trusts_any_acknowledgement", "acknowledges_ahead"}
@@ -206,7 +206,7 @@ class Pings(BuiltIn):
     pings : int
         The number of pings of each client, from 1 to 80.
     loss : bool
-        Whether pings and their answers may be lost.
+        Whether pings and their responses may be lost.
 
     Examples
     --------
@@ -244,13 +244,13 @@ class Paxos(BuiltIn):
 
 @dataclass(frozen=True)
 class PrimaryBackup(BuiltIn):
-    """A primary and its backup, which may lose contact with each other (lecture notes 2.2.1).
+    """Failover between a primary and its backup, which may be partitioned from each other (lecture notes 2.2.1).
 
     Parameters
     ----------
     arbiter : {"test_and_set", "read_then_set", "nobody"}
-        What decides which of the two continues: a flag with an atomic test-and-set, a flag that is first read and then
-        set in a second step, or nothing.
+        The mechanism that decides which of the two continues alone: a flag with an atomic test-and-set, a flag that is
+        read and set in separate steps, or none.
 
     Examples
     --------

@@ -1,4 +1,4 @@
-"""Nodes that lie, from Python."""
+"""Byzantine faults, injected from Python."""
 
 import numpy as np
 import pytest
@@ -29,7 +29,7 @@ def heard(lie, says):
     return [cluster.node(name).heard for name in ("n1", "n2")]
 
 
-def test_what_nodes_of_ones_own_say_can_be_changed():
+def test_messages_of_python_nodes_can_be_altered():
     vote = {"vote": False, "terms": [1, 2]}
     one, other = heard(lambda it: it.lie("n0", set={"vote": True, "terms.1": 9}, peer="n1"), [vote])
     assert (one, other) == ([("n0", {"vote": True, "terms": [1, 9]})], [("n0", vote)])
@@ -41,7 +41,7 @@ def test_what_nodes_of_ones_own_say_can_be_changed():
     assert {msg for _, msg in one} == {(True, 5), (False, 5), (True, 4), (True, 6)}
 
 
-def test_any_value_can_stand_in_for_another():
+def test_a_field_can_be_set_to_any_value():
     whole = {"pair": (1, 2), "data": b"abc", "names": {"a"}}
     lies = {"pair": (3, 4), "data": b"xyz", "names": {"b"}, "term": np.int64(7)}
     one, _ = heard(lambda it: it.lie("n0", set=lies), [whole])
@@ -60,14 +60,14 @@ def test_any_value_can_stand_in_for_another():
     assert read.result == b"lie!"
 
 
-def test_a_function_may_say_anything():
-    def two_faced(to, message):
+def test_a_function_can_replace_any_message():
+    def equivocate(to, message):
         return {"vote": to}
 
     def in_place(to, message):
         message["vote"] = to
 
-    for function in (two_faced, in_place):
+    for function in (equivocate, in_place):
         one, other = heard(lambda it, lie=function: it.lie("n0", lie), [{"vote": 0}])
         assert (one, other) == ([("n0", {"vote": "n1"})], [("n0", {"vote": "n2"})])
     with pytest.raises(ZeroDivisionError):
@@ -75,7 +75,7 @@ def test_a_function_may_say_anything():
 
 
 def two_leaders(seed, *, lies):
-    """Whether two servers that do not hear each other both win a vote of the third, in one term."""
+    """Return whether two partitioned servers both win the third server's vote in the same term."""
     raft = dl.Raft(3, seed=seed, election_timeout=("150ms", "155ms"), check_invariants=["ElectionSafety"])
     raft.cut("n0", "n1").cut("n1", "n0")
     if lies:
@@ -87,7 +87,7 @@ def two_leaders(seed, *, lies):
     return False
 
 
-def test_a_raft_server_that_votes_twice_is_found_out():
+def test_a_raft_server_that_votes_twice_violates_election_safety():
     assert not any(two_leaders(seed, lies=False) for seed in range(20))
     assert sum(two_leaders(seed, lies=True) for seed in range(20)) > 10
 
@@ -145,7 +145,7 @@ def test_an_exploration_tries_every_slight_lie():
         raft.replay(liar.violation.actions, invariants=["ElectionSafety"])
 
 
-def test_nodes_of_ones_own_lie_in_explorations_too():
+def test_model_checking_alters_messages_of_python_nodes():
     cluster = dl.Cluster.of([Voter(), Voter()])
     found = cluster.explore(
         calls={"n0": [True]},
@@ -156,7 +156,7 @@ def test_nodes_of_ones_own_lie_in_explorations_too():
 
 
 class Counter(Voter):
-    """Tells everybody how often it was called."""
+    """Broadcasts the number of calls that it has received."""
 
     def __init__(self):
         super().__init__()
@@ -180,7 +180,7 @@ def observed_by_others(first, then):
     return cluster.fingerprint_of(["n1", "n2"])
 
 
-def test_a_node_with_an_old_state_is_a_liar_who_replays():
+def test_a_rolled_back_node_looks_like_one_that_replays_messages():
     def honest(cluster, begun):
         pass
 
@@ -203,7 +203,7 @@ def test_a_node_with_an_old_state_is_a_liar_who_replays():
         lambda seed: dl.Swim(5, seed=seed),
     ],
 )
-def test_every_crash_is_suspected_by_all_in_the_end(make):
+def test_all_nodes_eventually_suspect_every_crash(make):
     for seed in range(50):
         beats = make(seed).at(5 + seed / 10).crash("n1").run(until="60s")
         quality = beats.quality()

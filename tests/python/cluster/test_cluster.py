@@ -1,4 +1,4 @@
-"""The base class: every verb of every cluster, on the smallest protocols that show it."""
+"""The methods of the base class ``Cluster``, each tested on a minimal protocol."""
 
 import math
 import pickle
@@ -15,7 +15,7 @@ import distlab as dl
 
 
 class Probe(dl.Node):
-    """Remembers on disk what it hears; ticks when told."""
+    """Stores the messages that it receives on disk, and sets a timer on request."""
 
     def __init__(self):
         self.heard = []
@@ -56,7 +56,7 @@ def heard(cluster, node):
     return [msg for _, msg in cluster.node(node).heard]
 
 
-def test_time_moves_as_told():
+def test_time_advances_as_requested():
     cluster = probes()
     assert cluster.run_for("150ms").now == 0.15
     assert cluster.run_for(timedelta(milliseconds=50)).now == 0.2
@@ -85,7 +85,7 @@ def test_run_until_an_operation_or_a_condition():
         cluster.run_until(7)
 
 
-def test_an_operation_of_a_dead_node_stays_pending():
+def test_an_operation_of_a_crashed_node_stays_pending():
     cluster = probes().crash("n0")
     op = tell(cluster, "n0", "n1", 1)
     assert not cluster.run_until(op, timeout="5s")
@@ -124,12 +124,12 @@ def test_planned_faults_and_planned_code():
         (lambda c: c.omit("n1", receive=1.0, peer="n0"), lambda c: c.omit("n1", peer="n0")),
     ],
 )
-def test_faults_that_lose_messages_until_they_are_repaired(break_it, mend_it):
+def test_faults_that_lose_messages_until_they_are_repaired(inject, repair):
     cluster = probes()
-    break_it(cluster)
+    inject(cluster)
     tell(cluster, "n0", "n1", 1)
     cluster.run_for("1s")
-    mend_it(cluster)
+    repair(cluster)
     tell(cluster, "n0", "n1", 2)
     cluster.run_for("1s")
     assert heard(cluster, "n1") == [2]
@@ -155,7 +155,7 @@ def test_slow_nodes_disks_and_weather():
     assert cluster.now == pytest.approx(0.006 + 0.021)
 
 
-def test_clocks_are_the_nodes_own():
+def test_each_node_has_its_own_clock():
     cluster = probes().skew("n0", offset="-5s").skew("n1", drift_ppm=1_000_000).freeze("n2")
     for node in cluster.nodes:
         cluster.call(node, "tick")
@@ -171,7 +171,7 @@ def test_clocks_are_the_nodes_own():
     assert cluster.node("n2").ticks == 100
 
 
-def test_disks_lose_what_is_not_durable():
+def test_a_crash_loses_unsynced_writes():
     cluster = probes(disk=dl.Disk(sync="10ms"))
     cluster.inject("n0", "n1", "kept").run_for("20ms")
     cluster.inject("n0", "n1", "lost").run_for("5ms")
@@ -185,7 +185,7 @@ def test_disks_lose_what_is_not_durable():
     assert cluster.run_for("2ms").crash("n1").state("n1")["disk"] == ["kept", "slow"]
 
 
-def test_by_hand():
+def test_manual_mode():
     cluster = probes(manual=True)
     tell(cluster, "n0", "n1", "a")
     tell(cluster, "n0", "n1", "b")
@@ -212,7 +212,7 @@ def test_by_hand():
     assert cluster.run_for("1s").node("n0").ticks == 101
 
 
-def test_writes_by_hand():
+def test_writes_complete_on_request_in_manual_mode():
     cluster = probes(manual=True, disk=dl.Disk(sync="10ms"))
     cluster.inject("n0", "n1", 1)
     assert [it["kind"] for it in cluster.pending()] == ["sync"]
@@ -283,7 +283,7 @@ def test_every_flipped_byte_is_noticed():
         (lambda c: c.inject("n0", "n1", object()), dl.SerializationError, "object"),
     ],
 )
-def test_wrong_calls_say_what_is_right_and_change_nothing(call, error, message):
+def test_invalid_calls_name_the_allowed_values_and_change_nothing(call, error, message):
     cluster = probes()
     before = cluster.fork()
     with pytest.raises(error, match=message):
@@ -310,7 +310,7 @@ def test_wrong_calls_say_what_is_right_and_change_nothing(call, error, message):
         (lambda: probes(limits={"luck": 1}), dl.ParameterError, "limits"),
     ],
 )
-def test_wrong_clusters(make, error, message):
+def test_invalid_cluster_arguments_are_rejected(make, error, message):
     with pytest.raises(error, match=message):
         make()
 
@@ -376,7 +376,7 @@ def test_python_and_built_in_nodes_share_a_cluster():
     assert cluster.node("py").seen == 1 or cluster.metrics["notes"].get("foreign message")
 
 
-def test_dataclasses_travel():
+def test_dataclasses_can_be_messages():
     cluster = dl.Cluster.of([Bouncer(), Bouncer()])
     cluster.inject("n0", "n1", Ball(9)).run_for("1s")
     assert cluster.metrics["sent"] == 9
@@ -410,7 +410,7 @@ def test_two_clusters_run_in_two_threads():
     assert alone == together
 
 
-def test_a_running_cluster_is_busy_for_others():
+def test_a_running_cluster_is_busy_for_other_threads():
     raft = dl.Raft(3, seed=1)
     thread = threading.Thread(target=lambda: raft.run(until="3000s"))
     thread.start()
@@ -486,7 +486,7 @@ def test_reprs_are_one_useful_line():
     assert "<table>" in cluster._repr_html_() and "<table>" in cluster.history._repr_html_()
 
 
-def test_every_verb_of_a_client_does_what_it_says():
+def test_every_client_method_has_its_effect():
     raft = dl.Raft(3, seed=1)
     alice = raft.client("alice")
 
@@ -525,7 +525,7 @@ def test_every_verb_of_a_client_does_what_it_says():
         (lambda: dl.TwoPhaseCommit(3, trace="off"), lambda it: it.in_doubt_intervals()),
     ],
 )
-def test_what_is_read_from_the_trace_asks_for_one(cluster, ask):
+def test_queries_that_need_a_trace_fail_without_one(cluster, ask):
     with pytest.raises(dl.ParameterError, match="read from the trace, which is"):
         ask(cluster())
 

@@ -21,7 +21,7 @@ WITHOUT_CLIENTS = {dl.Berkeley, dl.Cristian, dl.Generals, dl.Heartbeats, dl.Ntp,
 
 OLD_NAMES = {"accounts", "attempts", "chunkservers", "daemons", "every", "interval", "machines", "members", "clients"}
 OLD_NAMES |= {"participants", "patience", "period", "replicas", "retries", "retry", "servers", "upstreams", "wait"}
-#: Parameters that have one of these names, but another meaning.
+#: Parameters that have one of the common or old names, but a different meaning.
 OTHER_MEANINGS = {
     dl.Bank: {"every"},  # between transfers
     dl.Cristian: {"retry"},  # the pause after a rejected response
@@ -33,7 +33,7 @@ OTHER_MEANINGS = {
     dl.Swim: {"patience"},  # a factor
 }
 
-#: For each new name a value that is the default of no system.
+#: For each new name, a value that no system has as its default.
 VALUES = {"nodes": 6, "timeout": "7ms", "tries": 2, "heartbeat": "70ms"}
 ALIASES = [(it, *pair) for it in SYSTEMS for pair in getattr(it.__init__, "__aliases__", {}).items()]
 NEEDS = {

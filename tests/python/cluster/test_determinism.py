@@ -1,4 +1,4 @@
-"""The same seed and the same calls give the same run: twice, forked, saved, in another process, in any build."""
+"""The same seed and calls give the same run: when repeated, forked, saved, in another process, and in any build."""
 
 import json
 import os
@@ -13,7 +13,7 @@ from support.tiers import scaled
 
 
 def stormy(seed):
-    """Five servers, a load, and everything that may go wrong with them."""
+    """Return a Raft cluster of five servers with a workload and many kinds of faults."""
     raft = dl.Raft(
         5,
         seed=seed,
@@ -42,7 +42,7 @@ def test_a_run_is_the_same_twice_forked_and_saved():
                 assert np.array_equal(column, run.trace.columns[name]), f"seed {seed}: {name}"
 
 
-def test_looking_does_not_change_a_run():
+def test_observing_does_not_change_a_run():
     plain = stormy(3)
     plain.watch(False).set_trace("off")
     looked_at = stormy(3)
@@ -52,8 +52,8 @@ def test_looking_does_not_change_a_run():
     assert plain.run(until="10s").fingerprint == looked_at.fingerprint
 
 
-# What a seed means must not change by accident: a change here belongs into the release notes. The numbers
-# were noted with an unoptimized build; the tests run with an optimized one.
+# The run of a seed must not change by accident: a change here belongs in the release notes. The numbers were recorded
+# with an unoptimized build, and the tests run with an optimized one.
 COMMITTED = {0: 0x0E1DA09745D68825, 1: 0x1D17EEB241C8F60B, 2: 0x00BFB07F47531F5F}
 
 
@@ -63,7 +63,7 @@ def test_committed_fingerprints(seed):
 
 
 def files_in_a_storm(seed):
-    """Clients of a file system that append, write, read and take snapshots while servers are lost."""
+    """Return a GFS cluster whose clients append, write, read and take snapshots while servers fail."""
     hurried = {"chunk_size": 64, "record_limit": 32, "block_size": 16, "lease": "3s", "heartbeat": "0.2s"}
     gfs = dl.Gfs(5, seed=seed, shadows=1, racks=2, retry="0.1s", check_invariants=True, **hurried)
     gfs.install({"/load": b"", "/file": bytes(150)})
@@ -92,7 +92,7 @@ def test_committed_fingerprints_of_files(seed):
 
 
 def siblings_in_a_storm(seed):
-    """Clients of a Dynamo, most of whom write without reading, while servers crash and are cut off."""
+    """Return a Dynamo cluster whose clients mostly write without reading, while servers crash and are partitioned."""
     shop = dl.Dynamo(4, seed=seed, anti_entropy="1s", check_invariants=True, disk=dl.Disk(sync="1ms"))
     shop.workload(clients=4, rate=300, keys=3, reads=0.0, until="4s")
     shop.workload(["reader"], rate=10, keys=3, mix="F", until="4s")
@@ -112,8 +112,8 @@ def test_committed_fingerprints_of_siblings_straight_forked_and_saved(seed):
         assert hex(run.run(until="6s").fingerprint) == hex(SIBLINGS[seed])
 
 
-def told(code, hash_seed):
-    """What a process prints in which text has other hashes."""
+def output_of(code, hash_seed):
+    """Return the output of ``code`` in a process with the given ``PYTHONHASHSEED``."""
     environment = {
         **os.environ,
         "PYTHONHASHSEED": hash_seed,
@@ -123,16 +123,16 @@ def told(code, hash_seed):
     return ended.stdout.strip()
 
 
-def test_other_processes_agree_whatever_their_hashes():
+def test_runs_are_independent_of_the_hash_seed():
     code = "import test_determinism as t; print([t.stormy(s).run(until='5s').fingerprint for s in range(3)])"
     here = [stormy(seed).run(until="5s").fingerprint for seed in range(3)]
     for hash_seed in ("0", "1"):
-        assert told(code, hash_seed) == str(here)
+        assert output_of(code, hash_seed) == str(here)
 
 
 def test_sets_of_text_have_one_order_in_every_process():
     runs = [
-        json.loads(told("from support import set_runs; set_runs.main()", str(hash_seed)))
+        json.loads(output_of("from support import set_runs; set_runs.main()", str(hash_seed)))
         for hash_seed in range(scaled(2, 4))
     ]
     for name, first in runs[0].items():
@@ -163,7 +163,7 @@ def test_chaos_under_many_seeds_breaks_nothing():
         settled = raft.client("judge").put("done", seed)
         assert raft.run_until(settled), f"seed {seed}: no service after the storm"
         raft.run_for("2s")
-        assert raft.history.counts()["info"] == 0, f"seed {seed}: somebody was never answered"
+        assert raft.history.counts()["info"] == 0, f"seed {seed}: a request never got a response"
         logs = {tuple((it.term, str(it.command)) for it in raft.state(node)["log"]) for node in raft.nodes}
         assert len(logs) == 1, f"seed {seed}: logs differ after the storm"
 
@@ -171,7 +171,7 @@ def test_chaos_under_many_seeds_breaks_nothing():
 @pytest.mark.parametrize(
     "mutant", ["vote_twice", "minority_quorum", "no_log_check", "no_truncate", "commit_beyond_match"]
 )
-def test_broken_rules_are_caught_and_say_how_to_see_it_again(mutant):
+def test_mutants_are_caught_with_a_replay(mutant):
     raft, violation = next(filter(None, (broken(seed, mutant) for seed in range(50))), (None, None))
     assert raft is not None, f"{mutant} was not caught within 50 seeds"
     assert (violation.seed, violation.time) == (raft.seed, raft.now)
@@ -179,11 +179,11 @@ def test_broken_rules_are_caught_and_say_how_to_see_it_again(mutant):
     with pytest.raises(dl.InvariantViolation):
         raft.run_for("1s")
     assert raft.fork().status("n0"), "it can be looked at"
-    assert raft.watch(False).run_for("1s"), "and go on without invariants"
+    assert raft.watch(False).run_for("1s"), "it can continue without invariants"
 
 
 def broken(seed, mutant):
-    """The cluster and the violation, if this seed shows one."""
+    """Return the cluster and its invariant violation, if this seed causes one."""
     raft = dl.Raft(5, seed=seed, mutant=mutant, check_invariants=True, trace="full")
     raft.workload(clients=3, rate=200, until="20s")
     raft.nemesis("crash", "partition", dl.Hazard("isolate", every="1s"), until="20s")

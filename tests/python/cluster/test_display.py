@@ -1,4 +1,4 @@
-"""What one sees of a run without asking: operations, traces and pictures as a notebook shows them."""
+"""The default display of operations, traces and diagrams in a notebook."""
 
 import re
 import time
@@ -9,7 +9,7 @@ import pytest
 import distlab as dl
 
 
-def test_an_operation_says_what_was_asked_and_what_came_back():
+def test_repr_of_an_operation_shows_request_and_result():
     raft = dl.Raft(3, seed=1)
     alice = raft.client("alice")
     asked = alice.put("x", 1)
@@ -22,7 +22,7 @@ def test_an_operation_says_what_was_asked_and_what_came_back():
     assert len(repr(long)) < 140
 
 
-def test_a_refused_operation_says_why():
+def test_repr_of_a_failed_operation_shows_the_reason():
     bank = dl.Bank(2, seed=1, every=0)
     poor = bank.transfer("n0", "n1", 1_000)
     bank.run_until(poor)
@@ -49,7 +49,7 @@ def test_a_trace_is_a_table():
     assert dl.Cluster.of([{"echo": {}}], trace="off").trace._repr_html_().count("<tr>") == 1
 
 
-def test_rows_are_chosen_before_they_are_made():
+def test_rows_are_filtered_before_they_are_built():
     n = 1_300_000
     rng = np.random.default_rng(7)
     kinds = list(dl.Raft(1).trace.columns["kinds"])
@@ -75,7 +75,7 @@ def test_rows_are_chosen_before_they_are_made():
     assert rows[0] == {"time": 5e-6, "id": 5, "cause": 0, "kind": "crash", "label": "x", "node": "a", "peer": None}
 
 
-def test_rows_of_a_kind_or_label_are_those_among_all():
+def test_filtered_rows_match_the_full_trace():
     trace = dl.Raft(3, seed=7, trace="full").run_for("1s").trace
     rows = trace.rows()
     assert len(rows) == len(trace)
@@ -87,7 +87,7 @@ def test_rows_of_a_kind_or_label_are_those_among_all():
         trace.rows(kind="foo")
 
 
-def test_a_picture_without_messages_says_what_to_do():
+def test_a_diagram_without_messages_shows_a_hint():
     pytest.importorskip("matplotlib").use("Agg")
     raft = dl.Raft(3, seed=1).run_for("1s")
     ax = raft.trace.plot()
@@ -98,7 +98,7 @@ def test_a_picture_without_messages_says_what_to_do():
     assert full.run_for("1s").trace.gap is None
 
 
-def test_a_run_is_had_again_with_another_record():
+def test_a_run_can_be_repeated_with_another_trace_level():
     raft = dl.Raft(5, seed=7, network=dl.Network(loss=0.05))
     raft.workload(clients=3, rate=100, until="3s")
     raft.at("1s").crash("n0").at("1.5s").recover("n0").at("2s").do(lambda it: it.partition(["n0"], ["n1"]))
@@ -108,7 +108,7 @@ def test_a_run_is_had_again_with_another_record():
     assert again.trace.rows("send")
     assert again.run_for("1s").fingerprint == raft.run_for("1s").fingerprint
     assert raft.again(trace="off").trace.rows() == []
-    with pytest.raises(dl.ParameterError, match="it was read from a file"):
+    with pytest.raises(dl.ParameterError, match="it was loaded from a file"):
         dl.load(dl.Raft(3).save()).again()
     fork = raft.fork(seed=9).run_for("1s")
     assert fork.again().fingerprint == fork.fingerprint != raft.run_for("1s").fingerprint
@@ -116,7 +116,7 @@ def test_a_run_is_had_again_with_another_record():
 
 @pytest.fixture
 def busy():
-    """The plot of a run with more notes and faults than there is room for."""
+    """Return the plot of a run with more notes and faults than fit."""
     matplotlib = pytest.importorskip("matplotlib")
     matplotlib.use("Agg")
     raft = dl.Raft(5, seed=3, trace="full", network=dl.Network(latency=("2ms", "9ms")))
@@ -125,7 +125,7 @@ def busy():
     matplotlib.pyplot.close("all")
 
 
-def test_words_in_a_diagram_neither_overlap_nor_are_cut_off(busy):
+def test_labels_in_a_diagram_neither_overlap_nor_are_clipped(busy):
     figure = busy.get_figure()
     figure.draw_without_rendering()
     boxes = [it.get_window_extent() for it in busy.texts if it.get_text()]
@@ -141,7 +141,7 @@ def test_words_in_a_diagram_neither_overlap_nor_are_cut_off(busy):
             assert width <= 1 or height <= 2.5, (one, other)
 
 
-def test_a_legend_counts_what_there_is_no_room_for(busy):
+def test_the_legend_counts_omitted_labels(busy):
     words = [it.get_text() for it in busy.get_legend().get_texts()]
     notes = sum(int(found[1]) for it in words if (found := re.match(r"note \((\d+) without room", it)))
     faults = sum(int(found[1]) for it in words if (found := re.match(r"(\d+) more faults", it)))
@@ -155,5 +155,5 @@ def test_keys_with_digits_do_not_run_into_values():
     assert "C1\nRy0 W(k3,27)" in words
 
 
-def test_the_moving_pictures_are_found_by_who_looks_for_them():
+def test_interactive_views_are_discoverable():
     assert {"player", "spacetime", "plot", "widgets", "Raft"} <= set(dir(dl))

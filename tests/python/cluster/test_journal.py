@@ -1,4 +1,4 @@
-"""The code that a cluster writes down does the same again, to the last event."""
+"""The replay code that a cluster records reproduces its run exactly."""
 
 import random
 
@@ -14,23 +14,23 @@ class Pong(dl.Node):
             cx.send(sender, msg + 1)
 
 
-def anything(raft, dice):
-    """Something that people do to a cluster."""
-    node, other = dice.sample(raft.nodes, 2)
-    client = raft.client(dice.choice(["alice", "bob"]))
+def random_call(raft, rng):
+    """Make a random call on a cluster."""
+    node, other = rng.sample(raft.nodes, 2)
+    client = raft.client(rng.choice(["alice", "bob"]))
     now = raft.now
     deeds = [
-        lambda: raft.run_for(dice.choice(["3ms", 0.1, "0.7s"])),
+        lambda: raft.run_for(rng.choice(["3ms", 0.1, "0.7s"])),
         lambda: raft.run_until(raft.has_leader, "1s"),
-        lambda: raft.run_until(client.put("x", dice.randrange(99)), "300ms"),
-        lambda: [raft.step() for _ in range(dice.randrange(9))],
+        lambda: raft.run_until(client.put("x", rng.randrange(99)), "300ms"),
+        lambda: [raft.step() for _ in range(rng.randrange(9))],
         lambda: client.get("x"),
-        lambda: raft.crash(raft.leader or node, torn=dice.random() < 0.5),
+        lambda: raft.crash(raft.leader or node, torn=rng.random() < 0.5),
         lambda: raft.at(now + 0.2).recover(node).at(now + 0.3).cut(node, other, oneway=True),
         lambda: raft.at(now + 0.1).crash("leader").at(now + 0.4).recover("leader"),
         lambda: raft.at(now + 0.1).do(lambda it: it.pause(it.leader or node)),
         lambda: raft.recover(node).resume(node),
-        lambda: raft.partition([node], [other]) if dice.random() < 0.5 else raft.heal(),
+        lambda: raft.partition([node], [other]) if rng.random() < 0.5 else raft.heal(),
         lambda: raft.weather(loss=0.2, delay=dl.Exponential("5ms")),
         lambda: raft.skew(node, drift_ppm=500.5, offset="-1ms"),
         lambda: raft.nemesis("crash", "lossy", until=now + 1.0),
@@ -38,17 +38,17 @@ def anything(raft, dice):
         lambda: raft.inject(node, other, {"raft": {"time_out_now": {"term": 1}}}),
         lambda: dl.endure(raft, [(now + 0.5, {"pause": {"node": node}})], until=now + 1.0),
     ]
-    return dice.choice(deeds)
+    return rng.choice(deeds)
 
 
 @pytest.mark.parametrize("seed", range(scaled(15, 40)))
 def test_the_replay_is_the_same_run(seed):
-    dice = random.Random(seed)
-    network = dl.Network(latency=dice.choice(["1ms", ("0.5ms", "2ms")]))
+    rng = random.Random(seed)
+    network = dl.Network(latency=rng.choice(["1ms", ("0.5ms", "2ms")]))
     raft = dl.Raft(["a", "b", "c"], seed=seed, network=network, trace="off")
     for _ in range(12):
         try:
-            anything(raft, dice)()
+            random_call(raft, rng)()
         except (dl.ParameterError, dl.InvariantViolation):
             pass
     raft.run_for("100ms")
@@ -82,7 +82,7 @@ def test_the_code_that_a_violation_prints_has_the_clients():
         exec(str(first.value).partition("replay:\n")[2], {})
 
 
-def test_what_is_moved_by_hand_is_written_down_too():
+def test_manual_steps_are_recorded():
     raft = dl.Raft(3, manual=True, noop=False)
     raft.set_state("n1", term=3, log=[1, 2])
     raft.campaign("n1").deliver(dst="n0")
@@ -97,7 +97,7 @@ def test_what_is_moved_by_hand_is_written_down_too():
     assert again["cluster"].fingerprint == raft.fingerprint
 
 
-def test_what_was_refused_is_not_done_again():
+def test_rejected_calls_are_not_replayed():
     raft = dl.Raft(3, seed=1)
     for wrong in (lambda: raft.crash("x"), lambda: raft.at("1s").slow("n0", factor=-1), lambda: raft.strike("crush")):
         with pytest.raises((dl.ParameterError, dl.UnknownNode)):
@@ -105,7 +105,7 @@ def test_what_was_refused_is_not_done_again():
     assert raft._diary().deeds == ()
 
 
-def test_own_nodes_have_names_and_forks_a_past_of_their_own():
+def test_replay_names_python_nodes_and_forks_have_separate_journals():
     cluster = dl.Cluster.of({"a": Pong(), "b": Pong()}, seed=4).inject("a", "b", 0)
     fork = cluster.fork().crash("a")
     assert "Pong()" in cluster._diary().code() and "strike" not in cluster._diary().code()
@@ -125,7 +125,7 @@ def test_a_long_replay_is_not_printed():
     assert "lines of code" in str(caught.value) and "import distlab" in caught.value.replay
 
 
-def test_violations_carry_what_it_takes():
+def test_violations_carry_seed_plan_and_replay():
     with pytest.raises(dl.InvariantViolation) as caught:
         dl.endure(dl.Raft(5, seed=1, mutant="minority_quorum"), [(1, {"isolate": {"node": "leader"}})])
     error = caught.value

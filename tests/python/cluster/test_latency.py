@@ -1,4 +1,4 @@
-"""Statistics, `repr` and plots of a latency count the same operations, and the user chooses which."""
+"""The statistics, `repr` and plots of a latency count the same operations, which the user can select by status."""
 
 import pickle
 
@@ -24,7 +24,7 @@ def _close():
 
 @pytest.fixture(scope="module")
 def load():
-    """Transactions on two keys, many of which abort."""
+    """Return a workload of transactions on two keys, many of which abort."""
     bank = dl.Transactions(2, seed=1)
     found = bank.workload(clients=16, keys=2, until="300ms")
     bank.run(until="1s")

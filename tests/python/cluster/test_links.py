@@ -1,12 +1,12 @@
-"""What links do to messages: their order, their capacity, and what somebody says of them beforehand."""
+"""Message order, bandwidth and scripted outcomes on links."""
 
 import pytest
 
 import distlab as dl
 
 
-class Ear(dl.Node):
-    """Sends on what it is asked to, and notes who told it what, and when."""
+class Recorder(dl.Node):
+    """Sends messages on request, and records the sender, content and time of those that it receives."""
 
     def __init__(self):
         self.heard = []
@@ -20,8 +20,8 @@ class Ear(dl.Node):
         self.heard.append((sender, len(msg), round(cx.now, 4)))
 
 
-def ears(count, **network):
-    return dl.Cluster.of([Ear() for _ in range(count)], network=dl.Network(latency="1ms", **network))
+def recorders(count, **network):
+    return dl.Cluster.of([Recorder() for _ in range(count)], network=dl.Network(latency="1ms", **network))
 
 
 @pytest.mark.parametrize("capacity", [{}, {"interface": 1e6}, {"backbone": 1e6}, {"bandwidth": 1e6}])
@@ -31,10 +31,10 @@ def test_messages_on_a_fifo_link_keep_their_order(capacity):
         assert bank.snapshot("n0").wait().consistent, seed
 
 
-def test_fates_take_what_the_link_takes():
+def test_scripted_fates_include_the_delay_of_the_link():
     for capacity in ({"bandwidth": 12.5e6}, {"backbone": 12.5e6}, {"interface": 12.5e6}):
-        usual = ears(2, **capacity)
-        told = ears(2, **capacity).fates("n0", "n1", ["ok"])
+        usual = recorders(2, **capacity)
+        told = recorders(2, **capacity).fates("n0", "n1", ["ok"])
         for cluster in usual, told:
             cluster.call("n0", ["n1", bytes(10**6)])
         heard = [it.run_for("1s").node("n1").heard for it in (usual, told)]
@@ -42,7 +42,7 @@ def test_fates_take_what_the_link_takes():
 
 
 def test_a_late_message_holds_up_a_fifo_link():
-    late = ears(2, fifo=True).fates("n0", "n1", ["5ms"])
+    late = recorders(2, fifo=True).fates("n0", "n1", ["5ms"])
     late.call("n0", ["n1", "a", "bb"])
     assert late.run_for("1s").node("n1").heard == [("n0", 1, 0.006), ("n0", 2, 0.006)]
 
@@ -67,8 +67,8 @@ def test_a_snapshot_is_refused_where_a_fate_would_spoil_it(fate):
     ],
 )
 @pytest.mark.parametrize("capacity", [{}, {"interface": 1e6}])
-def test_a_false_name_changes_no_link(cut, capacity):
-    liar = ears(3, **capacity).lie("n2", sender="n0")
+def test_a_forged_sender_uses_the_real_link(cut, capacity):
+    liar = recorders(3, **capacity).lie("n2", sender="n0")
     other = cut(liar.fork())
     foreign = liar.fork().cut("n0", "n1")
     for cluster in liar, other, foreign:
@@ -78,8 +78,8 @@ def test_a_false_name_changes_no_link(cut, capacity):
     assert liar.node("n1").heard == foreign.node("n1").heard and liar.node("n1").heard[0][0] == "n0"
 
 
-def test_nobody_waits_for_a_sender_that_is_gone():
-    cluster = ears(3, interface=1e6)
+def test_a_crashed_sender_does_not_block_the_receiver():
+    cluster = recorders(3, interface=1e6)
     cluster.call("n0", ["n2", bytes(10_000_000)])
     cluster.run(until="1s").crash("n0").call("n1", ["n2", "hello"])
     assert cluster.run(until="30s").node("n2").heard == [("n1", 5, pytest.approx(1.001, abs=0.001))]

@@ -1,4 +1,4 @@
-"""Plans of faults as values, and what each kind of fault does."""
+"""Fault plans as values, and the effect of each kind of fault."""
 
 import copy
 import json
@@ -16,10 +16,10 @@ def plan_of(seed=7, until="20s", hazards=("crash", "partition", "lossy", "pause"
     return dl.Raft(5, seed=seed).nemesis(*hazards, until=until, **options)
 
 
-# -- a value ------------------------------------------------------------------------------------------
+# -- plans as values ----------------------------------------------------------------------------------
 
 
-def test_it_is_still_the_list_that_it_was():
+def test_a_plan_is_a_list():
     plan = plan_of()
     assert isinstance(plan, list) and plan == list(plan) and json.loads(json.dumps(plan)) == [list(it) for it in plan]
     assert plan[::-1] == list(plan)[::-1] and plan[2:5] == list(plan)[2:5]
@@ -33,7 +33,7 @@ def test_it_is_still_the_list_that_it_was():
         assert again == plan and type(again) is dl.Plan
 
 
-def test_applied_to_the_same_cluster_it_gives_the_same_run():
+def test_a_plan_reproduces_the_run_of_its_nemesis():
     raft = dl.Raft(5, seed=3)
     plan = raft.nemesis("torn_crash", "partition", "lossy", "clock_drift", "disk_slow", "ring", "bridge", until="9s")
     again = plan.apply(dl.Raft(5, seed=3))
@@ -41,7 +41,7 @@ def test_applied_to_the_same_cluster_it_gives_the_same_run():
 
 
 @pytest.mark.parametrize("name", STRIKES)
-def test_every_strike_survives_a_file_and_code(name, tmp_path):
+def test_every_kind_of_fault_round_trips_through_file_and_code(name, tmp_path):
     plan = plan_of(hazards=[name])
     assert len(plan) > 4
     for again in (dl.Plan.load(plan.save(tmp_path / "plan.json")), eval(plan.to_code(), {"dl": dl})):
@@ -50,7 +50,7 @@ def test_every_strike_survives_a_file_and_code(name, tmp_path):
         assert one.fingerprint == other.fingerprint
 
 
-def test_a_file_is_read_and_written_by_people(tmp_path):
+def test_a_plan_file_can_be_edited_by_hand(tmp_path):
     plan = dl.Plan([("1.5s", {"crash": {"node": "n0"}}), (3, "heal")])
     text = plan.save(tmp_path / "plan.json").read_text()
     assert text.splitlines()[3:5] == ['  [1.5, {"crash": {"node": "n0"}}],', '  [3.0, "heal"]']
@@ -60,23 +60,23 @@ def test_a_file_is_read_and_written_by_people(tmp_path):
     assert dl.Plan.load(tmp_path / "mine.json") == [(0.25, {"wipe": {"node": "é"}})]
 
 
-def test_a_file_of_a_newer_version_says_so(tmp_path):
+def test_a_file_of_a_newer_version_is_reported(tmp_path):
     (tmp_path / "new.json").write_text('{"format": "distlab plan 2", "faults": []}')
     with pytest.raises(dl.SaveFileError, match="newer version"):
         dl.Plan.load(tmp_path / "new.json")
 
 
-def test_no_file_that_is_damaged_does_anything_but_say_so(tmp_path):
-    """Files with bytes changed, left out, and put in."""
-    dice, path = random.Random(7), tmp_path / "plan.json"
+def test_a_damaged_file_loads_or_raises_save_file_error(tmp_path):
+    """Load files with random bytes changed, removed and inserted."""
+    rng, path = random.Random(7), tmp_path / "plan.json"
     whole = plan_of(hazards=list(STRIKES), until="4s").save(path).read_bytes()
     opened, files = 0, scaled(400, 3_000)
     for _ in range(files):
         data = bytearray(whole)
-        for _ in range(dice.randrange(1, 4)):
-            at = dice.randrange(len(data))
-            piece = bytes(dice.choice(b'0123456789{}[]",:.-eE \xff\x00nulltrue') for _ in range(dice.randrange(4)))
-            data[at : at + dice.randrange(6)] = piece
+        for _ in range(rng.randrange(1, 4)):
+            at = rng.randrange(len(data))
+            piece = bytes(rng.choice(b'0123456789{}[]",:.-eE \xff\x00nulltrue') for _ in range(rng.randrange(4)))
+            data[at : at + rng.randrange(6)] = piece
         path.write_bytes(data)
         try:
             dl.Plan.load(path)
@@ -86,7 +86,7 @@ def test_no_file_that_is_damaged_does_anything_but_say_so(tmp_path):
     assert 0 < opened < files
 
 
-def test_plans_are_joined_cut_and_moved():
+def test_plans_can_be_merged_sliced_and_shifted():
     one, other = plan_of(seed=1), plan_of(seed=2)
     both = one + other
     assert len(both) == len(one) + len(other) and [at for at, _ in both] == sorted(at for at, _ in [*one, *other])
@@ -100,24 +100,36 @@ def test_plans_are_joined_cut_and_moved():
         one.later("-1h")
 
 
-def test_verbs_add_to_it():
+def test_old_and_new_names_are_equivalent():
+    plan = plan_of()
+    assert plan.episodes == plan.strikes and plan.episodes
+    fault = {"crash": {"node": "n0"}}
+    old, new = dl.Raft(3, seed=1).strike(fault), dl.Raft(3, seed=1).apply_fault(fault)
+    assert not new.up("n0") and old.run_for("1s").fingerprint == new.run_for("1s").fingerprint
+    assert dl.Plan().at("1s").apply_fault(fault).plan == dl.Plan().at("1s").strike(fault).plan
+    for limit in ({"most": 0}, {"max_events": 0}):
+        with pytest.raises(dl.DistlabError):
+            dl.Raft(3, manual=True).campaign("n0").settle(**limit)
+
+
+def test_fault_methods_add_to_a_plan():
     plan = dl.Plan()
     plan.at("2s").recover("n0").at("1s").crash("n0", torn=True).partition(["n0"], ["n1", "n2"])
     assert [at for at, _ in plan] == [1.0, 1.0, 2.0] and plan.nodes == ["n0", "n1", "n2"]
     assert plan.strikes[0][:2] == (1.0, 2.0)
 
 
-def test_it_is_drawn():
+def test_a_plan_can_be_plotted():
     plan = plan_of(hazards=list(STRIKES))
     ax = plan.plot()
     assert [it.get_text() for it in ax.get_yticklabels()] == ["n0", "n1", "n2", "n3", "n4", "network"]
     assert "<table" in plan._repr_html_() and dl.Plan().plot() is not None
 
 
-# -- whom ---------------------------------------------------------------------------------------------
+# -- roles --------------------------------------------------------------------------------------------
 
 
-def test_a_role_is_whoever_has_it_when_it_strikes_and_the_same_node_is_repaired():
+def test_a_role_is_resolved_at_the_fault_and_the_same_node_is_repaired():
     raft = dl.Raft(5, seed=7)
     plan = dl.Plan()
     plan.at("1s").crash("leader").at("2s").crash("leader").at("3s").recover("leader").at("4s").recover("leader")
@@ -133,7 +145,7 @@ def test_a_role_is_whoever_has_it_when_it_strikes_and_the_same_node_is_repaired(
     assert crashed == [first, second]
 
 
-def test_roles_are_for_now_and_for_hazards_and_for_files(tmp_path):
+def test_roles_work_in_immediate_faults_hazards_and_files(tmp_path):
     raft = dl.Raft(3, seed=7).run_for("1s")
     leader = raft.leader
     assert not raft.fork().crash("leader").up(leader)
@@ -150,13 +162,13 @@ def test_roles_are_for_now_and_for_hazards_and_for_files(tmp_path):
     )
 
 
-def test_nobody_has_a_role():
+def test_a_fault_on_a_vacant_role_has_no_effect():
     raft = dl.Raft(3, seed=1)
     raft.at("1ms").crash("leader").at("2s").recover("leader")
     assert raft.run(until="3s").has_leader() and not raft.trace.rows(kind="crash")
 
 
-def test_a_node_may_be_called_as_a_role():
+def test_a_node_may_have_the_name_of_a_role():
     raft = dl.Raft(["leader", "b", "c"], seed=1)
     assert not raft.crash("leader").up("leader")
 
@@ -164,7 +176,7 @@ def test_a_node_may_be_called_as_a_role():
 # -- bad input ----------------------------------------------------------------------------------------
 
 
-def test_nonsense_is_refused_by_name():
+def test_invalid_arguments_are_rejected_by_name():
     raft = dl.Raft(["a", "b"])
     with pytest.raises(dl.UnknownNode, match="no nodes n0, n1, n2, n3, n4; there are: a, b"):
         plan_of().apply(raft)
@@ -177,14 +189,14 @@ def test_nonsense_is_refused_by_name():
     for faults in ("heal", [1], [("1s",)], [("1s", 5)], {"a": 1}):
         with pytest.raises(dl.ParameterTypeError):
             dl.Plan(faults)
-    with pytest.raises(dl.ParameterError, match="cannot be shrunk"):
+    with pytest.raises(dl.ParameterError, match="only a failing plan can be shrunk"):
         plan_of().shrink(lambda plan: False)
     with pytest.raises(dl.ParameterError, match="role"):
         raft.nemesis(dl.Hazard("partition", role="leader"), until="5s")
     assert dl.Plan().apply(raft) is raft and dl.Plan().shrink(lambda plan: True) == []
 
 
-def test_a_plan_is_applied_whole_or_not_at_all():
+def test_a_plan_is_applied_atomically():
     raft = dl.Raft(2)
     bad = dl.Plan([(1, {"crash": {"node": "n0"}}), (2, {"slow": {"node": "n1", "factor": -1.0}})])
     with pytest.raises(dl.ParameterError, match="factor"):
@@ -192,6 +204,6 @@ def test_a_plan_is_applied_whole_or_not_at_all():
     assert raft.run(until="3s").up("n0")
 
 
-def test_an_exception_in_what_fails_comes_out():
+def test_an_exception_in_the_shrink_predicate_propagates():
     with pytest.raises(ZeroDivisionError):
         plan_of().shrink(lambda plan: 1 / 0)

@@ -1,4 +1,4 @@
-"""Nodes written in Python have workloads, a status, roles and invariants, and handlers that cannot work are refused."""
+"""Workloads, status, roles and invariants of nodes written in Python, and the rejection of invalid handlers."""
 
 import functools
 import gc
@@ -24,7 +24,7 @@ class Slow(dl.Node):
 
 
 def overlaps(load):
-    """Whether a request was sent while an earlier one that got an answer was still open."""
+    """Return whether a request was sent while an earlier one, which later completed, was still pending."""
     columns = load.columns
     return any(end > start for end, start in zip(columns["completed"], columns["invoked"][1:], strict=False))
 
@@ -164,7 +164,7 @@ def test_a_name_that_no_node_reports_is_refused():
         dl.swarm(make, runs=2, until="1s")
 
 
-def test_status_is_what_the_node_returns_and_other_uses_of_the_name_are_left_alone():
+def test_status_comes_from_a_method_without_arguments_only():
     class Other(Holds):
         def status(self, cx):
             raise AssertionError
@@ -213,7 +213,7 @@ def test_a_fault_may_name_a_role(kind):
         cluster.crash("laeder")
 
 
-def test_a_swarm_aims_at_declared_roles():
+def test_a_swarm_targets_declared_roles():
     class Declares(ByStatus):
         roles = ("leader",)
 
@@ -234,7 +234,7 @@ def one_holder(view):
 
 
 class Token(dl.Node):
-    """Passes a token on, and gives it up only when that is acknowledged: for a moment two nodes hold it."""
+    """Passes a token on, but releases it only after the acknowledgement, so two nodes briefly hold it."""
 
     def on_start(self, cx):
         self.holds = cx.id == "n0"
@@ -313,7 +313,7 @@ def test_predicates_may_be_given_to_a_swarm_and_to_a_built_in_system():
         raft.run_for("1s")
 
 
-def test_the_view_of_a_run_has_all_that_the_view_of_an_exploration_has():
+def test_the_views_of_runs_and_explorations_have_the_same_interface():
     seen = {"run": [], "explore": []}
 
     def record(into):
@@ -379,7 +379,7 @@ def test_async_and_generator_handlers_are_refused(handler, function):
 
 
 @pytest.mark.parametrize("function", [awaits, yields, streams])
-def test_so_are_those_behind_a_decorator(function):
+def test_async_and_generator_handlers_behind_a_decorator_are_refused(function):
     decorated = functools.wraps(function)(lambda *arguments: function(*arguments))
     cluster = dl.Cluster.of([type("Service", (dl.Node,), {"on_call": decorated})()])
     with pytest.raises(dl.HandlerError, match="Service.on_call returned .* would never run"):
@@ -420,7 +420,7 @@ def test_a_handler_that_never_returns_is_stopped_and_named(run):
     assert "node 'a'" in "".join(e.value.__notes__)
 
 
-def test_so_is_a_state_machine():
+def test_a_state_machine_that_never_returns_is_stopped():
     class Machine:
         handler_time_limit = "50ms"
 

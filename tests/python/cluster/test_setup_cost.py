@@ -1,4 +1,6 @@
-"""Adding a client and planning a change do not copy the cluster; the growth benchmark knows expected growth."""
+"""Adding a client or scheduling a change does not copy the cluster.
+
+Also tests that the growth benchmark flags only unexpected growth."""
 
 import runpy
 
@@ -9,7 +11,7 @@ from support.paths import ROOT
 
 
 class Counting:
-    """A world that counts the calls whose cost grows with the number of nodes."""
+    """A proxy for a world that counts the calls whose cost grows with the number of nodes."""
 
     def __init__(self, world):
         self.world, self.copies = world, 0

@@ -1,4 +1,4 @@
-"""Snapshots from Python: money, cuts, what goes on from one, what is refused."""
+"""Global snapshots from Python: conservation of money, consistent cuts, restoring, and invalid input."""
 
 import os
 from collections import Counter
@@ -58,7 +58,7 @@ def test_a_network_without_order_is_refused_or_shown_to_be_wrong():
 
 
 @pytest.mark.parametrize("algorithm", ["chandy_lamport", "lai_yang"])
-def test_what_was_under_way_is_what_the_cut_says(algorithm):
+def test_recorded_messages_are_those_that_cross_the_cut(algorithm):
     for seed in range(10):
         raft = dl.Raft(3, seed=seed, trace="full", **FIFO)
         raft.workload(clients=2, rate=300)
@@ -91,7 +91,7 @@ def test_one_marker_for_each_channel():
 
 
 class Counting(dl.Node):
-    """A token goes round; everybody counts how often it came."""
+    """Passes a token around a ring, and counts its visits."""
 
     def __init__(self):
         self.seen = 0
@@ -104,7 +104,7 @@ class Counting(dl.Node):
         cx.send(f"n{(int(cx.id[1:]) + 1) % 3}", "token")
 
 
-def test_nodes_written_in_python_take_part_and_go_on():
+def test_python_nodes_can_be_snapshotted_and_restored():
     cluster = dl.Cluster.of([Counting(), Counting(), Counting()], seed=3, network=dl.Network(fifo=True))
     cluster.inject("n0", "n0", "token").run_for("100ms")
     for wait in range(12):
@@ -118,7 +118,7 @@ def test_nodes_written_in_python_take_part_and_go_on():
     assert cluster.node("n0").seen < 60, "the cluster itself did not run on meanwhile"
 
 
-def test_a_restored_bank_goes_on_with_all_its_money():
+def test_a_restored_bank_keeps_all_its_money():
     bank = dl.Bank(4, seed=5).run_for("20ms")
     snapshot = bank.snapshot("n1").wait()
     now, balances = bank.now, bank.balances
@@ -149,7 +149,7 @@ def test_a_restored_raft_elects_and_commits():
 
 
 def test_figure_2_2_the_messages_of_a_and_b_are_replayed():
-    """a at p1 and b at p2 send to p3, which has recorded e and neither: both are under way."""
+    """Messages a from p1 and b from p2 are in flight to p3, which has recorded its state after event e."""
     bank = dl.Bank(["p1", "p2", "p3"], every=0, manual=True)
     bank.settle()
 
@@ -188,7 +188,7 @@ def test_several_at_once_and_a_crash():
     assert not bank.run_until(lambda: third.complete, "1s")
     with pytest.raises(dl.ParameterError, match="timeout.*n2"):
         third.wait("1s")
-    # What n2 had is lost, and what it counted; snapshots add up again.
+    # The balance and the message counts of n2 are lost in the crash; later snapshots are consistent again.
     bank.recover("n2").run_for("10ms")
     total = bank.total
     for algorithm in ("lai_yang", "chandy_lamport"):
@@ -198,7 +198,7 @@ def test_several_at_once_and_a_crash():
 
 
 @pytest.mark.parametrize(("algorithm", "options"), [("chandy_lamport", FIFO), ("lai_yang", DISORDER)])
-def test_crashes_and_what_they_leave_under_way_do_not_tear_later_snapshots(algorithm, options):
+def test_snapshots_after_a_crash_are_consistent(algorithm, options):
     completed = 0
     for seed in range(SEEDS):
         bank = dl.Bank(3, seed=seed, every="0.5ms", **options).run_for("9ms")
@@ -228,7 +228,7 @@ def test_a_node_that_joins_is_in_the_next_snapshot():
         assert set(second.states) - set(first.states) == {"late"}
 
 
-def test_waiting_for_a_processor_is_being_under_way():
+def test_a_queued_message_counts_as_in_flight():
     for seed in range(20):
         bank = dl.Bank(3, seed=seed, service="0.3ms", trace="full", **FIFO).run_for("9ms")
         snapshot = bank.pause("n1").snapshot("n0")
@@ -238,7 +238,7 @@ def test_waiting_for_a_processor_is_being_under_way():
             snapshot.cut()
 
 
-def test_a_node_that_takes_part_shows_itself_as_ever():
+def test_a_snapshot_does_not_change_the_visible_state_of_a_node():
     for cluster in (
         dl.Bank(3, seed=4).run_for("30ms"),
         dl.Raft(3, seed=4, **FIFO).run_for("1s"),
@@ -254,7 +254,7 @@ def test_a_node_that_takes_part_shows_itself_as_ever():
         assert seen() == before
 
 
-def test_a_bank_is_known_again_while_its_first_account_is_down():
+def test_a_saved_bank_is_recognized_while_its_first_account_is_down():
     bank = dl.Bank(3, seed=4).run_for("30ms").crash("n0")
     assert type(dl.load(bank.save())) is dl.Bank
 
@@ -298,7 +298,7 @@ def test_bad_input():
         (
             lambda: dl.Bank(3, network=dl.Network(fifo=True, duplicate=0.1)).run_for(1).snapshot(),
             dl.ParameterError,
-            "doubles messages",
+            "duplicates messages",
         ),
     ]
     for call, error, text in calls:

@@ -11,21 +11,21 @@ from support.tiers import scaled
 
 
 def candidates(plan, seed):
-    """Return all plans that a shrink tries, for a test that needs some faults and is otherwise random."""
-    dice, tried = random.Random(seed), []
-    needed = min(len(plan.strikes), dice.randrange(1, 5))
+    """Return all plans that shrinking tries, for a predicate that needs some of the faults and is otherwise random."""
+    rng, tried = random.Random(seed), []
+    needed = min(len(plan.episodes), rng.randrange(1, 5))
 
     def fails(it):
         tried.append(it)
-        return it == plan or (len(it.strikes) >= needed and dice.random() < 0.7)
+        return it == plan or (len(it.episodes) >= needed and rng.random() < 0.7)
 
     tried.append(plan.shrink(fails, weaken=True))
     return tried
 
 
 def peaks(plan):
-    """Return the most nodes that are down at once, and the most that are Byzantine at once."""
-    crashed, paused, byzantine, most = set(), set(), set(), (0, 0)
+    """Return the maximum numbers of nodes that are down at once, and that are Byzantine at once."""
+    crashed, paused, byzantine, peak = set(), set(), set(), (0, 0)
     for _, fault in plan:
         ((kind, fields),) = ({fault: {}} if isinstance(fault, str) else fault).items()
         node = fields.get("node")
@@ -37,8 +37,8 @@ def peaks(plan):
             crashed.discard(node)
         if kind == "lie":
             (byzantine.discard if fields["how"] == "truth" else byzantine.add)(node)
-        most = max(most[0], len(crashed | paused)), max(most[1], len(byzantine))
-    return most
+        peak = max(peak[0], len(crashed | paused)), max(peak[1], len(byzantine))
+    return peak
 
 
 def kinds(plan):
@@ -52,15 +52,15 @@ def kinds(plan):
 
 @pytest.mark.parametrize("seed", range(scaled(10, 40)))
 def test_no_candidate_exceeds_a_random_plan(seed):
-    dice = random.Random(seed)
-    names = [dice.choice(["crash", "torn_crash", "wipe", "pause", "lie"]), *dice.sample(sorted(STRIKES), 2)]
+    rng = random.Random(seed)
+    names = [rng.choice(["crash", "torn_crash", "wipe", "pause", "lie"]), *rng.sample(sorted(STRIKES), 2)]
     hazards = [dl.Hazard(it, every=("50ms", "400ms"), lasts=("10ms", "300ms")) for it in names]
-    plan = dl.Raft(5, seed=seed).nemesis(*hazards, start="1.05s", until="3s", most_down=dice.choice([1, 2]))
+    plan = dl.Raft(5, seed=seed).nemesis(*hazards, start="1.05s", until="3s", most_down=rng.choice([1, 2]))
     down, byzantine = peaks(plan)
     for tried in candidates(plan, seed):
         assert peaks(tried)[0] <= down and peaks(tried)[1] <= byzantine
         assert kinds(tried) <= kinds(plan)
-        assert all(plan[0][0] <= begin <= end <= plan[-1][0] for begin, end, _ in tried.strikes)
+        assert all(plan[0][0] <= begin <= end <= plan[-1][0] for begin, end, _ in tried.episodes)
 
 
 def test_a_partition_does_not_become_a_partial_one():
@@ -89,9 +89,9 @@ def test_a_wipe_becomes_a_crash_only_if_the_plan_has_one():
 )
 def test_faults_written_by_hand_keep_their_repairs(write):
     plan = write(dl.Plan()).plan
-    assert {end for _, end, _ in plan.strikes} == {3.0}
+    assert {end for _, end, _ in plan.episodes} == {3.0}
     for seed in range(5):
-        assert all(end <= 3 for tried in candidates(plan, seed) for _, end, _ in tried.strikes)
+        assert all(end <= 3 for tried in candidates(plan, seed) for _, end, _ in tried.episodes)
 
 
 def test_a_weakened_byzantine_fault_of_a_role_keeps_a_repair_that_matches():

@@ -1,4 +1,4 @@
-"""The plugin, as its users have it: pytest within pytest."""
+"""End-to-end tests of the pytest plugin, which run pytest within pytest."""
 
 import re
 import shlex
@@ -16,7 +16,7 @@ pytest_plugins = ["pytester"]
 
 @pytest.fixture
 def run(pytester, monkeypatch):
-    """Runs pytest in a process of its own, where the plugin is as if it was installed."""
+    """Return a function that runs pytest in a subprocess, with the plugin loaded as if it were installed."""
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
     installed = any(it.name == "distlab" for it in entry_points(group="pytest11"))
 
@@ -26,7 +26,7 @@ def run(pytester, monkeypatch):
     return run
 
 
-def test_it_is_found_without_configuration():
+def test_the_plugin_is_found_without_configuration():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     assert project["entry-points"]["pytest11"] == {"distlab": PLUGIN}
 
@@ -87,12 +87,12 @@ def replay_of(result):
     return shlex.split(line.removeprefix("reproduce: pytest "))
 
 
-def test_a_failure_says_how_to_have_it_again_and_keeps_everything(pytester, run):
+def test_a_failure_prints_its_command_and_saves_artifacts(pytester, run):
     pytester.makepyfile(BROKEN)
     result = run("--dl-artifacts=kept")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*InvariantViolation*", "reproduce: pytest test_a_failure*::test_raft --dl-seed=0x*"])
-    result.stdout.fnmatch_lines(["the least of its plan that fails, found in * runs:", "dl.Plan(*"])
+    result.stdout.fnmatch_lines(["minimal failing fault plan, found in * runs:", "dl.Plan(*"])
     (folder,) = (pytester.path / "kept").iterdir()
     names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "trace.jsonl"}
     assert {it.name for it in folder.iterdir()} == names
@@ -105,7 +105,7 @@ def test_a_failure_says_how_to_have_it_again_and_keeps_everything(pytester, run)
 
 
 @pytest.mark.slow
-def test_it_works_under_xdist(pytester, run):
+def test_the_plugin_works_under_xdist(pytester, run):
     pytester.makepyfile(BROKEN + "\n    def test_fine(dl_seed):\n        assert dl_seed\n")
     alone, beside = run("-p", "no:xdist", "--dl-artifacts=kept"), run("-n2", "--dl-artifacts=kept")
     for result in (alone, beside):
@@ -114,7 +114,7 @@ def test_it_works_under_xdist(pytester, run):
 
 
 @pytest.mark.slow
-def test_it_works_beside_hypothesis(pytester, run):
+def test_the_plugin_works_with_hypothesis(pytester, run):
     pytester.makepyfile(
         """
         from hypothesis import given, strategies as st
@@ -179,7 +179,7 @@ def test_fixtures_of_a_module_are_made_once_and_those_of_a_test_for_each_run(pyt
 
 
 @pytest.mark.slow
-def test_a_fixture_of_a_module_that_ends_badly_is_an_error(pytester, run):
+def test_a_failing_teardown_of_a_module_fixture_is_an_error(pytester, run):
     pytester.makepyfile(
         """
         import pytest
@@ -200,8 +200,8 @@ def test_a_fixture_of_a_module_that_ends_badly_is_an_error(pytester, run):
 
 
 @pytest.mark.slow
-def test_a_run_under_faults_is_all_it_takes(pytester, run):
-    """Of faults that distlab draws itself, too, the least is shown, and nothing of distlab's inside."""
+def test_a_failure_of_endure_is_shrunk_and_reported(pytester, run):
+    """The plan that ``endure`` generates is shrunk too, and distlab's frames are hidden from the traceback."""
     pytester.makepyfile(
         """
         import distlab as dl, pytest
@@ -214,14 +214,14 @@ def test_a_run_under_faults_is_all_it_takes(pytester, run):
     result = run("--dl-artifacts=kept")
     result.assert_outcomes(failed=1)
     text = str(result.stdout)
-    least = text[text.index("dl.Plan(") : text.index("kept in")]
+    least = text[text.index("dl.Plan(") : text.index("artifacts saved in")]
     assert 3 < least.count("\n") <= 12 and "ordeal.py" not in text
     (folder,) = (pytester.path / "kept").iterdir()
     script = pytester.runpython(folder / "replay.py")
     assert script.ret == 1 and "InvariantViolation" in str(script.stderr)
 
 
-def test_skips_errors_and_expected_failures_are_what_they_were(pytester, run):
+def test_skips_errors_and_expected_failures_are_reported_as_usual(pytester, run):
     pytester.makepyfile(
         """
         import pytest
@@ -306,7 +306,7 @@ def test_a_seed_that_skips_or_passes_does_not_end_the_others(pytester, run):
 
 
 @pytest.mark.slow
-def test_nonsense_is_refused(pytester, run):
+def test_invalid_options_and_markers_are_rejected(pytester, run):
     pytester.makepyfile("import pytest\n\n@pytest.mark.distlab(runs=0)\ndef test_none(dl_seed): pass\n")
     assert run().ret != 0
     for option in ("--dl-runs=0", "--dl-seed=-1", "--dl-seed=x"):

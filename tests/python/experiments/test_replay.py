@@ -1,4 +1,4 @@
-"""The replay code of a failure fails in the same way in a new process, or says what it lacks and does not run."""
+"""The replay of a failure fails in the same way in a new process, or raises an error that names what is missing."""
 
 import doctest
 import re
@@ -180,11 +180,11 @@ def test_a_class_without_source_code_must_be_defined_first():
     code = dl.swarm(lambda _: failing(scope["Typed"]()), runs=1, until="1s").failures[0].replay
     with pytest.raises(RuntimeError, match="incomplete: define Typed first"):
         exec(code, {})
-    with pytest.raises(dl.InvariantViolation, match="serves again"):
+    with pytest.raises(dl.InvariantViolation, match="liveness after repair"):
         exec(code, scope)
 
 
-def test_a_value_that_is_no_code_is_named():
+def test_a_value_that_cannot_be_written_as_code_is_named():
     lock = threading.Lock()
     found = dl.swarm(lambda seed: dl.Raft(1, seed=seed), runs=1, until="1s", check=lambda _: lock.locked())
     with pytest.raises(RuntimeError, match="incomplete: it needs an object of the class lock, in lock"):
@@ -246,7 +246,7 @@ def test_the_guide_ends_with_a_shrunk_failure_in_pytest_and_a_replay_that_fails(
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*not linearizable*", "reproduce: pytest*", "dl.Plan(*"])
     (folder,) = (pytester.path / "kept").iterdir()
-    assert len(dl.Plan.load(folder / "plan.json").strikes) <= 3
+    assert len(dl.Plan.load(folder / "plan.json").episodes) <= 3
     assert "ConsistencyViolation: not linearizable" in str(pytester.runpython(folder / "replay.py").stderr)
 
 

@@ -1,4 +1,4 @@
-"""Swarms: what must be survived is, what is broken is found, and a failure shrinks to code that shows it."""
+"""Swarms: correct protocols pass, mutants are found, and a failure shrinks to code that reproduces it."""
 
 import pytest
 
@@ -14,7 +14,7 @@ def careless(seed):
     return dl.Raft(3, seed=seed, disk=dl.Disk(sync="5ms"), unsafe_skip_sync=True)
 
 
-def test_raft_survives_what_it_promises_to():
+def test_raft_survives_its_fault_model():
     runs = scaled(30, 60)
     found = dl.swarm(raft, runs=runs, until="6s", sometimes=["leader crashed between append and commit", "truncated"])
     assert found.ok and found.runs == runs, found.failures[:1] or found
@@ -22,18 +22,18 @@ def test_raft_survives_what_it_promises_to():
     assert found.coverage["leader crashed"] > found.coverage["leader crashed between append and commit"] > 0
 
 
-def test_runs_are_the_same_however_many_there_are():
+def test_a_run_does_not_depend_on_the_number_of_runs():
     one, other = (dl.swarm(careless, runs=runs, until="5s") for runs in (12, 24))
     assert [it.plan for it in one.failures] == [it.plan for it in other.failures][: len(one.failures)]
     assert {it.seed for it in one.failures} == {it.seed for it in other.failures if it.seed < 12}
 
 
 @pytest.mark.slow
-def test_a_failure_shrinks_and_the_code_that_it_prints_runs_it_again():
+def test_a_failure_shrinks_and_its_replay_reproduces_it():
     found = dl.swarm(careless, runs=300, until="5s", enough=1)
     first = found.failures[0]
     least = first.shrink()
-    assert least.broken == first.broken and 0 < len(least.plan.strikes) <= 5 < len(first.plan.strikes)
+    assert least.broken == first.broken and 0 < len(least.plan.episodes) <= 5 < len(first.plan.episodes)
     scope = {}
     with pytest.raises((dl.InvariantViolation, dl.ConsistencyViolation)) as caught:
         exec(least.replay, scope)
@@ -44,8 +44,8 @@ def test_a_failure_shrinks_and_the_code_that_it_prints_runs_it_again():
     assert raised.value.plan == least.plan and raised.value.replay == least.replay
 
 
-def test_the_run_is_the_one_without_an_ordeal():
-    """Counting situations on the way changes nothing."""
+def test_a_fault_run_equals_a_plain_run_of_its_plan():
+    """Collecting coverage does not change the run."""
     plan = raft(3).nemesis("crash", "partition", "pause", until="5s")
     plain = plan.apply(raft(3))
     plain.workload(clients=3, rate=40.0, start=0.0, until=6.0)
@@ -53,16 +53,16 @@ def test_the_run_is_the_one_without_an_ordeal():
     assert plain.run(until=endured.now).fingerprint == endured.fingerprint
 
 
-def test_a_cluster_that_never_serves_again_is_found():
+def test_a_cluster_that_never_recovers_fails():
     deaf = raft(1)
     deaf.at("9s").do(lambda cluster: [cluster.omit(it, receive=1.0) for it in cluster.nodes])
-    with pytest.raises(dl.InvariantViolation, match="serves again") as caught:
+    with pytest.raises(dl.InvariantViolation, match="liveness after repair") as caught:
         dl.endure(deaf, [(1, {"crash": {"node": "leader"}}), (2, {"recover": {"node": "leader"}})], until="8.9s")
     error = caught.value
     assert error.seed == 1 and error.time > 9 and len(error.plan) > 2 and "dl.Raft(5, seed=1" in error.replay
 
 
-def test_what_never_happened_fails_a_swarm():
+def test_an_unreached_situation_fails_a_swarm():
     found = dl.swarm(raft, runs=3, until="2s", sometimes=["a comet"])
     assert not found.ok and found.missing == ["a comet"] and "never: a comet" in repr(found)
     with pytest.raises(dl.PropertyViolation, match="a comet"):
@@ -71,7 +71,7 @@ def test_what_never_happened_fails_a_swarm():
     assert dl.swarm(raft, runs=3, until="2s", sometimes=wanted).missing == ["alone"]
 
 
-def test_own_checks_and_own_loads():
+def test_custom_checks_and_workloads():
     def loaded(seed):
         cluster = raft(seed)
         cluster.workload(clients=1, rate=100, reads=0.0, until="1s")
@@ -94,7 +94,7 @@ def is_fresh(_):
 
 
 @pytest.mark.parametrize(("check", "broken"), [(is_small, "AssertionError"), (is_fresh, "linearizable")])
-def test_a_check_may_say_what_is_wrong(check, broken):
+def test_a_check_can_return_its_failure(check, broken):
     found = dl.swarm(raft, runs=2, until="1s", check=check)
     assert [it.broken for it in found.failures] == [broken] * 2 and not found.failures[0].shrink().plan
     with pytest.raises((AssertionError, dl.ConsistencyViolation)) as caught:
@@ -104,11 +104,19 @@ def test_a_check_may_say_what_is_wrong(check, broken):
 
 
 @pytest.mark.parametrize("said", [None, 0, "", [], True])
-def test_other_answers_of_a_check_mean_nothing(said):
+def test_other_results_of_a_check_are_ignored(said):
     assert dl.swarm(raft, runs=2, until="1s", check=lambda _: said).ok
 
 
-def test_a_forgotten_seed_is_said():
+def test_enough_is_the_old_name_of_max_failures():
+    def run(**limit):
+        return dl.swarm(lambda seed: raft(seed, mutant="minority_quorum"), runs=20, until="3s", **limit)
+
+    old, new = run(enough=1), run(max_failures=1)
+    assert len(new.failures) == 1 and (old.runs, old.failures[0].seed) == (new.runs, new.failures[0].seed)
+
+
+def test_an_ignored_seed_causes_a_warning():
     with pytest.warns(RuntimeWarning, match="pass its seed on") as caught:
         dl.swarm(lambda seed: dl.Raft(3), runs=2, until="1s")
     assert caught[0].filename == __file__
@@ -151,13 +159,13 @@ def test_nodes_written_in_python_are_swarmed_too():
     ],
     ids=lambda it: getattr(it, "__name__", ""),
 )
-def test_every_protocol_survives_what_it_declares(protocol, options):
+def test_every_protocol_survives_its_fault_model(protocol, options):
     found = dl.swarm(lambda seed: protocol(seed=seed, **options), runs=scaled(5, 25), until="4s")
     assert found.ok, found.failures[0]
 
 
 def test_changes_of_membership_alone_break_nothing():
-    """What provokes mutants is no fault of servers that keep the rules."""
+    """Correct servers pass the scenarios that expose the mutants."""
     from distlab.systems.raft.promises import PROVOKED
 
     for provoked in (PROVOKED["direct_switch"], PROVOKED["commit_old_term"]):
@@ -170,7 +178,7 @@ def test_changes_of_membership_alone_break_nothing():
         assert dl.swarm(make, runs=scaled(4, 20), until="5s").ok
 
 
-def test_a_cluster_that_promises_something_else_is_replayed_with_it():
+def test_a_custom_fault_model_is_part_of_the_replay():
     own = dl.Tolerance(hazards=("crash",), consistent="linearizable", load={"clients": 1, "rate": 90.0})
 
     def make(seed):
@@ -195,25 +203,25 @@ def test_a_cluster_that_promises_something_else_is_replayed_with_it():
     ],
     ids=lambda it: getattr(it, "__name__", ""),
 )
-def test_rules_that_matter_in_rare_situations_are_provoked(protocol, mutants):
+def test_scenarios_expose_mutants_that_matter_rarely(protocol, mutants):
     card = dl.scorecard(protocol, mutants=mutants, runs=40, until="6s")
     assert card.missed == [], card
 
 
-def test_what_breaks_where_the_rule_is_kept_is_not_counted():
-    """A master whose clock jumps is wrong, whatever its daemons make of it."""
+def test_a_failure_without_the_mutant_is_not_counted():
+    """A time master with a wrong clock fails the run with or without the mutant."""
     with pytest.warns(dl.VacuousWarning, match="fails without the mutant too"):
         card = dl.scorecard(dl.TrueTime, mutants=["no_wait"], runs=3, until="2s", offsets={"dc0.gps0": "1s"})
     assert card.missed == ["no_wait"]
 
 
-def test_a_scorecard_says_what_found_which_mutant():
+def test_a_scorecard_names_the_check_that_found_each_mutant():
     card = dl.scorecard(dl.Raft, mutants=["vote_twice", "no_dedup", "read_without_round"], runs=150, until="5s")
     assert card.missed == [] and all(it.runs <= 150 and it.failure.broken == it.found for it in card.scores)
     assert "3 of 3 mutants found" in repr(card) and "<table" in card._repr_html_()
 
 
-def test_nonsense_is_refused_by_name():
+def test_invalid_arguments_are_rejected_by_name():
     with pytest.raises(dl.ParameterError, match="within: .*disk_lies"):
         dl.swarm(raft, within=["disk_lies"])
     with pytest.raises(dl.ParameterError, match="beyond"):

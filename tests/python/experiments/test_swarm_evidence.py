@@ -1,4 +1,4 @@
-"""A swarm, endure, a scorecard or a test that has checked nothing does not look like a pass."""
+"""A swarm, ``endure``, a scorecard or a test that has checked nothing is reported as vacuous."""
 
 import os
 import pickle
@@ -46,7 +46,7 @@ class Hangs(Register):
 
 
 class Wedged(Register):
-    """Answers nothing after a restart."""
+    """Stops responding after a restart."""
 
     def on_start(self, cx):
         self.restarted = cx.now > 0
@@ -86,7 +86,7 @@ def test_one_hanging_node_among_others_is_noticed():
     cluster = dl.Cluster.of([Register(), Hangs()])
     cluster.tolerance = dl.Tolerance(hazards=("slow",))
     cluster.workload(think="10ms")
-    with pytest.raises(dl.InvariantViolation, match="serves again"):
+    with pytest.raises(dl.InvariantViolation, match="liveness after repair"):
         dl.endure(cluster, until="1s")
     assert cluster.history[-1].invoked > 1 and cluster.again().fingerprint == cluster.fingerprint
 
@@ -155,7 +155,7 @@ def make(kind, call=False, **tolerance):
         (make(WriteOnly, hazards=("crash",), consistent="sequential", load={"rate": 50, "reads": 0}), "only writes"),
     ],
 )
-def test_runs_that_test_nothing_say_so(make, reason):
+def test_runs_that_test_nothing_are_vacuous(make, reason):
     with pytest.warns(dl.VacuousWarning, match=reason) as caught:
         found = dl.swarm(make, runs=3, until="1s")
     assert caught[0].filename == __file__
@@ -196,7 +196,7 @@ def test_a_checker_that_gives_up_is_neither_a_failure_nor_a_pass():
         ({"alike": "value"}, "tolerance.alike"),
     ],
 )
-def test_a_wrong_set_up_is_an_error_of_the_call_and_no_failure_of_the_system(tolerance, words):
+def test_an_invalid_setup_raises_instead_of_counting_as_a_failure(tolerance, words):
     with pytest.raises((dl.ParameterError, TypeError), match=words):
         dl.swarm(make(Register, **{"hazards": ("crash",), **tolerance}), runs=2, until="1s")
 
@@ -215,7 +215,7 @@ def test_a_scorecard_takes_python_nodes_and_does_not_credit_a_broken_original():
         dl.scorecard(protocol)
 
 
-def test_a_promise_that_was_not_tested_is_not_shown_as_kept():
+def test_an_untested_fault_model_is_not_shown_as_holding():
     class Untested(dl.Raft):
         tolerance = dl.Tolerance()
         _limit = type(dl.Raft._limit)()
@@ -238,7 +238,7 @@ def test_a_swarm_of_a_lambda_is_pickled_without_it():
     assert str(again.failures) == str(found.failures) and again.evidence == found.evidence
     with pytest.raises(dl.ParameterError, match="Failure.replay"):
         again.failures[0].shrink()
-    with pytest.raises(dl.InvariantViolation, match="serves again"):
+    with pytest.raises(dl.InvariantViolation, match="liveness after repair"):
         again.raise_if_bad()
 
 
@@ -246,7 +246,7 @@ INTERRUPTED = """
 import distlab as dl
 
 def make(seed):
-    if seed == 1:  # the first run, of a week, has just been handed to its thread
+    if seed == 1:  # the first run, a simulated week long, has just been handed to its thread
         raise KeyboardInterrupt
     return dl.Raft(3, seed=seed)
 

@@ -1,4 +1,4 @@
-"""Sweeps: one row a run, the same wherever it runs, and nothing is lost that was done."""
+"""Sweeps: one row per run, the same rows on every executor, and resuming from a checkpoint file."""
 
 import importlib.util
 import inspect
@@ -25,11 +25,11 @@ from support.tiers import scaled
 
 @pytest.fixture(autouse=True)
 def _importable(monkeypatch):
-    """Other processes find the experiments."""
+    """Make the experiments importable in other processes."""
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join([str(PYTHON_TESTS), os.environ.get("PYTHONPATH", "")]))
 
 
-@pytest.mark.filterwarnings("ignore")  # theirs
+@pytest.mark.filterwarnings("ignore")  # the executors' own warnings
 @pytest.mark.parametrize("name", [it for it in executors.EXECUTORS if "dask" not in it])
 def test_every_executor_gives_the_same_rows(name):
     executors.assert_same_rows(name)
@@ -38,7 +38,7 @@ def test_every_executor_gives_the_same_rows(name):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [it for it in executors.EXECUTORS if "dask" in it])
 def test_dask_gives_the_same_rows(name):
-    """In a child process: importing dask changes how all exceptions are pickled, which later tests would see."""
+    """Runs in a child process, since importing dask changes how exceptions are pickled in later tests."""
     if importlib.util.find_spec("distributed") is None:
         pytest.skip("dask is not installed")
     code = f"from support import executors; executors.assert_same_rows({name!r})"
@@ -46,12 +46,12 @@ def test_dask_gives_the_same_rows(name):
     assert ran.returncode == 0, ran.stderr
 
 
-def test_by_default_it_runs_in_processes():
+def test_a_sweep_uses_processes_by_default():
     found = dl.sweep(sweeps.several, {"x": [1, 2, 3]}, seeds=range(5))
     assert os.getpid() not in found["process"][found["error"] == ""]
 
 
-def test_rows_stand_in_the_order_of_points_and_seeds_and_errors_are_rows():
+def test_rows_are_ordered_by_point_and_seed_and_include_errors():
     found = dl.sweep(sweeps.several, {"x": [1, 2]}, seeds=[1, 0], executor=ThreadPoolExecutor(2))
     assert found["x"].tolist() == [1, 1, 2, 2] and found["seed"].tolist() == [1, 0, 1, 0]
     assert found["error"].tolist() == ["", "", "ValueError: two and one", ""] and len(found.errors) == 1
@@ -62,7 +62,7 @@ def test_rows_stand_in_the_order_of_points_and_seeds_and_errors_are_rows():
 
 
 def test_a_script_needs_no_guard(tmp_path):
-    """Where multiprocessing runs the script again in every process, and never ends."""
+    """With ``multiprocessing``, every worker would run the script again, without end."""
     script = tmp_path / "script.py"
     script.write_text(
         "import os, distlab as dl\n"
@@ -91,7 +91,7 @@ def test_true_and_false_are_numbers_where_runs_have_failed():
     assert whole["value"].dtype == bool and found["value"].tolist() == pytest.approx([1, 0, 1, np.nan, 1], nan_ok=True)
 
 
-def test_what_comes_out_of_numpy_is_plain_and_stays_so_on_disk(tmp_path):
+def test_numpy_results_become_plain_values_also_on_disk(tmp_path):
     options = {"keep": tmp_path / "runs.jsonl", "executor": ThreadPoolExecutor(1)}
     first, again = (dl.sweep(sweeps.of_numpy, seeds=2, **options) for _ in range(2))
     assert list(first) == ["seed", "whole", "real", "flag", "many", "seed_", "error"]
@@ -100,7 +100,7 @@ def test_what_comes_out_of_numpy_is_plain_and_stays_so_on_disk(tmp_path):
     assert [first[name].dtype.kind for name in ("whole", "real", "flag", "many")] == ["i", "f", "b", "U"]
 
 
-def test_it_is_a_dict_of_columns():
+def test_a_sweep_is_a_dict_of_columns():
     found = dl.sweep(sweeps.square, {"x": [1, 2]}, seeds=3, executor=ThreadPoolExecutor(1))
     assert list(found) == ["x", "seed", "value", "error"] and found.columns is found
     again = pickle.loads(pickle.dumps(found))
@@ -113,7 +113,7 @@ def test_functions_of_a_notebook_run_too():
     assert found["value"].tolist() == [3, 3, 6, 6]
 
 
-def test_a_frame_on_request():
+def test_a_sweep_converts_to_a_data_frame():
     found = dl.sweep(sweeps.square, {"x": [1, 2]}, seeds=3, executor=ThreadPoolExecutor(1))
     for library in ("pandas", "polars"):
         pytest.importorskip(library)
@@ -123,7 +123,7 @@ def test_a_frame_on_request():
     ).all()
 
 
-def test_a_built_in_experiment_has_rows_that_can_be_had_again():
+def test_rows_of_a_built_in_experiment_are_reproducible():
     grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "servers": [3, 5]}
     found = dl.sweep(dl.election_times, grid, seeds=range(50))
     assert found.runs == 200 and not found.errors
@@ -133,13 +133,13 @@ def test_a_built_in_experiment_has_rows_that_can_be_had_again():
     assert [bool(it) for it in bad["error"]] == [True, True, False, False]
 
 
-def test_what_was_done_is_not_done_again(tmp_path):
+def test_completed_runs_are_not_repeated(tmp_path):
     path = tmp_path / "runs.jsonl"
     options = {"keep": path, "executor": ThreadPoolExecutor(1)}
     first = dl.sweep(sweeps.several, {"x": [1, 2]}, seeds=2, **options)
     lines = path.read_text().splitlines()
     assert len(lines) == 5 and json.loads(lines[1])["at"] == {"x": 1}
-    path.write_text("\n".join(lines[:4]) + '\n{"at": {"x"')  # the power failed while a row was written
+    path.write_text("\n".join(lines[:4]) + '\n{"at": {"x"')  # as if the power failed in the middle of a row
     again = dl.sweep(sweeps.several, {"x": [1, 2, 3]}, seeds=3, **options)
     assert again.runs == 9 and len(path.read_text().splitlines()) == 10
     assert [it for it in again["error"].tolist() if it] == first.errors
@@ -149,7 +149,7 @@ def test_what_was_done_is_not_done_again(tmp_path):
     assert whole["half"].tolist() == pytest.approx(again["half"].tolist(), nan_ok=True)
 
 
-def test_what_has_failed_is_done_again(tmp_path):
+def test_failed_runs_are_repeated(tmp_path):
     path, full, made = tmp_path / "runs.jsonl", tmp_path / "full", []
 
     def write(x, seed):
@@ -169,7 +169,7 @@ def test_what_has_failed_is_done_again(tmp_path):
 
 
 class Times:
-    """Experiments as objects."""
+    """An experiment that is an object, or a method of one."""
 
     def __init__(self, factor):
         self.factor = factor
@@ -207,7 +207,7 @@ def without_source(factor):
     [lambda it: partial(times, it), around, Times, lambda it: Times(it).again, without_source],
     ids=["partial", "closure", "object", "method", "without source"],
 )
-def test_an_experiment_is_also_what_it_holds(make, tmp_path):
+def test_the_identity_of_an_experiment_includes_captured_values(make, tmp_path):
     path, options = tmp_path / "runs.jsonl", {"executor": ThreadPoolExecutor(1)}
     first = dl.sweep(make(10), {"x": [1, 2]}, keep=path, **options)
     again = dl.sweep(make(10), {"x": [1, 2, 3]}, keep=path, **options)
@@ -219,7 +219,7 @@ def test_an_experiment_is_also_what_it_holds(make, tmp_path):
 
 @pytest.mark.slow
 def test_an_experiment_is_the_same_in_every_process(tmp_path):
-    """Whatever the order of text in its sets; and the seeds of a lambda may stand beside it."""
+    """The identity depends neither on the order of sets of strings nor on the seeds beside a lambda."""
     script = """
 import sys, distlab as dl
 def quorums(groups):
@@ -243,7 +243,7 @@ def test_files_that_know_only_the_text_of_an_experiment_are_continued(tmp_path):
         dl.sweep(sweeps.square, {"x": [1]}, keep=path)
 
 
-def test_rows_of_something_else_are_not_taken(tmp_path):
+def test_the_file_of_another_experiment_is_rejected(tmp_path):
     path = tmp_path / "runs.jsonl"
     dl.sweep(sweeps.square, {"x": [1]}, keep=path, executor=ThreadPoolExecutor(1))
     with pytest.raises(dl.ParameterError, match="keep: .*another|keep: .*same experiment"):
@@ -254,7 +254,7 @@ def test_rows_of_something_else_are_not_taken(tmp_path):
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="signals")
-def test_after_ctrl_c_it_goes_on_where_it_stopped(tmp_path):
+def test_a_sweep_resumes_after_ctrl_c(tmp_path):
     path = tmp_path / "runs.jsonl"
     script = textwrap.dedent(f"""
         import distlab as dl
@@ -294,7 +294,7 @@ def test_means_and_surfaces_are_drawn():
             found.plot(**wrong)
 
 
-def test_nonsense_is_refused_by_name():
+def test_invalid_arguments_are_rejected_by_name():
     for grid in ({"x": []}, {"seed": [1]}):
         with pytest.raises(dl.ParameterError, match="grid"):
             dl.sweep(sweeps.square, grid)

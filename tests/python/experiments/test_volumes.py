@@ -1,4 +1,4 @@
-"""Many volumes on many servers: the figures of van Renesse and Schneider (2004) that are about more than one chain."""
+"""Reproduces the figures of van Renesse and Schneider (2004) on many replication chains that share servers."""
 
 import numpy as np
 import pytest
@@ -16,33 +16,33 @@ RING = {  # figure 7 (a), read off the paper: days until some volume is unavaila
 
 
 def days(servers, replicas, count=100, **options):
-    """The mean of some trials. On a ring it does not matter how many volumes there are."""
+    """Return the mean days until unavailability. With ring placement, the number of volumes does not matter."""
     return dl.unavailability_times(servers, replicas, count, volumes=10 * servers, **options).mean() / DAY
 
 
 @pytest.mark.parametrize(("replicas", "published"), [(1, RING[1]), (2, RING[2]), slow(3, RING[3])])
 def test_figure_7_on_a_ring(replicas, published):
-    """24 h between failures, 4 h to copy a server; by a factor of 1.3 as published."""
+    """With an MTBF of 24 h and 4 h to copy a server, results are within a factor of 1.3 of the published ones."""
     for servers, expected in published.items():
         assert 1 / 1.3 < days(servers, replicas) / expected < 1.3, (servers, replicas)
 
 
 def test_a_single_copy_is_gone_with_the_first_failure():
-    """The mean time between failures, divided by the servers; 4 standard errors."""
+    """The mean is the MTBF divided by the number of servers, within 4 standard errors."""
     for servers in (1, 4, 32):
         times = dl.unavailability_times(servers, 1, 2_000) / DAY
         assert abs(times.mean() * servers - 1) < 4 / 2_000**0.5
 
 
 @pytest.mark.slow
-def test_many_servers_at_work_make_up_for_scattered_copies():
-    """Figure 7 (b) and (c): copies anywhere are lost sooner than on a ring, unless all servers help to replace them."""
+def test_parallel_recovery_makes_up_for_random_placement():
+    """Figure 7 (b) and (c): random placement loses data sooner than a ring, unless recovery is parallel."""
     ring, slowly, all_at_once = (days(96, 3, 60, placement=it) for it in ("ring", "random_sequential", "random"))
     assert slowly < ring < all_at_once
 
 
 def test_figure_5_every_server_adds_throughput_until_clients_wait_for_latency_alone():
-    """Requests a second and client, by servers and by the share of updates."""
+    """Checks the requests per second and client, by number of servers and fraction of updates."""
     for share, work, latency in ((0.0, 5, 8), (0.25, 26.25, 29.75), (1.0, 90, 95)):  # in ms
         found = []
         for servers in (3, 10, 40, 150):
@@ -54,7 +54,7 @@ def test_figure_5_every_server_adds_throughput_until_clients_wait_for_latency_al
 
 @pytest.mark.slow
 def test_figure_6_the_order_of_events_when_a_server_is_lost():
-    """24 servers, 5,000 volumes of 3 copies, ten clients that read and one that writes; a loss at 0:30."""
+    """24 servers, 5,000 volumes with 3 replicas, ten readers and one writer; a server fails after 30 minutes."""
     run = dl.chain_throughput(losses=[("30min", 0)], every="10s")
     queries, updates = run.queries, run.updates
     unnoticed, copying, complete = queries[180], slice(182, 360), slice(480, None)
@@ -104,7 +104,7 @@ def test_a_trial_is_given_up_at_the_deadline():
         (lambda: dl.chain_throughput(patience="soon"), "patience"),
     ],
 )
-def test_what_makes_no_sense_is_refused_by_name(call, parameter):
+def test_invalid_arguments_are_rejected_by_name(call, parameter):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as refused:
         call()
     assert refused.value.parameter == parameter

@@ -1,4 +1,4 @@
-"""Clusters explored from Python: built-in nodes and one's own, properties over views, counterexamples that replay."""
+"""Model checking of clusters from Python: built-in and Python nodes, properties of views, and replay."""
 
 import pickle
 import types
@@ -17,7 +17,7 @@ def ping(to, count=1):
 
 
 class Lock(dl.Node):
-    """Lends a lock to one at a time."""
+    """A lock server, which grants the lock to one worker at a time."""
 
     def __init__(self):
         self.holder, self.waiting = None, []
@@ -33,7 +33,7 @@ class Lock(dl.Node):
 
 
 class Worker(dl.Node):
-    """Asks for the lock, and gives it back."""
+    """Acquires and releases the lock."""
 
     def __init__(self):
         self.inside = False
@@ -57,18 +57,18 @@ def one_holder(view):
     return sum(it["label"] == "granted" for it in view.messages) < 2
 
 
-def test_pings_are_as_many_as_arithmetic_says():
+def test_ping_state_counts_match_the_formula():
     for clients, pings in [(1, 3), (2, 2), (3, 2)]:
         names = "bcd"[:clients]
         cluster = echoes(clients + 1)
         calls = {name: [ping("a") for _ in range(pings)] for name in names}
         found = cluster.explore(calls=calls, timing="asynchronous")
         assert found.complete and found.ok
-        # asked, on its way there, on its way back: and done
+        # each ping has three states (not yet invoked, request in flight, response in flight), plus the final state
         assert found.distinct == (3 * pings + 1) ** clients
 
 
-def test_the_cluster_itself_does_not_move():
+def test_exploring_does_not_change_the_cluster():
     cluster = echoes()
     cluster.call("a", ping("b", 3))
     before = cluster.save()
@@ -76,7 +76,7 @@ def test_the_cluster_itself_does_not_move():
     assert cluster.save() == before
 
 
-def test_from_the_middle_of_a_run():
+def test_exploring_can_start_in_the_middle_of_a_run():
     cluster = echoes()
     cluster.call("a", ping("b", 4))
     cluster.run_for("2ms")
@@ -115,14 +115,14 @@ def test_a_counterexample_is_an_ordinary_run():
     assert sum(it["label"] == "granted" for it in run.messages) == 2
     assert violation.replay().fingerprint == run.fingerprint
     assert violation.plot().get_yticklabels()[0].get_text() == "lock"
-    assert "a is asked" in str(violation)
+    assert "a receives the request" in str(violation)
     run.manual = False
-    run.run_for("1s")  # and goes on as a simulation
+    run.run_for("1s")  # it can continue as a simulation
     assert run.node("a").inside and run.node("b").inside
 
 
-class Asker(dl.Node):
-    """Asks until it is answered, or only once."""
+class Requester(dl.Node):
+    """Sends a request once, or retries until it gets a response."""
 
     def __init__(self, again):
         self.again, self.answered = again, False
@@ -140,17 +140,17 @@ class Asker(dl.Node):
         cx.disarm("again")
 
 
-class Answerer(dl.Node):
+class Responder(dl.Node):
     def on_message(self, cx, sender, msg):
         cx.send(sender, "answer")
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_liveness_needs_what_is_fair():
+def test_liveness_assumes_only_weak_fairness():
     answered = {"answered": lambda it: it.node("a").answered}
 
     def explored(again, **options):
-        cluster = dl.Cluster.of({"a": Asker(again), "s": Answerer()})
+        cluster = dl.Cluster.of({"a": Requester(again), "s": Responder()})
         return cluster.explore(calls={"a": [("go",)]}, eventually=answered, messages="set", **options)
 
     assert explored(again=False).ok
@@ -162,7 +162,7 @@ def test_liveness_needs_what_is_fair():
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_choices_are_made_every_way():
+def test_every_outcome_of_a_random_choice_is_tried():
     class Dice(dl.Node):
         def __init__(self):
             self.sum = 0
@@ -191,7 +191,7 @@ def test_lost_writes_and_the_order_of_effects():
         def on_start(self, cx):
             self.found = cx.disk
 
-    class Asker(dl.Node):
+    class Requester(dl.Node):
         def __init__(self):
             self.saved = 0
 
@@ -202,7 +202,7 @@ def test_lost_writes_and_the_order_of_effects():
             self.saved += 1
 
     def explored(sync):
-        cluster = dl.Cluster.of({"s": Saver(), "a": Asker()}, disk=sync)
+        cluster = dl.Cluster.of({"s": Saver(), "a": Requester()}, disk=sync)
         kept = {"kept": lambda it: it.node("a").saved <= (it.state("s")["disk"] or 0)}
         faults = dl.Budget(crashes=1)
         return cluster.explore(calls={"a": [("go",)]}, always=kept, faults=faults, crashable=["s"])
@@ -214,7 +214,7 @@ def test_lost_writes_and_the_order_of_effects():
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_what_cannot_be_branched_on_is_refused():
+def test_unexplorable_clusters_are_rejected():
     class Clock(dl.Node):
         def on_call(self, cx, op, call):
             cx.reply(op, cx.now)
@@ -237,12 +237,25 @@ def test_what_cannot_be_branched_on_is_refused():
         paused.explore()
 
 
-def test_nodes_written_in_python_are_not_known_to_be_alike():
+def test_symmetry_is_rejected_for_python_nodes():
     with pytest.raises(dl.UnexplorableError, match="symmetry"):
         locked().explore(calls=BOTH, symmetry=[["a", "b"]])
 
 
-def test_wrong_calls():
+def test_old_names_of_options_give_the_same_states():
+    def explored(**options):
+        found = echoes().explore(calls={"a": [ping("b")]}, faults=dl.Budget(lies=1, crashes=1), **options)
+        return found.distinct, found.generated
+
+    assert explored(byzantine=[], eventual_repair=True) == explored(liars=[], mending=True) != explored()
+    for name in ("byzantine", "liars", "eventual_repair", "mending"):
+        with pytest.raises(dl.ParameterTypeError, match=f"^{name}:"):
+            explored(**{name: 7})
+    with pytest.raises(dl.ParameterTypeError, match="use only byzantine"):
+        explored(byzantine=[], liars=[])
+
+
+def test_invalid_arguments_are_rejected():
     cluster = echoes()
     for wrong, error, words in [
         (lambda: cluster.explore(depth=0), dl.ParameterError, "depth: "),
@@ -270,7 +283,7 @@ def test_wrong_calls():
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_what_a_property_or_a_handler_raises_comes_out():
+def test_exceptions_of_properties_and_handlers_propagate():
     with pytest.raises(ZeroDivisionError) as caught:
         echoes().explore(always={"odd": lambda it: 1 / 0})
     assert any('"odd"' in it for it in caught.value.__notes__)
@@ -289,7 +302,7 @@ def test_what_a_property_or_a_handler_raises_comes_out():
 
 
 class Naive(Lock):
-    """For the pasted test, which imports it."""
+    """A buggy lock, defined at the top level so that the generated test can import it."""
 
     fixed = False
 
@@ -300,7 +313,7 @@ class Naive(Lock):
             cx.send(sender, "granted")
 
 
-def test_a_pasted_test_fails_until_the_bug_is_gone(monkeypatch):
+def test_a_generated_test_fails_until_the_bug_is_fixed(monkeypatch):
     cluster = dl.Cluster.of({"lock": Naive(), "a": Worker(), "b": Worker()})
     source = cluster.explore(calls=BOTH, always=one_holder).violation.to_pytest("test_lock")
     module = types.ModuleType(Naive.__module__)
@@ -314,7 +327,7 @@ def test_a_pasted_test_fails_until_the_bug_is_gone(monkeypatch):
     space["test_lock"]()
 
 
-def test_counterexamples_can_be_kept(tmp_path):
+def test_counterexamples_can_be_saved(tmp_path):
     cluster = dl.Cluster.of({"lock": Naive(), "a": Worker(), "b": Worker()})
     violation = cluster.explore(calls=BOTH, always=one_holder).violation
     path = violation.save(tmp_path / "two.json")
@@ -326,7 +339,7 @@ def test_counterexamples_can_be_kept(tmp_path):
 
 
 def test_connections_can_be_explored():
-    """Nothing is retransmitted while segments are under way, so there is an end."""
+    """Nothing is retransmitted while segments are in flight, so the state space is finite."""
     assert dl.Tcp([("connect",)], [("listen",)]).explore().complete
     programs = [("connect",), ("send", 1)], [("listen",), ("recv", 1)]
     for budget in ({}, {"drops": 1}):

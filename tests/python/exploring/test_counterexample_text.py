@@ -1,4 +1,4 @@
-"""Counterexamples of explorations as text, and as tests that fail in the same way in a new process."""
+"""Counterexamples as text, and as generated tests that fail in the same way in a new process."""
 
 import json
 import pickle
@@ -31,9 +31,9 @@ def test_data_is_printed_as_python_with_the_replies_and_the_final_state(tmp_path
     found = explored(lambda view: view.state("b")["decided"] is None).violation
     assert str(found).splitlines() == [
         "undecided fails after 2 steps",
-        " 1  a is asked ('go', '1')",
+        " 1  a receives the request ('go', '1')",
         "    a replies ('sent', '1') to ('go', '1')",
-        " 2  b gets ('set', 0, 'x', ((0, ''), None)) from a",
+        " 2  b receives ('set', 0, 'x', ((0, ''), None)) from a",
         "final state:",
         "    a: decided=None",
         "    b: decided='x'",
@@ -153,7 +153,7 @@ print(json.dumps(found))
 """
 
 
-def test_a_pasted_test_fails_in_the_same_way_or_says_what_is_missing(tmp_path):
+def test_a_generated_test_fails_in_the_same_way_or_names_what_is_missing(tmp_path):
     def run(*arguments, given=""):
         ran = subprocess.run([sys.executable, *arguments], input=given, capture_output=True, text=True, check=False)
         assert ran.returncode == 0, ran.stderr

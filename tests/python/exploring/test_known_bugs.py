@@ -1,4 +1,4 @@
-"""What only a search through every order of events shows."""
+"""Known protocol bugs and limits that model checking must find."""
 
 from dataclasses import dataclass, replace
 
@@ -10,7 +10,7 @@ from support.tiers import slow
 
 @dataclass(frozen=True)
 class Pair:
-    """A primary and its backup: what each believes to be, whether they hear each other, whom the arbiter chose."""
+    """The roles of a primary and its backup, whether they are connected, and the arbiter's choice."""
 
     roles: tuple[str, str] = ("primary", "backup")
     linked: bool = True
@@ -19,7 +19,7 @@ class Pair:
 
 
 class Failover(dl.Spec):
-    """Failover between two servers (notes 2.2.1): who hears nothing of the other goes on alone, or asks first."""
+    """Failover of two servers: one that loses contact continues alone, or first queries an arbiter (notes 2.2.1)."""
 
     def __init__(self, arbiter):
         self.arbiter = arbiter
@@ -39,7 +39,7 @@ class Failover(dl.Spec):
                 yield ("miss", i), self.alone(state, i)
 
     def alone(self, state, i):
-        """The other is not heard any more. The arbiter is a test-and-set: the first to ask is chosen, for good."""
+        """Server ``i`` loses contact. The arbiter is a test-and-set flag: the first server to query it wins forever."""
         if not self.arbiter:
             role, chosen = "alone", None
         else:
@@ -57,7 +57,7 @@ class Failover(dl.Spec):
         return state.up[1] and state.roles[1] == "alone"
 
 
-def test_two_primaries_appear_where_no_arbiter_is():
+def test_two_primaries_appear_without_an_arbiter():
     violation = dl.explore(Failover(arbiter=False)).violation
     assert violation.property == "one_primary"
     assert sorted(violation.kinds) == ["cut", "miss", "miss"]
@@ -66,15 +66,15 @@ def test_two_primaries_appear_where_no_arbiter_is():
     assert {it.name: it.outcome for it in found.properties}["the_backup_takes_over"] == "seen"
 
 
-def test_who_is_chosen_may_die_at_once():
+def test_the_chosen_server_may_crash_at_once():
     found = dl.explore(Failover(arbiter=True), eventually={"served": lambda it: "alone" in it.roles})
-    assert found.violation.claim == "eventually"  # nothing ever goes wrong: nobody has to take over
+    assert found.violation.claim == "eventually"  # without a fault, no server ever takes over
     with pytest.raises(dl.PropertyViolation, match="served"):
         found.raise_if_bad()
 
 
 def commitment(protocol=dl.TwoPhaseCommit, participants=2, **options):
-    """One transaction that is about to begin; its client asks once."""
+    """Return a cluster with one pending transaction, whose client does not retry."""
     cluster = protocol(participants, retry=None, **options)
     cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
     return cluster
@@ -84,7 +84,7 @@ SERVERS = ["tc", "db0", "db1"]
 
 
 def stage(view, node):
-    """What a node's disk says of the transaction: "prepared", "committed", ... or "" for nothing."""
+    """Return the transaction's stage on a node's disk: "prepared", "committed", ..., or "" if it has none."""
     (disk,) = view.state(node)["disk"].values()
     for found in (*disk["settled"].values(), *disk["open"].values()):
         return next(iter(found)) if isinstance(found, dict) else found
@@ -92,7 +92,7 @@ def stage(view, node):
 
 
 def all_know(view):
-    """Whether every participant that is up knows how the transaction ended."""
+    """Return whether every participant that is up knows the outcome of the transaction."""
     return all(not view.up(it) or stage(view, it) in ("committed", "aborted") for it in SERVERS[1:])
 
 
@@ -122,9 +122,9 @@ def test_two_phase_commit_is_atomic_in_any_order_of_messages():
 
 @pytest.mark.parametrize("cooperative", [False, True])
 def test_two_phase_commit_blocks_exactly_in_the_window_of_the_notes(cooperative):
-    """Blocked: voted YES, the coordinator down, and no decision on the way. Nobody else, and never otherwise.
+    """A participant is blocked exactly if it voted YES, the coordinator is down, and no decision is in flight.
 
-    Who has not voted may be bound to be blocked, but only by what is still on its way to it.
+    A participant that has not voted may be bound to become blocked, but only by messages still in flight to it.
     """
     seen = []
 
@@ -181,7 +181,7 @@ def test_three_phase_commit_splits_under_partition():
 
 
 def test_aborting_after_a_missing_acknowledgement_splits():
-    """The notes' rule, against Skeen's: a participant that got the pre-commit may have committed with the others."""
+    """The lecture notes' rule differs from Skeen's: a participant that got the pre-commit may have committed."""
     options = {"timing": "synchronous", "faults": dl.Budget(crashes=2, recoveries=0), "crashable": SERVERS}
     assert commitment(dl.ThreePhaseCommit).explore(**options).ok
     found = commitment(dl.ThreePhaseCommit, abort_on_missing_ack=True).explore(**options)
@@ -210,14 +210,14 @@ def propose(value):
 
 
 def elected(**options):
-    """Three servers, one of which has been elected: the explorations below begin in the middle of a simulation."""
+    """Return three servers with an elected leader, so that explorations start in the middle of a simulation."""
     raft = dl.Raft(3, seed=1, **options)
     raft.run_until(raft.has_leader)
     return raft.run_for("20ms")
 
 
 @pytest.mark.parametrize(("mutant", "invariant"), [("count_before_sync", "LeaderCompleteness"), slow(None, None)])
-def test_a_leader_that_counts_itself_before_its_disk_has_synced(mutant, invariant):
+def test_a_leader_that_counts_its_unsynced_entry_is_found(mutant, invariant):
     raft = elected(mutant=mutant, disk=dl.Disk(sync="5ms"))
     leader = raft.leader
     found = raft.explore(
@@ -230,7 +230,7 @@ def test_a_leader_that_counts_itself_before_its_disk_has_synced(mutant, invarian
 
 
 @pytest.mark.parametrize(("mutant", "invariant"), [("no_consistency_check", "LogMatching"), (None, None)])
-def test_entries_that_are_accepted_without_a_look_at_what_comes_before(mutant, invariant):
+def test_entries_accepted_without_the_log_check_are_found(mutant, invariant):
     raft = elected(mutant=mutant)
     old = raft.leader
     raft.isolate(old)
@@ -243,7 +243,7 @@ def test_entries_that_are_accepted_without_a_look_at_what_comes_before(mutant, i
 
 
 @pytest.mark.parametrize("mutant", ["no_dedup", slow(None)])
-def test_a_command_that_is_carried_out_twice(mutant):
+def test_a_command_that_is_executed_twice_is_found(mutant):
     raft = elected(mutant=mutant)
     raft.client("c")
 
@@ -257,7 +257,7 @@ def test_a_command_that_is_carried_out_twice(mutant):
 
 
 @pytest.mark.parametrize("mutant", ["read_without_round", None])
-def test_a_stale_read_is_judged_by_the_history(mutant):
+def test_a_stale_read_is_found_by_checking_the_history(mutant):
     raft = elected(mutant=mutant, read_mode="read_index")
     old = raft.leader
     raft.run_until(raft.client("d").put("x", 1))

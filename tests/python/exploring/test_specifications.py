@@ -1,4 +1,4 @@
-"""Specifications written in Python: what is found, and what is said of those that do not keep the rules."""
+"""Model checking of specifications written in Python, and the errors for invalid specifications."""
 
 import itertools
 import pickle
@@ -17,7 +17,7 @@ from support.tiers import slow
 
 
 class Walk(dl.Spec):
-    """Any finite graph: states are numbers, actions are named after edges."""
+    """A specification given as a finite graph: states are numbers, and actions are named after edges."""
 
     def __init__(self, edges, start=(0,), bad=(), goal=(), seen=()):
         self.edges, self.start = {a: tuple(sorted(b)) for a, b in edges.items()}, tuple(start)
@@ -40,7 +40,7 @@ class Walk(dl.Spec):
 
 
 def breadth_first(spec):
-    """The obvious search: states by depth, and how many were generated."""
+    """Run a reference search. Return the depth of each state, and the number of generated states."""
     depth = dict.fromkeys(spec.initial(), 1)
     generated, queue = len(spec.initial()), deque(depth)
     while queue:
@@ -60,7 +60,7 @@ def random_graph(seed, size=12):
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_the_search_agrees_with_the_obvious_one(seed):
+def test_the_search_agrees_with_the_reference(seed):
     edges, chance = random_graph(seed)
     bad = {chance.randrange(12) for _ in range(chance.randrange(2))}
     spec = Walk(edges, start={0, chance.randrange(12)}, seen=bad)
@@ -87,11 +87,11 @@ def test_the_search_agrees_with_the_obvious_one(seed):
     assert violation.replay() == violation.states
 
 
-def test_a_lasso_goes_round_for_ever():
+def test_a_liveness_counterexample_is_a_lasso():
     three = {"three": lambda it: it == 3}
     staying = Walk({0: {1}, 1: {1, 3}, 3: set()}, seen={3})
-    assert dl.explore(staying, eventually=three).ok  # from 1, the way to 3 is possible for ever, so it is taken
-    for edges in ({0: {1}, 1: {2}, 2: {1}}, {0: {1}, 1: {2, 3}, 2: {1}, 3: set()}):  # possible now and then only
+    assert dl.explore(staying, eventually=three).ok  # in state 1 the edge to 3 stays enabled, so it is taken
+    for edges in ({0: {1}, 1: {2}, 2: {1}}, {0: {1}, 1: {2, 3}, 2: {1}, 3: set()}):  # not continuously enabled
         spec = Walk(edges)
         violation = dl.explore(spec, eventually=three).violation
         assert violation.claim == "eventually" and violation.closes
@@ -103,17 +103,17 @@ def test_a_behavior_that_ends_too_early():
     spec = Walk({0: {1, 2}, 1: {3}, 2: set(), 3: set()})
     violation = dl.explore(spec, eventually={"three": lambda it: it == 3}).violation
     assert violation.states == [0, 2] and not violation.closes
-    assert "stays as it is" in str(violation)
+    assert "stays in the same state" in str(violation)
 
 
 def test_deadlocks():
     spec = Walk({0: {1}, 1: {2}, 2: set()})
-    assert dl.explore(spec, deadlock=False).ok is False  # nothing was `seen_it`
+    assert dl.explore(spec, deadlock=False).ok is False  # no state satisfies `seen_it`
     violation = dl.explore(spec, deadlock=True).violation
     assert (violation.property, violation.states) == ("deadlock", [0, 1, 2])
 
 
-def test_limits_are_said():
+def test_reached_limits_are_reported():
     class Count(dl.Spec):
         def init(self):
             return 0
@@ -132,7 +132,7 @@ def test_limits_are_said():
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_what_was_cut_off_holds_only_if_it_has_seen_all_that_was_asked():
+def test_an_incomplete_search_is_ok_only_if_all_properties_are_seen_sometimes():
     class Count(dl.Spec):
         def init(self):
             return 0
@@ -151,7 +151,7 @@ def test_what_was_cut_off_holds_only_if_it_has_seen_all_that_was_asked():
     assert [bank.explore(**options, **more).ok for more in ({}, cut)] == [True, None]
 
 
-def test_walks_are_the_same_again():
+def test_random_walks_are_reproducible():
     edges, _ = random_graph(5, 40)
     spec = Walk(edges, bad={39})
     one, two = (dl.explore(spec, strategy="walks", walks=50, seed=3, max_depth=30) for _ in range(2))
@@ -209,7 +209,7 @@ def test_every_kind_of_state():
     for first in [0, "a", (1, "x"), Pair(1, 2), frozenset({1, 2}), True, None, b"x", 1.5]:
         found = dl.explore(spec_of(first, lambda it: []), graph=True)
         assert found.distinct == 1 and found.graph.states == [first]
-    assert dl.explore(spec_of([1, 1.0, True], lambda it: [])).distinct == 3  # other types are other states
+    assert dl.explore(spec_of([1, 1.0, True], lambda it: [])).distinct == 3  # equal values of different types differ
 
 
 @pytest.mark.parametrize(("state", "instead"), [([1], "tuple"), ({1}, "frozenset"), ({1: 2}, "frozen dataclass")])
@@ -247,7 +247,7 @@ def test_an_action_that_changes_the_specification_is_named():
     assert caught.value.action == "count"
 
 
-def test_what_a_property_raises_comes_out_with_the_state():
+def test_an_exception_of_a_property_propagates_with_the_state():
     with pytest.raises(ZeroDivisionError) as caught:
         dl.explore(spec_of(3, lambda n: [("down", n - 1)] if n else []), always={"inverse": lambda n: 1 / n})
     assert any('"inverse"' in it and "state 0" in it for it in caught.value.__notes__)
@@ -261,7 +261,7 @@ def test_what_a_property_raises_comes_out_with_the_state():
     assert any("in actions, at the state 7" in it for it in caught.value.__notes__)
 
 
-def test_wrong_calls():
+def test_invalid_arguments_are_rejected():
     good = Walk({0: {1}})
     for wrong, error, words in [
         (lambda: dl.explore(good, max_depth=0), dl.ParameterError, "max_depth"),
@@ -318,7 +318,7 @@ def test_invariants_in_every_form():
     assert dl.explore(Up(), invariants={"four": lambda n: n != 4}).violation.property == "four"
 
 
-def test_unfair_actions_promise_nothing():
+def test_unfair_actions_need_not_happen():
     class Retry(dl.Spec):
         def init(self):
             return "waiting"
@@ -336,7 +336,7 @@ def test_unfair_actions_promise_nothing():
     assert dl.explore(Lossy(), eventually=done).violation.claim == "eventually"
 
 
-def test_counterexamples_can_be_kept(tmp_path):
+def test_counterexamples_can_be_saved(tmp_path):
     spec = Walk({0: {1}, 1: {2}}, bad={2})
     violation = dl.explore(spec).violation
     path = violation.save(tmp_path / "found.json")
@@ -352,7 +352,7 @@ def test_counterexamples_can_be_kept(tmp_path):
 
 
 class Doors(dl.Spec):
-    """For the pasted test, which imports it."""
+    """A buggy specification, defined at the top level so that the generated test can import it."""
 
     safe = False
 
@@ -371,7 +371,7 @@ class Doors(dl.Spec):
         return state != (True, True)
 
 
-def test_a_pasted_test_fails_until_the_bug_is_gone(monkeypatch):
+def test_a_generated_test_fails_until_the_bug_is_fixed(monkeypatch):
     source = dl.explore(Doors()).violation.to_pytest()
     assert source.startswith("def test_never_both_holds():")
     monkeypatch.setitem(__import__("sys").modules, Doors.__module__, __import__("types").ModuleType("m"))
@@ -394,7 +394,7 @@ def run_test(source):
     next(it for name, it in space.items() if name.startswith("test_"))()
 
 
-def test_a_pasted_test_has_the_property_that_was_given():
+def test_a_generated_test_has_the_given_property():
     spec = Walk({0: {1}, 1: {2}}, seen={0})
     limit = 2
     for given in ({"low": below_two}, {"low": lambda state: state < limit}, below_two):
@@ -418,7 +418,7 @@ def test_a_pasted_test_has_the_property_that_was_given():
         (dl.specs.PrimaryBackup("nobody"), "arbiter='test_and_set'"),
     ],
 )
-def test_counterexamples_of_built_in_specifications_are_kept_and_pasted(flaw, sound, tmp_path):
+def test_counterexamples_of_built_in_specifications_can_be_saved_and_become_tests(flaw, sound, tmp_path):
     for violation in dl.explore(flaw, deadlock="flaw" in sound, all_violations=True).violations:
         again = dl.Counterexample.load(violation.save(tmp_path / "found"), spec=flaw)
         assert again.replay() == violation.states and str(again) == str(violation)
@@ -483,8 +483,8 @@ print(found.to_pytest("test_small"))
 
 
 @pytest.mark.parametrize("is_notebook", [False, slow(True)])
-def test_a_pasted_test_contains_what_cannot_be_imported(is_notebook, tmp_path):
-    """That of a notebook or a script, with all that it uses."""
+def test_a_generated_test_contains_definitions_that_cannot_be_imported(is_notebook, tmp_path):
+    """The test includes the definitions of a notebook or a script, with their dependencies."""
     script = tmp_path / "script.py"
     script.write_text(SCRIPT)
     command = ["-m", "IPython", "--quick", "-c", SCRIPT] if is_notebook else [script]
@@ -499,7 +499,7 @@ def test_a_pasted_test_contains_what_cannot_be_imported(is_notebook, tmp_path):
     run_test(counter.replace("return len(call)", "return 1"))
 
 
-def test_the_graph_is_what_networkx_takes():
+def test_the_graph_converts_to_networkx():
     networkx = pytest.importorskip("networkx")
     spec = Walk({0: {1, 2}, 1: {3}, 2: {3}, 3: set()})
     graph = dl.explore(spec, graph=True).graph
@@ -509,7 +509,7 @@ def test_the_graph_is_what_networkx_takes():
     assert graph.reaching(lambda it: it == 1).tolist() == [it in (0, 1) for it in graph.states]
 
 
-def test_pictures():
+def test_plots():
     spec = Walk({0: {1, 2}, 1: {3}, 2: {3}, 3: {0}}, bad={3})
     found = dl.explore(spec, graph=True)
     assert found.plot().get_xlabel() == "depth (states)"

@@ -1,4 +1,4 @@
-"""What others have counted, counted again; and explorations that are watched, and interrupted."""
+"""Published state counts, and the progress display and interruption of explorations."""
 
 import signal
 import threading
@@ -33,10 +33,10 @@ COUNTS = [
 
 
 @pytest.mark.parametrize(("spec", "distinct", "depth"), COUNTS, ids=lambda it: str(it))
-def test_the_published_counts_are_met(spec, distinct, depth):
+def test_state_counts_match_the_published_ones(spec, distinct, depth):
     found = dl.explore(spec)
     assert (found.distinct, found.depth, found.complete) == (distinct, depth, True)
-    lossy = isinstance(spec, specs.Pings) and spec.loss  # and nobody asks again
+    lossy = isinstance(spec, specs.Pings) and spec.loss  # a lost ping is not retried
     assert found.ok is not lossy
     assert found.collision < 1e-4
 

@@ -145,7 +145,7 @@ WRITING = re.compile(
 
 DIRECT = {
     ("_saved.py", "draft.open"): "syncs the draft",
-    ("experiments/_done.py", "self._path.open"): "appends the rows of a sweep",
+    ("experiments/_checkpoint.py", "self._path.open"): "appends the rows of a sweep",
     ("experiments/_workers.py", "os.fdopen"): "a pipe",
     ("checkers/verdict.py", "figure.savefig"): "to memory",
     ("widgets/_picture.py", "figure.savefig"): "to memory",

@@ -206,5 +206,5 @@ def test_planned_calls_are_saved():
     assert dl.load(loaded.save()).run(until="3s").fingerprint == cluster.run(until="3s").fingerprint
     assert loaded.run(until="3s").fingerprint == cluster.fingerprint
     assert cluster.metrics["lost"] == dl.Raft(3, seed=1).at("2s").crash("n0").run(until="3s").metrics["lost"] + 1
-    with pytest.raises(dl.ParameterError, match="planned Python code"):
+    with pytest.raises(dl.ParameterError, match="scheduled Python code"):
         dl.Raft(3).at("1s").do(lambda it: it.crash("n0"))._cluster.save()

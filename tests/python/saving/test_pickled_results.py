@@ -92,7 +92,7 @@ def test_an_operation_of_a_local_class_of_nodes_comes_back():
 
 
 def test_planned_code_is_refused_with_a_reason():
-    with pytest.raises(dl.ParameterError, match="planned Python code"):
+    with pytest.raises(dl.ParameterError, match="scheduled Python code"):
         pickle.dumps(dl.Raft(3).at("1s").do(print))
 
 

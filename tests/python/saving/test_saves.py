@@ -60,7 +60,7 @@ def test_a_damaged_cluster_says_so(cut):
 
 def test_a_method_called_on_the_class_says_what_opens_a_saved_cluster():
     with pytest.raises(
-        dl.ParameterTypeError, match=r"cluster\.load\(\.\.\.\); dl\.load\(\.\.\.\) opens one that was saved"
+        dl.ParameterTypeError, match=r"cluster\.load\(\.\.\.\); use dl\.load\(\.\.\.\) to open a saved cluster"
     ):
         dl.Raft.load(b"saved")
 

@@ -229,5 +229,5 @@ def test_a_run_that_cannot_be_had_again_says_why():
     pytest.importorskip("anywidget")
     picture = dl.spacetime(dl.load(dl.Raft(3, seed=7).run_for("0.4s").save()))
     picture.widget().again = 1
-    assert "it was read from a file" in picture.widget().payload["notice"]
+    assert "it was loaded from a file" in picture.widget().payload["notice"]
     assert picture.widget().live is False

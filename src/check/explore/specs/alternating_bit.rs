@@ -4,7 +4,6 @@
 //! The model follows `MCAlternatingBit.tla` in the TLA+ examples (Specifying Systems, chapter 14). With the
 //! published constants (two values, and at most two messages and two acknowledgements in flight) it has 240
 //! distinct states and depth 10. An action that would exceed the bound is listed but has no successor.
-//! 10. A step that would put more under way is tried, and leads nowhere.
 //!
 //! The published liveness property needs *strong* fairness of receiving. Under weak fairness the channel may
 //! lose every message, and the model checker finds that behavior. Without loss, weak fairness is enough.

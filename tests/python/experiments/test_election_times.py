@@ -1,13 +1,13 @@
-"""Published results, reproduced: the published numbers beside ours."""
+"""Reproduces the published leader election times of Raft."""
 
 import numpy as np
 import pytest
 
 import distlab as dl
 
-# The election timeout in ms; the published time without a leader in ms at which percentage of the trials; by
-# which factor ours may differ. Figure 16 of the extended Raft paper. The distribution of latencies is not
-# published: ours has two numbers, chosen to fit these thirteen.
+# Figure 16 of the extended Raft paper. Each row has the election timeout in ms, the published time without a leader in
+# ms at several percentiles, and the factor by which our result may differ. The paper gives no latency distribution;
+# ours has two parameters, fitted to these thirteen values.
 FIGURE_16 = [
     ((150, 300), {10: 125, 50: 171, 90: 244}, 1.10),
     ((100, 200), {50: 120, 90: 166}, 1.10),
@@ -27,8 +27,8 @@ def test_time_without_a_leader_is_as_published(timeout, published, factor):
         assert theirs / factor < ours < theirs * factor, f"p{percent}: {ours:.1f} ms, published {theirs} ms"
 
 
-def test_without_randomness_nobody_is_elected_for_long():
-    """The row 150-150 of the upper figure: the fastest of 1,000 trials took 9.9 s, half of them over 41 s."""
+def test_elections_are_slow_without_randomized_timeouts():
+    """Row 150-150 of the upper figure: the fastest of 1,000 trials took 9.9 s, and half took over 41 s."""
     alike = {"latency": "1ms", "sync": "3ms", "deadline": "9.9s"}
     assert np.isnan(dl.election_times(("150ms", "150ms"), 100, **alike)).all()
     assert not np.isnan(dl.election_times(("150ms", "300ms"), 100, **alike)).any()

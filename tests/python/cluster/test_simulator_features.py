@@ -1,4 +1,4 @@
-"""What the engine has for whole systems, from Python: notices, fates, capacity, service times, contents."""
+"""Simulator features used from Python: crash notices, scripted message outcomes, bandwidth, service times, contents."""
 
 import pickle
 
@@ -9,8 +9,8 @@ import distlab as dl
 from support.tiers import slow
 
 
-class Ear(dl.Node):
-    """Notes what it hears, and when."""
+class Recorder(dl.Node):
+    """Records the messages that it receives, with their times."""
 
     def __init__(self):
         self.heard = []
@@ -19,8 +19,8 @@ class Ear(dl.Node):
         self.heard.append((sender, msg, cx.now))
 
 
-class Guard(Ear):
-    """Watches others, and notes who has crashed."""
+class Watcher(Recorder):
+    """Watches other nodes, and records their crashes."""
 
     def __init__(self, others, after=0.0):
         super().__init__()
@@ -36,8 +36,8 @@ class Guard(Ear):
             cx.unwatch(node)
 
 
-def test_a_watcher_is_told_of_every_crash_until_it_does_not_want_to_be():
-    cluster = dl.Cluster.of({"a": Guard(["b", "c"], "10ms"), "b": Ear(), "c": Ear()}, trace="full")
+def test_a_watcher_is_notified_of_every_crash_until_it_unwatches():
+    cluster = dl.Cluster.of({"a": Watcher(["b", "c"], "10ms"), "b": Recorder(), "c": Recorder()}, trace="full")
     plan = cluster.at("1s").crash("b").at("1.5s").recover("b").at("2s").wipe("b").at("2.5s").recover("b")
     plan.at("3s").crash("b").at("4s").pause("c")
     cluster.run(until="5s")
@@ -45,17 +45,17 @@ def test_a_watcher_is_told_of_every_crash_until_it_does_not_want_to_be():
     assert [(row["node"], row["peer"]) for row in cluster.trace.rows("notice")] == [("a", "b")] * 2
 
 
-def test_a_notice_waits_like_everything_else_and_can_be_given_by_hand():
-    cluster = dl.Cluster.of({"a": Guard(["b"]), "b": Ear()}, manual=True).crash("b")
+def test_a_crash_notice_is_a_pending_event_in_manual_mode():
+    cluster = dl.Cluster.of({"a": Watcher(["b"]), "b": Recorder()}, manual=True).crash("b")
     (notice,) = cluster.pending(kind="notice")
     assert (notice["src"], notice["dst"], notice["label"]) == ("b", "a", "down")
     cluster.deliver(notice["id"])
     assert cluster.node("a").told == [("b", 1, 0.0)]
 
 
-def test_an_exploration_tells_of_crashes_at_any_time():
+def test_model_checking_delivers_crash_notices_at_any_time():
     told = [("b", 1, 0.0)]
-    found = dl.Cluster.of({"a": Guard(["b"]), "b": Ear()}).explore(
+    found = dl.Cluster.of({"a": Watcher(["b"]), "b": Recorder()}).explore(
         faults=dl.Budget(crashes=1),
         crashable=["b"],
         clock="frozen",
@@ -70,33 +70,33 @@ def test_an_exploration_tells_of_crashes_at_any_time():
     assert {it.name: it.outcome for it in found.properties if it.claim != "always"} == {
         "at once": "seen",
         "late": "seen",
-        "or never": "fails",  # it need not crash
+        "or never": "fails",  # the node need not crash
     }
 
 
-def test_who_watches_without_a_handler_is_told_so():
+def test_watching_without_on_down_is_an_error():
     class Careless(dl.Node):
         def on_start(self, cx):
             cx.watch("b")
 
-    cluster = dl.Cluster.of({"a": Careless(), "b": Ear()}).crash("b")
+    cluster = dl.Cluster.of({"a": Careless(), "b": Recorder()}).crash("b")
     with pytest.raises(dl.HandlerError, match="defines no on_down"):
         cluster.run_for("1s")
     with pytest.raises(dl.HandlerError, match="defines no on_down"):
-        dl.Cluster.of({"a": Careless(), "b": Ear()}).explore(faults=dl.Budget(crashes=1), crashable=["b"])
+        dl.Cluster.of({"a": Careless(), "b": Recorder()}).explore(faults=dl.Budget(crashes=1), crashable=["b"])
 
 
 @pytest.mark.parametrize(
     ("fates", "problem"),
     [(["gone"], r"fates\[0\]: expected 'ok', 'lost'"), (["ok", -1], r"fates\[1\]"), ("lost", "fates"), (3, "fates")],
 )
-def test_fates_that_there_are_not_are_refused(fates, problem):
-    cluster = dl.Cluster.of([Ear(), Ear()])
+def test_unknown_fates_are_rejected(fates, problem):
+    cluster = dl.Cluster.of([Recorder(), Recorder()])
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=problem):
         cluster.fates("n0", "n1", fates)
 
 
-def test_a_lost_forward_is_said_beforehand():
+def test_the_loss_of_a_forwarded_message_can_be_scripted():
     raft = dl.Raft(3, seed=1)
     assert raft.run_until(raft.has_leader)
     leader = raft.leader
@@ -113,7 +113,7 @@ def test_a_lost_forward_is_said_beforehand():
 def test_service_times_by_node_and_kind():
     network = dl.Network(latency=0.0)
     service = {"n0": "3ms", "*": {"query": "1ms", "*": "2ms"}, "n1": {"*": "4ms"}}
-    cluster = dl.Cluster.of([Ear(), Ear(), Ear()], network=network, service=service)
+    cluster = dl.Cluster.of([Recorder(), Recorder(), Recorder()], network=network, service=service)
     for name in cluster.nodes:
         cluster.inject("n0", name, ("query", 1)).inject("n0", name, ("query", 2))
     cluster.run_for("1s")
@@ -125,9 +125,9 @@ def test_service_times_by_node_and_kind():
 @pytest.mark.parametrize(
     "service", [{"n9": "1ms"}, {"n0": {"x": "-1ms"}}, {3: "1ms"}, {"n0": {3: "1ms"}}, {"n0": None}]
 )
-def test_service_times_that_make_no_sense_are_refused(service):
+def test_invalid_service_times_are_rejected(service):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError, dl.UnknownNode)):
-        dl.Cluster.of([Ear()], service=service)
+        dl.Cluster.of([Recorder()], service=service)
 
 
 @pytest.mark.parametrize("name", ["interface", "backbone"])
@@ -137,8 +137,8 @@ def test_capacities_are_refused_by_name(name, rate):
         dl.Raft(3, network=dl.Network(**{name: rate}))
 
 
-class Shelf(dl.Node):
-    """Hands bytes on as they come, or when they are there; has its disk write them."""
+class Relay(dl.Node):
+    """Forwards bytes, either cut-through or after receiving them all, and writes them to disk."""
 
     def __init__(self):
         self.done = []
@@ -156,13 +156,13 @@ class Shelf(dl.Node):
 @pytest.mark.parametrize(("relays", "last"), [(True, 0.083), (False, 0.243)])
 def test_a_megabyte_goes_along_a_chain(relays, last):
     network = dl.Network(latency="1ms", interface=12.5e6)
-    cluster = dl.Cluster.of([Shelf() for _ in range(4)], network=network, disk=dl.Disk(speed=100e6))
+    cluster = dl.Cluster.of([Relay() for _ in range(4)], network=network, disk=dl.Disk(speed=100e6))
     cluster._world.post("n0", "n1", (b"x" * 1_000_000, ("n2", "n3"), relays))
     cluster.run_for("1s")
     assert cluster.node("n3").done[0] == pytest.approx(last + 0.01, abs=1e-5)
 
 
-def test_what_others_were_told_is_a_fingerprint_of_its_own():
+def test_fingerprint_of_covers_only_the_inputs_of_those_nodes():
     def others(seed, plan):
         raft = dl.Raft(5, seed=seed)
         raft.workload(clients=2, rate=200, until="4s")
@@ -178,14 +178,14 @@ def test_what_others_were_told_is_a_fingerprint_of_its_own():
     for seed in range(4):
         crash = others(seed, lambda raft, leader: raft.crash(leader))
         assert others(seed, lambda raft, leader: raft.omit(leader, send=1, receive=1)) == crash
-        # Isolation takes what is under way, too.
+        # Isolation also drops the messages in flight.
         told_apart += others(seed, lambda raft, leader: raft.isolate(leader)) != crash
     assert told_apart
     with pytest.raises(dl.UnknownNode):
         dl.Raft(3).fingerprint_of(["n9"])
 
 
-def test_the_share_answered_in_time():
+def test_within_is_the_fraction_answered_in_time():
     raft = dl.Raft(3, seed=2)
     load = raft.workload(clients=2, rate=100, until="8s")
     raft.at("3s").partition(["n0"], ["n1"], ["n2"]).at("6s").heal()
@@ -212,7 +212,7 @@ def test_contents_are_bytes():
     assert pickle.loads(pickle.dumps([content, dl.Generated("320GB")])) == [content, dl.Generated("320GB")]
 
 
-def test_numpy_sees_the_bytes_of_a_content_where_they_are():
+def test_numpy_reads_a_content_without_copying():
     own = bytes(range(200))
     view = np.asarray(dl.Content(own))
     assert view.tolist() == list(own) and not view.flags.writeable
@@ -221,7 +221,7 @@ def test_numpy_sees_the_bytes_of_a_content_where_they_are():
 
 
 class Keeper(dl.Node):
-    """Keeps what it is told, and tells the others."""
+    """Stores the value of a call, and sends it to the other nodes."""
 
     def __init__(self):
         self.kept = None
@@ -239,7 +239,7 @@ def test_nodes_in_python_hold_contents():
     whole = dl.Generated("64MB") + b"and some bytes" + dl.Zeros("1GB")
     cluster = dl.Cluster.of({"a": Keeper(), "b": Keeper()}, network=dl.Network(latency="1ms", interface=1e8))
     asked = cluster.call("a", whole)
-    # On the network it weighs what it describes.
+    # On the network, a generated content counts with its full size.
     assert cluster.run_for("10s").node("b").kept is None
     again = dl.load(cluster.save(), nodes=[Keeper])
     for it in (cluster, cluster.fork(), again):
@@ -252,7 +252,7 @@ def test_nodes_in_python_hold_contents():
 
 
 @pytest.mark.parametrize("wrong", ["text", 3, [1, 2], None])
-def test_what_is_no_bytes_is_refused(wrong):
+def test_content_rejects_other_types_than_bytes(wrong):
     if wrong is not None:
         with pytest.raises(dl.ParameterTypeError, match="source"):
             dl.Content(wrong)
@@ -263,7 +263,7 @@ def test_what_is_no_bytes_is_refused(wrong):
         dl.Content(b"abc") + wrong
 
 
-def test_a_description_is_not_made_into_more_bytes_than_there_is_room_for():
+def test_a_generated_content_too_large_for_memory_is_not_materialized():
     with pytest.raises(dl.ParameterError, match="8 GiB"):
         bytes(dl.Generated("320GB"))
     with pytest.raises(IndexError):
@@ -307,7 +307,7 @@ def test_pictures_of_a_large_cluster_name_some_of_its_nodes():
 
 
 def inked(axes, colours):
-    """The share of the axes that has one of these colours, or darker ones."""
+    """Return the fraction of the axes' pixels that have one of these colours, or a darker one."""
     figure = axes.figure
     figure.canvas.draw()
     image = np.asarray(figure.canvas.buffer_rgba())[::-1, :, :3].astype(float)
@@ -338,11 +338,11 @@ def test_every_replica_of_a_large_file_system_is_seen():
 
 
 def verbs(kind):
-    """The methods of a cluster that change its world and return it, so that calls can be chained."""
+    """Return the public member names of a class and its bases."""
     return {name for it in kind.__mro__[:-1] for name in vars(it) if not name.startswith("_")}
 
 
-def test_every_verb_of_a_cluster_works_after_at():
+def test_every_fault_method_can_be_scheduled_with_at():
     from distlab.cluster.faults import FaultVerbs, Schedule
     from distlab.cluster.wiring import Wiring
 
@@ -360,7 +360,7 @@ def test_every_verb_of_a_cluster_works_after_at():
             refused(planned.at("4s"))
 
 
-def test_who_still_has_time_is_not_late():
+def test_a_pending_request_within_its_deadline_is_not_counted():
     raft = dl.Raft(3, seed=2)
     load = raft.workload(clients=2, rate=400, until="8s")
     for _ in range(50):

@@ -1,4 +1,4 @@
-"""The rows of a sweep on disk: written one by one, read when it goes on."""
+"""The checkpoint file of a sweep: rows are appended as they complete, and read back when the sweep resumes."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ _BEGINNING = f'{{"format": "{FORMAT}"'
 """The first characters of every file."""
 
 _BEFORE: dict[str, str] = {}
-"""The identities of experiments that their own runs have changed, such as by counting them, and what they were."""
+"""Maps an experiment's identity after a sweep to the one before, since runs may change it (with a counter, say)."""
 
 
-class Done:
-    """What is done of a sweep, in a file of JSON lines: first which experiment it is, then a run a line.
+class Checkpoint:
+    """The completed runs of a sweep, as a file of JSON lines: a header that identifies the experiment, then the runs.
 
-    A run is known by its parameters and its seed, so that a grid may grow. A run that failed is made again, since the
-    disk may have been full, and so is one whose line was cut short, as when the power fails.
+    A run is identified by its parameters and its seed, so the grid can be extended. A failed run is repeated, since the
+    cause may have been temporary, such as a full disk. So is a run whose line was truncated, as by a power failure.
     """
 
     def __init__(
@@ -51,32 +51,32 @@ class Done:
 
     def _read(self, path: Path) -> None:
         text = path.read_text(encoding="utf-8", errors="replace")
-        *whole, cut_short = text.split("\n")  # what stands behind the last end of a line
+        *whole, cut_short = text.split("\n")  # the text after the last newline is incomplete
         if not whole and _BEGINNING.startswith(cut_short[: len(_BEGINNING)]):
             write_whole(path, b"")  # even the first line was cut short: start again
             return
-        if difference := self._difference(_first(whole, path)):
-            raise ParameterError("keep", str(path), f"a new file, or that of the same experiment: {difference}")
-        places = {key: place for place, key in enumerate(self._keys)}
+        if difference := self._difference(_header(whole, path)):
+            raise ParameterError("keep", str(path), f"a new file, or a file of the same experiment: {difference}")
+        indices = {key: index for index, key in enumerate(self._keys)}
         try:
             for line in whole[1:]:
                 row = json.loads(line)
-                place = places.get(_key(row["at"]))
-                if place is not None and not row.get("error"):
-                    self.results[place, int(row["seed"])] = row.get("result")
+                index = indices.get(_key(row["at"]))
+                if index is not None and not row.get("error"):
+                    self.results[index, int(row["seed"])] = row.get("result")
         except (KeyError, TypeError, ValueError, RecursionError) as error:
             raise SaveFileError(f"{path}: damaged: {error}") from error
         if cut_short:
             written("".join(f"{line}\n" for line in whole), path)
 
     def _difference(self, head: Mapping[str, Any]) -> str:
-        """What tells the experiment of a file from this one; empty if they are the same."""
+        """Describe how the experiment in a file's header differs from this one; empty if they are the same."""
         for name in ("distlab", "experiment"):
             if head.get(name) != self._head[name]:
-                return f"its {name} is {head.get(name)!r}, and now {self._head[name]!r}"
+                return f"its {name} is {head.get(name)!r}, but this sweep has {self._head[name]!r}"
         if "identity" not in head:
             return "" if head.get("code") == text_of(self._experiment) else "its code has changed"
-        return "" if head["identity"] == self._head["identity"] else "its code has changed, or a value that it holds"
+        return "" if head["identity"] == self._head["identity"] else "its code or a captured value has changed"
 
     def __enter__(self) -> Self:
         if self._path is not None:
@@ -92,7 +92,7 @@ class Done:
             self._file.close()
 
     def write(self, row: Row) -> None:
-        """Keeps a run."""
+        """Append the row of a run to the file."""
         if self._file is not None:
             at = json.loads(self._keys[row.point])
             self._put({"at": at, "seed": row.seed} | ({"error": row.error} if row.error else {"result": row.result}))
@@ -111,8 +111,8 @@ def _key(point: Mapping[str, Any]) -> str:
     return json.dumps(units.json_like(point), sort_keys=True)
 
 
-def _first(lines: Sequence[str], path: Path) -> dict[str, Any]:
-    """What the first line says of the experiment."""
+def _header(lines: Sequence[str], path: Path) -> dict[str, Any]:
+    """Parse the header line, which identifies the experiment."""
     try:
         head = json.loads(lines[0]) if lines else None
     except (ValueError, RecursionError) as error:

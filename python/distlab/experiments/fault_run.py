@@ -1,4 +1,4 @@
-"""Run a cluster through a fault plan, repair everything, and check that it works again."""
+"""Fault runs: run a cluster through a fault plan, repair all faults, and check that it recovers."""
 
 from __future__ import annotations
 
@@ -27,20 +27,20 @@ __all__ = ["endure"]
 
 _Cluster = TypeVar("_Cluster", bound=Cluster)
 
-FEWEST = {"ring": 4, "bridge": 3}
-"""How many nodes it takes for some shapes."""
+MIN_NODES = {"ring": 4, "bridge": 3}
+"""The minimum cluster size for the partition shapes that need more than two nodes."""
 
 MILD = {"slow": {"slow": {"factor": 1.0, "extra": 1_000_000}}}
-"""Other strengths than usual: what waits at a node that is slow for seconds takes it longer than that to work off."""
+"""Milder parameters for some hazards. At its default, a slow node builds a backlog that takes too long to drain."""
 
-SERVES = units.SECOND
-"""How long clients ask after the last repair, in nanoseconds."""
+LOAD_AFTER_REPAIR = units.SECOND
+"""The time for which clients keep sending requests after the last repair, in nanoseconds."""
 
 REDRAWS = 8
 """Number of further draws, with more frequent faults, if a short run has by chance drawn no fault."""
 
-MANY = ("partition", "cut", "oneway_cut", "lossy", "duplicates", "corrupt", "ring", "bridge")
-"""What hits more than one node, and so nobody's role."""
+MULTI_NODE = ("partition", "cut", "oneway_cut", "lossy", "duplicates", "corrupt", "ring", "bridge")
+"""The hazards that affect several nodes, and therefore cannot target a role."""
 
 
 def endure(
@@ -52,12 +52,12 @@ def endure(
     beyond: Sequence[str] = (),
     invariants: Invariants = True,
 ) -> _Cluster:
-    """Run a new cluster through faults, repair everything, and check that it works again.
+    """Run a new cluster through faults, repair them all, and check that it recovers.
 
     The clients of its :class:`distlab.Tolerance` send requests during the whole run; if the cluster already has a
-    workload, only after the repair. Every request after the repair must be answered and one must succeed, the nodes
-    must agree, and the history must satisfy the consistency model. The clients of a workload that sends nothing after
-    the repair are tested with a few more requests, on a fork.
+    workload, only after the repair. Every request after the repair must get a response and one must succeed, the nodes
+    must converge, and the history must satisfy the consistency model. The clients of a workload that sends nothing
+    after the repair are tested with a few more requests, on a fork.
 
     Parameters
     ----------
@@ -69,9 +69,9 @@ def endure(
         The simulated time at which everything is repaired. By default the time of the last fault in ``plan``, or 10 s
         for random faults.
     within : sequence of str, optional
-        The kinds of random faults, such as ``"crash"``; by default all that the protocol promises to survive.
+        The kinds of random faults, such as ``"crash"``; by default all that the protocol's fault model includes.
     beyond : sequence of str
-        Further kinds of random faults, which the protocol does not promise to survive.
+        Further kinds of random faults, from outside the protocol's fault model.
     invariants : bool, list of str, or mapping of str to callable
         The invariants to check after every step, as for :meth:`Cluster.watch`.
 
@@ -83,9 +83,9 @@ def endure(
     Raises
     ------
     InvariantViolation
-        If an invariant does not hold, or after the repair requests are not answered or nodes do not agree.
+        If an invariant is violated, or after the repair requests get no response or the nodes do not converge.
     ConsistencyViolation
-        If the history is not as consistent as the protocol promises.
+        If the history violates the consistency model that the protocol guarantees.
     BudgetExceeded
         If the consistency checker gave up, so that the result is unknown.
 
@@ -112,12 +112,12 @@ def endure(
     last = 0.0 if not given else given[-1][0]
     healed = nanoseconds((last if given else "10s") if until is None else until, "until")
     if units.seconds(healed) < last:
-        raise ParameterError("until", until, f"{last:g} s, when the last fault of the plan happens, or later")
-    invariants = possible(cluster, healed, invariants)
-    faults = draw(cluster, healed, within, beyond) if given is None else given
-    # A plan that was given is the caller's choice, also if it is empty: shrinking and replays end with such plans.
+        raise ParameterError("until", until, f"a time at or after the last fault of the plan ({last:g} s)")
+    invariants = validate_setup(cluster, healed, invariants)
+    faults = random_plan(cluster, healed, within, beyond) if given is None else given
+    # An explicit plan is never vacuous for being empty: shrinking and replays can end with an empty plan.
     expects_faults = given is None and wants_faults(within, beyond) and not faults
-    lead(cluster, planned(faults), healed, invariants)
+    run_and_check(cluster, planned(faults), healed, invariants)
     if gaps := Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=given is not None):
         warn_vacuous(f"endure is vacuous: {gaps}")
     return cluster
@@ -128,21 +128,21 @@ def wants_faults(within: Sequence[str] | None, beyond: Sequence[str]) -> bool:
     return within is None or bool(within) or bool(beyond)
 
 
-def lead(
+def run_and_check(
     cluster: Cluster,
     plan: Plan,
     healed: int,
     invariants: Invariants = True,
     seen: Callable[[dict[str, int]], object] = len,
-    most: int | None = None,
+    stop_ns: int | None = None,
     cancelled: Event | None = None,
 ) -> None:
     """Run a cluster through a plan and the checks after it. Raises an error if a check fails.
 
-    ``seen`` is always called with how often faults met which situation. ``most`` ends the run early, at that time.
-    Once ``cancelled`` is set, a run that is interrupted raises ``CancelledError`` instead of going on.
+    ``seen`` is always called with the coverage: the number of faults that hit each situation. ``stop_ns`` ends the run
+    early, at that time. Once ``cancelled`` is set, an interrupted run raises ``CancelledError`` instead of continuing.
     """
-    invariants = possible(cluster, healed, invariants)
+    invariants = validate_setup(cluster, healed, invariants)
 
     def again(cluster: Cluster) -> None:
         _begin(cluster, healed)
@@ -150,11 +150,11 @@ def lead(
 
     options = {"until": units.seconds(healed)} | ({} if invariants is True else {"invariants": invariants})
     with cluster._written("endure", (plan,), options, again):
-        go_through(cluster, plan, prepare(cluster, healed, invariants), seen, most, cancelled)
+        run_plan(cluster, plan, prepare(cluster, healed, invariants), seen, stop_ns, cancelled)
 
 
-def possible(cluster: Cluster, healed: int, invariants: Invariants) -> Selection:
-    """Return the invariants to check. Refuse unknown ones, a time that has passed, and a malformed tolerance."""
+def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Selection:
+    """Return the invariants to check. Reject unknown invariants, a repair time in the past, and a bad tolerance."""
     _validate(units.instance(cluster.tolerance, "tolerance", Tolerance))
     if healed < cluster._world.now:
         allowed = f"a time that is not in the past (now is {cluster.now:g} s)"
@@ -175,65 +175,65 @@ def _validate(tolerance: Tolerance) -> None:
 
 
 def prepare(cluster: Cluster, healed: int, invariants: Invariants = True) -> dict[str, Any]:
-    """Set up clients and invariants, but no faults. Return what is required of the run."""
-    terms = _begin(cluster, healed)
+    """Set up clients and invariants, but no faults. Return the recovery criteria."""
+    criteria = _begin(cluster, healed)
     cluster.watch(invariants)
-    return terms
+    return criteria
 
 
-def go_through(
+def run_plan(
     cluster: Cluster,
     plan: Plan,
-    terms: dict[str, Any],
+    criteria: dict[str, Any],
     seen: Callable[[dict[str, int]], object] = len,
-    most: int | None = None,
+    stop_ns: int | None = None,
     cancelled: Event | None = None,
 ) -> None:
     """Run a prepared cluster through a plan and the checks after it. Raises an error if a check fails."""
 
     def drain(cluster: Cluster) -> None:
-        later = cluster._world.now - terms["healed"]
+        later = cluster._world.now - criteria["healed"]
         _run(
             cluster,
             Plan(),
-            terms | {it: terms[it] + later for it in ("healed", "quiet", "deadline")},
+            criteria | {it: criteria[it] + later for it in ("healed", "quiet", "deadline")},
             len,
             None,
             cancelled,
         )
         _check_history(cluster)
 
-    _run(cluster, plan, terms, seen, most, cancelled)
-    if most is None:
+    _run(cluster, plan, criteria, seen, stop_ns, cancelled)
+    if stop_ns is None:
         require_reported(cluster)
         _check_history(cluster)
-        require_service(cluster, terms["healed"], drain)
+        require_service(cluster, criteria["healed"], drain)
 
 
 def _run(
     cluster: Cluster,
     plan: Plan,
-    terms: dict[str, Any],
+    criteria: dict[str, Any],
     seen: Callable[[dict[str, int]], object],
-    most: int | None,
+    stop_ns: int | None,
     cancelled: Event | None,
 ) -> None:
-    """Inject the faults, repair them, and run until requests are answered and nodes agree."""
-    ordeal = cluster._world.begin_ordeal(plan._for(cluster), terms)
+    """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
+    run = cluster._world.begin_ordeal(plan._for(cluster), criteria)
 
-    def go_on(until: int) -> bool:
+    def advance(until: int) -> bool:
         if cancelled is None or not cancelled.is_set():
-            cluster._world.endure(ordeal, until)
+            cluster._world.endure(run, until)
         if cancelled is not None and cancelled.is_set():
             raise CancelledError
-        return ordeal.over
+        return run.over
 
     try:
-        cluster._through_agenda(terms["deadline"] if most is None else most, go_on)
+        cluster._through_agenda(criteria["deadline"] if stop_ns is None else stop_ns, advance)
     finally:
-        seen(ordeal.seen)
-    if ordeal.broken is not None:
-        raise cluster._complained(*ordeal.broken)
+        seen(run.seen)
+    if run.broken is not None:
+        raise cluster._complained(*run.broken)
 
 
 def _check_history(cluster: Cluster) -> None:
@@ -245,77 +245,82 @@ def _check_history(cluster: Cluster) -> None:
 
 
 def _begin(cluster: Cluster, healed: int) -> dict[str, Any]:
-    """Puts clients to a cluster; what is asked of it, in the words of the core."""
-    promise, quiet = cluster.tolerance, healed + SERVES
-    if promise.load is not None:
+    """Start the fault model's workload, and return the recovery criteria as data for the simulator."""
+    fault_model, quiet = cluster.tolerance, healed + LOAD_AFTER_REPAIR
+    if fault_model.load is not None:
         begin = units.seconds(healed) if cluster._loaded else cluster.now
         cluster._put_clients(begin, units.seconds(quiet))
     return {
         "healed": healed,
         "quiet": quiet,
-        "deadline": quiet + units.positive(promise.heals, "heals"),
-        "alike": list(promise.alike),
-        "idle": list(promise.idle),
+        "deadline": quiet + units.positive(fault_model.heals, "heals"),
+        "alike": list(fault_model.alike),
+        "idle": list(fault_model.idle),
         "amid": [
-            {"words": name, "role": it.role, "fact": it.fact, "above": it.above} for name, it in promise.amid.items()
+            {"words": name, "role": it.role, "fact": it.fact, "above": it.above}
+            for name, it in fault_model.amid.items()
         ],
     }
 
 
-def draw(cluster: Cluster, until_ns: int, within: Sequence[str] | None, beyond: Sequence[str] = ()) -> Plan:
-    """Return random faults for a cluster. Its seed decides which kinds there are, how often, and for how long."""
-    promised = cluster.tolerance.hazards
+def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, beyond: Sequence[str] = ()) -> Plan:
+    """Return a random fault plan. The cluster's seed determines the kinds of faults, their rates and durations."""
+    tolerated = cluster.tolerance.hazards
     size = len(cluster.nodes)
-    possible = [name for name in promised if size >= FEWEST.get(name, 2 if name in MANY else 1)]
-    liars = cluster.tolerance.liars
-    names = possible if within is None else _known(within, "within", (*promised, "lie") if liars else promised)
-    lying, names = "lie" in names, [name for name in names if name != "lie"]
-    dice = random.Random(f"hazards {cluster.seed}")
+    applicable = [name for name in tolerated if size >= MIN_NODES.get(name, 2 if name in MULTI_NODE else 1)]
+    allows_byzantine = cluster.tolerance.liars
+    names = (
+        applicable
+        if within is None
+        else _known(within, "within", (*tolerated, "lie") if allows_byzantine else tolerated)
+    )
+    wants_byzantine, names = "lie" in names, [name for name in names if name != "lie"]
+    rng = random.Random(f"hazards {cluster.seed}")
 
     def one_of(values: Sequence[Any]) -> Any:
-        return values[int(dice.random() * len(values))]  # the same in every version of Python, which choice() is not
+        return values[int(rng.random() * len(values))]  # unlike choice(), stable across Python versions
 
     roles = cluster._declared_roles if cluster._world.python_nodes() else cluster._roles
     hazards = []
-    chosen = [name for name in names if dice.random() < 0.4] or [one_of(names)] if names else []
+    chosen = [name for name in names if rng.random() < 0.4] or [one_of(names)] if names else []
     for name in [*chosen, *_known(beyond, "beyond", tuple(STRIKES))]:
         every, lasts = one_of((0.3, 1.0, 3.0)), one_of((0.03, 0.3, 1.0))
-        role = None if name in MANY else one_of((None, *roles))
+        role = None if name in MULTI_NODE else one_of((None, *roles))
         hazards.append(Hazard(MILD.get(name, name), Exponential(every), Exponential(lasts), role=role))
     lies = Plan()
-    if lying or (liars and within is None and dice.random() < 0.5):
-        most = (size - 1) // 3  # fewer than a third
-        count = most if lying else int(dice.random() * (most + 1))
-        chosen = sorted(cluster.nodes, key=lambda _: dice.random())[:count]
+    if wants_byzantine or (allows_byzantine and within is None and rng.random() < 0.5):
+        max_count = (size - 1) // 3  # fewer than a third
+        count = max_count if wants_byzantine else int(rng.random() * (max_count + 1))
+        chosen = sorted(cluster.nodes, key=lambda _: rng.random())[:count]
         if chosen:
             hazard = Hazard("lie", Exponential(one_of((0.3, 1.0))), Exponential(one_of((0.3, 1.0, 3.0))), "each")
-            lies = cluster._drawn([hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
+            lies = cluster._random_plan([hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
     if not hazards:
         return lies
     start, most_down = cluster._world.now, cluster.tolerance.most_down
-    plan = lies + cluster._drawn(hazards, start, until_ns, cluster.nodes, most_down, (), cluster.seed)
+    plan = lies + cluster._random_plan(hazards, start, until_ns, cluster.nodes, most_down, (), cluster.seed)
     quarter = Exponential(units.seconds(max((until_ns - start) // 4, 1)))
     for _ in range(0 if plan else REDRAWS):
         name = one_of([*names, *beyond])
-        hazards, seed = [Hazard(MILD.get(name, name), quarter, quarter)], int(dice.random() * 2**32)
-        if plan := cluster._drawn(hazards, start, until_ns, cluster.nodes, most_down, (), seed):
+        hazards, seed = [Hazard(MILD.get(name, name), quarter, quarter)], int(rng.random() * 2**32)
+        if plan := cluster._random_plan(hazards, start, until_ns, cluster.nodes, most_down, (), seed):
             break
     return plan
 
 
 def _known(names: Sequence[str], parameter: str, known: Sequence[str]) -> list[str]:
     if isinstance(names, str) or not isinstance(names, Iterable):
-        raise ParameterTypeError(parameter, names, "a list of hazards, by their names")
+        raise ParameterTypeError(parameter, names, "a list of hazard names")
     names = list(names)
     for name in names:
         if name not in known:
-            allowed = ", ".join(known) or "nothing: the protocol promises to survive no fault"
+            allowed = ", ".join(known) or "no hazard, since the protocol's fault model is empty"
             raise ParameterError(parameter, name, allowed)
     return names
 
 
 def violated(error: Exception) -> str:
-    """Return the name of what an exception says is broken; equal failures have equal names."""
+    """Return the name of the property that an exception reports as violated, to recognize the same failure."""
     if isinstance(error, InvariantViolation):
         return error.invariant
     verdict = getattr(error, "verdict", None)
