@@ -111,7 +111,7 @@ def test_planned_faults_and_planned_code():
 
 
 @pytest.mark.parametrize(
-    ("break_it", "mend_it"),
+    ("inject", "repair"),
     [
         (lambda c: c.crash("n1"), lambda c: c.recover("n1")),
         (lambda c: c.wipe("n1"), lambda c: c.recover("n1")),

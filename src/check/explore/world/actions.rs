@@ -178,9 +178,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
                 self.add_step(local, NodeEvent::Timer(timer), Event::Done { node, timer }, kind, actions)?;
             }
             for (of, incarnation) in it.next_notices() {
-                let (event, event) =
+                let (input, event) =
                     (NodeEvent::Notice(of, incarnation), Event::Notice { node, of, incarnation });
-                self.add_step(local, event, event, Kind::Notice.of(0), actions)?;
+                self.add_step(local, input, event, Kind::Notice.of(0), actions)?;
             }
         }
         Ok(())
@@ -337,12 +337,12 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     fn add_step(
         &self,
         local: u32,
-        event: NodeEvent,
+        input: NodeEvent,
         event: Event,
         kind: u32,
         actions: Actions<'_>,
     ) -> Result<(), Failure<J::Error>> {
-        let outcomes = self.outcomes(local, event)?;
+        let outcomes = self.outcomes(local, input)?;
         let branches = self.tables.outcomes.get(outcomes).len() as u32;
         actions.extend((0..branches).map(|branch| Action { event, kind, outcomes, branch }));
         Ok(())

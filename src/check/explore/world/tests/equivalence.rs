@@ -158,7 +158,7 @@ fn walk(seed: u64) -> usize {
     }
     let setup = setup(rng, world.nodes().len());
     let model = WorldModel::new(&world, setup, ()).unwrap();
-    let mut beginnings = model.beginnings().unwrap();
+    let mut beginnings = model.initial_states().unwrap();
     let begun = beginnings.swap_remove(rng.below(beginnings.len()));
     let mut state = begun.state;
     let starts = begun.starts.into_iter().map(|(node, choices)| Step::Start { node, choices });
