@@ -300,7 +300,7 @@ def test_invalid_setting_is_named_in_the_error(options, error):
 
 
 @pytest.mark.parametrize(
-    ("ask", "error", "parameter"),
+    ("make_request", "error", "parameter"),
     [
         (lambda go: go.channel(-1), dl.ParameterError, "capacity"),
         (lambda go: go.channel("a"), dl.ParameterTypeError, "capacity"),
@@ -308,10 +308,10 @@ def test_invalid_setting_is_named_in_the_error(options, error):
         (lambda go: go.var("x", 0).add(2**40), dl.ParameterError, "by"),
     ],
 )
-def test_invalid_integer_argument_is_named_in_the_error(request, error, parameter):
+def test_invalid_integer_argument_is_named_in_the_error(make_request, error, parameter):
     def main(go):
         with pytest.raises(error, match=f"{parameter}: .*an integer from"):
-            request(go)
+            make_request(go)
         yield go.print("refused")
 
     assert dl.Goroutines(main).run().output == "refused\n"
