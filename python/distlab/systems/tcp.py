@@ -219,7 +219,7 @@ class Tcp(Cluster):
         segments, a pure ACK uses a number but is never retransmitted, so ``tolerance`` excludes message loss.
     min_rto, max_rto : duration
         The minimum and maximum retransmission timeout (RTO). Until the first round trip is measured, the RTO is 1 s.
-    syn_retries, retries : int
+    syn_retries, data_retries : int
         The maximum number of retransmissions of a SYN, and of any other segment. A host that gives up does not notify
         its peer, which may wait forever. If that can happen within a minute, ``tolerance`` allows only duplicates.
     keep_alive : duration, optional
@@ -233,8 +233,14 @@ class Tcp(Cluster):
         The trace level. ``segments`` needs a full trace.
     **options
         As for :class:`distlab.Cluster`.
-    least, most, tries, repeats
-        The old names of ``min_rto``, ``max_rto``, ``syn_retries`` and ``retries``.
+    least
+        The old name of ``min_rto``.
+    most
+        The old name of ``max_rto``.
+    tries
+        The old name of ``syn_retries``.
+    repeats
+        The old name of ``data_retries``.
 
     Raises
     ------
@@ -284,7 +290,7 @@ class Tcp(Cluster):
         "ignore_window": Provocation(_UNREAD, within=()),
     }
 
-    @aliases(least="min_rto", most="max_rto", tries="syn_retries", repeats="retries")
+    @aliases(least="min_rto", most="max_rto", tries="syn_retries", repeats="data_retries")
     def __init__(
         self,
         a: Program | None = None,
@@ -300,7 +306,7 @@ class Tcp(Cluster):
         min_rto: Duration = "1s",
         max_rto: Duration = "120s",
         syn_retries: int = 6,
-        retries: int = 15,
+        data_retries: int = 15,
         keep_alive: Duration | None = None,
         time_wait: Duration = "60s",
         mutant: str | None = None,
@@ -321,7 +327,7 @@ class Tcp(Cluster):
             "least": units.positive(min_rto, "min_rto"),
             "most": units.positive(max_rto, "max_rto"),
             "tries": units.whole(syn_retries, "syn_retries", "an integer from 0 to 1,000", most=1000),
-            "repeats": units.whole(retries, "retries", "an integer from 0 to 1,000", most=1000),
+            "repeats": units.whole(data_retries, "data_retries", "an integer from 0 to 1,000", most=1000),
             "keep_alive": None if keep_alive is None else _keep_alive(keep_alive),
             "linger": nanoseconds(time_wait, "time_wait"),
             "mutant": mutant,

@@ -35,6 +35,7 @@ OTHER_MEANINGS = {
 
 #: For each new name, a value that no system has as its default.
 VALUES = {"nodes": 6, "timeout": "7ms", "tries": 2, "heartbeat": "70ms"}
+VALUES |= {"min_rto": "7ms", "max_rto": "7s", "syn_retries": 2, "data_retries": 2}
 ALIASES = [(it, *pair) for it in SYSTEMS for pair in getattr(it.__init__, "__aliases__", {}).items()]
 NEEDS = {
     dl.Dsm: {"variables": {"x": ("P", 0)}, "protocol": "ivy"},
@@ -80,7 +81,12 @@ def test_system_uses_the_common_names(system):
         assert len(system(nodes=7).nodes) == len(system(nodes=6).nodes) + 1
 
 
-@pytest.mark.parametrize(("system", "old", "new"), ALIASES, ids=lambda it: getattr(it, "__name__", it))
+# The retransmission limits of Tcp matter only in a long outage; systems/rpc/test_rpc.py tests their old names.
+@pytest.mark.parametrize(
+    ("system", "old", "new"),
+    [it for it in ALIASES if it[0] is not dl.Tcp],
+    ids=lambda it: getattr(it, "__name__", it),
+)
 def test_old_spelling_gives_the_same_run(system, old, new):
     value = VALUES[new]
     before, now = run(system, **{old: value}), run(system, **{new: value})

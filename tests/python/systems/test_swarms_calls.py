@@ -46,7 +46,7 @@ def tcp(seed):
         min_rto=draw.of("1s", "10ms"),
         max_rto=draw.of("120s", "20s"),
         syn_retries=tries,
-        retries=repeats,
+        data_retries=repeats,
         keep_alive=draw.of(None, None, "1s"),
         time_wait=draw.of("60s", 0),
         trace="summary",

@@ -121,7 +121,7 @@ def test_retransmissions_cases(case):
         latency="1us",
         min_rto=case["first"],
         max_rto=case["most"],
-        retries=case["times"],
+        data_retries=case["times"],
     )
     tcp.at(0.5).crash("b")
     first, *again = [it.time for it in tcp.run().segments if it.bytes]

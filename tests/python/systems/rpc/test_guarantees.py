@@ -666,7 +666,7 @@ def test_partition_either_delivers_all_bytes_or_reports_an_error():
     for seed in range(60):
         size, closes = 1 + seed * 137 % 30_000, [("close",)] if seed % 2 else []
         programs = [("connect",), ("send", size), *closes], [("listen",), ("recv", size), *closes]
-        tcp = dl.Tcp(*programs, network=network, retries=8, seed=seed, congestion="none" if seed % 3 else "reno")
+        tcp = dl.Tcp(*programs, network=network, data_retries=8, seed=seed, congestion="none" if seed % 3 else "reno")
         tcp.at(seed * 13 % 997 / 1000).partition(["a"], ["b"]).run(until="1h")
         assert tcp.errors or tcp.steps["b"][1].status == "ok"
 

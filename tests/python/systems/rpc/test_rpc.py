@@ -220,7 +220,7 @@ def test_old_names_of_the_retransmission_options_still_work():
         tcp.at(0.5).crash("b")
         return tcp.run().fingerprint
 
-    new = run(min_rto="2s", max_rto="5s", syn_retries=1, retries=3)
+    new = run(min_rto="2s", max_rto="5s", syn_retries=1, data_retries=3)
     assert run(least="2s", most="5s", tries=1, repeats=3) == new != run()
 
 
