@@ -1,22 +1,22 @@
-"""What benchmarks share."""
+"""Fixtures that the benchmarks share."""
 
 import pytest
 
 
 @pytest.fixture
 def rate(benchmark):
-    """Notes how many of something there were a second, if anybody measures: not with ``--benchmark-disable``."""
+    """Return a function that records a rate: a count divided by the median time of a round."""
 
-    def note(count, what="a second", of="min"):
-        if benchmark.stats is not None:
-            benchmark.extra_info[what] = round(count / benchmark.stats[of])
+    def record(count, unit="per second"):
+        if benchmark.stats is not None:  # None with --benchmark-disable
+            benchmark.extra_info[unit] = round(count / benchmark.stats["median"])
 
-    return note
+    return record
 
 
 @pytest.fixture
 def measured(benchmark, rate):
-    """Measures how something runs that is made anew for each round, and in which so many things happen."""
+    """Return a function that times ``run(setup())``, with a new setup for each round, and records the rate."""
 
     def measure(count, setup, run=lambda it: it.run()):
         benchmark.pedantic(run, setup=lambda: ((setup(),), {}), rounds=5)

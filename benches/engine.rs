@@ -1,6 +1,6 @@
-//! The engine: two nodes bounce messages through the full network model, by themselves and among many.
+//! Event rate of the simulator: two nodes exchange messages through the full network model.
 //!
-//! All worlds are of the union of all protocols, as Python's is.
+//! The worlds use the union of all protocols, as the Python bindings do.
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::hint::black_box;
@@ -16,14 +16,14 @@ fn main() {
     divan::main();
 }
 
-/// Two nodes and as many messages between them, which never come to rest.
+/// Returns a world in which two nodes echo `messages` messages back and forth without end.
 fn bouncing(messages: u32, trace: TraceLevel) -> World<AnyNode> {
     let mut world = World::new(Config { trace, ..Config::default() });
     let [a, b] = ["a", "b"].map(|name| world.spawn(name, AnyNode::Echo(echo::Node::default())).unwrap());
     for _ in 0..messages {
         world.inject(a, b, AnyMsg::Echo(echo::Msg::Ping(u32::MAX))).unwrap();
     }
-    // Until all have been under way once: the first ones arrive together.
+    // The first messages arrive together. Run until each has been delivered once, which spreads them out.
     world.run_until(2_000_000).unwrap();
     world
 }
@@ -46,7 +46,8 @@ fn bounce_with_full_trace(bencher: Bencher, messages: u32) {
     bencher.counter(ItemsCount::new(EVENTS)).bench_local(|| run(&mut world));
 }
 
-/// What an event costs at least: a binary heap of (time, number, message), one out and one in.
+/// The lower bound on the cost of an event: one pop and one push on a binary heap of (time, sequence number,
+/// message).
 #[divan::bench(args = [1, 10, 1_000, 100_000])]
 fn bare_heap(bencher: Bencher, messages: u64) {
     let mut rng = Rng::stream(7, Purpose::Link, 0, 1);

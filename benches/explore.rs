@@ -1,4 +1,4 @@
-//! Exhaustive exploration of a specification: two-phase commit, by one thread and by two.
+//! Model checking of the two-phase commit specification, with one thread and with two.
 use distlab::check::explore::specs::TwoPhase;
 use distlab::check::explore::{Options, explore};
 use divan::Bencher;

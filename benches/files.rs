@@ -1,6 +1,6 @@
-//! A file system as large as those of its paper, and the sort of the MapReduce paper on one.
+//! GFS at the scale of the clusters in its paper, and the sort benchmark of the MapReduce paper.
 //!
-//! All worlds are of the union of all protocols, as Python's is.
+//! The worlds use the union of all protocols, as the Python bindings do.
 use std::sync::Arc;
 
 use distlab::components::content::Content;
@@ -53,8 +53,8 @@ fn install(count: u32, bytes: u64) -> gfs::Call {
     gfs::Call::Install { files: vec![("/in".into(), Content::generated(1, bytes))], servers }
 }
 
-/// 227 chunkservers with so many chunks, three times each.
-fn stocked(chunks: u64, chunk_size: u64, clones: u32) -> World<AnyNode> {
+/// Returns a cluster of 227 chunkservers that stores `chunks` chunks with three replicas each.
+fn populated(chunks: u64, chunk_size: u64, clones: u32) -> World<AnyNode> {
     const SERVERS: u32 = 227;
     let mut world = world(Network::default(), None);
     let config = Arc::new(files(chunk_size, 2 * S, clones));
@@ -68,29 +68,29 @@ fn stocked(chunks: u64, chunk_size: u64, clones: u32) -> World<AnyNode> {
     world
 }
 
-/// A million and a half chunks.
+/// Installs 1.5 million chunks.
 #[divan::bench(sample_count = 5, sample_size = 1)]
 fn install_many() -> World<AnyNode> {
-    stocked(1_500_000, 64 * MIB, 90)
+    populated(1_500_000, 64 * MIB, 90)
 }
 
-/// A chunkserver with 15,000 chunks is lost: until each has three replicas again.
+/// Re-replicates the 15,000 chunks of a crashed chunkserver.
 #[divan::bench(sample_count = 5, sample_size = 1)]
 fn clone_15_000(bencher: Bencher) {
     let lost = || {
-        let mut world = stocked(15_000 * 227 / 3, 40_000_000, 91);
+        let mut world = populated(15_000 * 227 / 3, 40_000_000, 91);
         world.run_until(10 * S).unwrap();
         world
             .apply(&Fault::Crash { node: NodeId(1), lose_unsynced: true, torn: false, corrupt: false })
             .unwrap();
-        while lacking(&world) == 0 {
+        while under_replicated(&world) == 0 {
             let next = world.now() + S;
             world.run_until(next).unwrap();
         }
         world
     };
     bencher.with_inputs(lost).bench_local_values(|mut world| {
-        while lacking(&world) > 0 {
+        while under_replicated(&world) > 0 {
             let next = world.now() + 10 * S;
             world.run_until(next).unwrap();
         }
@@ -98,8 +98,8 @@ fn clone_15_000(bencher: Bencher) {
     });
 }
 
-/// How many chunks have too few replicas.
-fn lacking(world: &World<AnyNode>) -> i64 {
+/// Returns the number of under-replicated chunks.
+fn under_replicated(world: &World<AnyNode>) -> i64 {
     use distlab::sim::{Protocol as _, Value};
     let master = world.node(NodeId(0));
     let status = master.state().map(|it| it.status(master.disk())).unwrap_or_default();
@@ -107,7 +107,7 @@ fn lacking(world: &World<AnyNode>) -> i64 {
     if let Some(Value::Int(count)) = found { *count } else { 0 }
 }
 
-/// Ten billion records on 1,700 machines, or so many thousandths of that.
+/// Sorts ten billion records on 1,700 machines, with both numbers scaled by `share` / 1,000.
 #[divan::bench(sample_count = 1, sample_size = 1, args = [10, 100, 1_000])]
 fn sort_of_2004(bencher: Bencher, share: u32) {
     bencher.with_inputs(|| sort(share)).bench_local_values(|(mut world, op)| {

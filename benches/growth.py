@@ -26,13 +26,13 @@ from distlab.experiments.promises import every_system
 FACTOR = 10
 """The large size, as a multiple of the small one."""
 
-SUSPECT = 3.0
+FLAG_FACTOR = 3.0
 """Growth of the time per event or per message from which a row is flagged. Cache misses alone can reach 2."""
 
 FAULT_EVERY = 0.5
 """Simulated seconds from one fault to the next."""
 
-LONGEST = 3_600.0
+STALL_TIMEOUT = 3_600.0
 """Simulated seconds after which a workload counts as stalled."""
 
 
@@ -62,12 +62,12 @@ conflicts stay rare.
 """
 
 Run = Callable[[Size, dict[str, Any]], dl.Cluster]
-"""Makes a cluster of a size with the given options, runs it, and returns it."""
+"""A function that creates a cluster of a given size with the given options, runs it, and returns it."""
 
 
 @dataclass(frozen=True)
 class Entry:
-    """How to run a system, its dimensions, and the fields of the small sizes that differ from `DIMENSIONS`.
+    """The function that runs a system, its dimensions, and the fields of the small sizes that differ from `DIMENSIONS`.
 
     ``expected`` gives the reason for each dimension in which the cost of an event must grow.
     """
@@ -82,7 +82,7 @@ class Entry:
 
 
 def under_faults(cluster: dl.Cluster, size: Size) -> dl.Cluster:
-    """Run through ``size.faults`` crashes, or pauses if the system does not tolerate crashes."""
+    """Inject ``size.faults`` crashes, or pauses if the system does not tolerate crashes."""
     kind = "crash" if "crash" in cluster.tolerance.hazards else "pause"
     end = cluster.now + FAULT_EVERY * size.faults
     cluster.nemesis(dl.Hazard(kind, every=FAULT_EVERY, lasts=FAULT_EVERY / 5), until=end, most_down=1)
@@ -96,7 +96,7 @@ def loaded(cluster: Any, size: Size, *args: Any, **options: Any) -> dl.Cluster:
         return under_faults(cluster, size)
     load = cluster.workload(*args, limit=size.operations, **options)
     while len(load) < size.operations:
-        if cluster.now > LONGEST:
+        if cluster.now > STALL_TIMEOUT:
             raise RuntimeError(f"stalled after {len(load)} of {size.operations} operations")
         cluster.run_for(max(0.01, cluster.now / 4))
     return cluster.run_for(cluster.now / 4)
@@ -108,12 +108,12 @@ def timed(cluster: dl.Cluster, size: Size, period: float) -> dl.Cluster:
 
 
 def store(system: Callable[..., dl.Cluster], **fixed: Any) -> Run:
-    """Return the run of a system whose clients read and write keys."""
+    """Return the run function of a system whose clients read and write keys."""
     return lambda size, options: loaded(system(size.nodes, **fixed, **options), size, size.clients, keys=size.keys)
 
 
 def periodic(system: Callable[..., dl.Cluster], period: float, **fixed: Any) -> Run:
-    """Return the run of a system that is driven by timers."""
+    """Return the run function of a system that is driven by timers."""
     return lambda size, options: timed(system(size.nodes, **fixed, **options), size, period)
 
 
@@ -135,7 +135,7 @@ def map_reduce(size: Size, options: dict[str, Any]) -> dl.Cluster:
     """Run one job without data; an operation is a map task."""
     cluster = dl.MapReduce(size.nodes, checkpoint="5s", **options)
     job = cluster.submit(dl.Job.modelled(5 * size.faults or size.operations, 4, "1MiB"))
-    under_faults(cluster, size) if size.faults else cluster.run_until(job, LONGEST)
+    under_faults(cluster, size) if size.faults else cluster.run_until(job, STALL_TIMEOUT)
     return cluster
 
 
@@ -197,7 +197,7 @@ SYSTEMS: Mapping[str, Entry] = {
     "TrueTime": Entry(lambda size, options: loaded(dl.TrueTime(size.nodes, **options).run_for("2s"), size), TIMERS),
     "TwoPhaseCommit": Entry(store(dl.TwoPhaseCommit)),
 }
-"""The entries, by the name of the class; after a colon, a variant with other options."""
+"""The entries, by class name. A suffix after a colon names a variant with other options."""
 
 
 # -- measuring ----------------------------------------------------------------------------------------
@@ -256,8 +256,8 @@ def compare(entry: Entry, dimension: str, invariants: bool, repeats: int, limit:
         return f"{sizes}  FAILED: {str(error).splitlines()[0]}", True
     before, after = (1e6 * it.seconds / it.events for it in (small, large))
     per_message = (large.seconds / large.messages) / (small.seconds / small.messages)
-    talkative = 10 * large.messages >= large.events  # the operations of TrueTime send no messages
-    has_grown = after / before >= SUSPECT or (talkative and per_message >= SUSPECT)
+    sends_messages = 10 * large.messages >= large.events  # the operations of TrueTime send no messages
+    has_grown = after / before >= FLAG_FACTOR or (sends_messages and per_message >= FLAG_FACTOR)
     figures = f"{sizes} {before:>9.2f} {after:>9.2f} {after / before:>9.1f} {per_message:>11.1f}"
     if has_grown and dimension in entry.expected:
         return f"{figures}  expected: {entry.expected[dimension]}", False

@@ -1,6 +1,6 @@
-//! Groups of members, and stores that answer many clients: SWIM's messages, and writes of Dynamo beside those of Raft.
+//! SWIM's message rate, and the write rates of Dynamo and Raft.
 //!
-//! All worlds are of the union of all protocols, as Python's is, on the network that Python's clusters have.
+//! The worlds use the union of all protocols and the default network of the Python bindings.
 use std::sync::Arc;
 
 use distlab::components::versions::Rule;
@@ -14,7 +14,7 @@ use divan::counter::ItemsCount;
 
 const SECOND: Time = 1_000_000_000;
 const MS: Time = 1_000_000;
-/// How many servers a store has, how many clients, and how many writes they make.
+/// Number of servers of a store.
 const SERVERS: u32 = 3;
 const CLIENTS: u32 = 16;
 const WRITES: u64 = 20_000;
@@ -28,7 +28,7 @@ fn world() -> World<AnyNode> {
     World::new(sim::Config { seed: 3, trace: TraceLevel::Off, network, ..sim::Config::default() })
 }
 
-/// 50 members, for as long as each of them takes to ping 2,000 others: 200,000 messages.
+/// Runs 50 members for 2,000 protocol periods, which is 200,000 messages.
 #[divan::bench]
 fn swim_messages(bencher: Bencher) {
     let members: Vec<NodeId> = (0..50).map(NodeId).collect();
@@ -56,7 +56,7 @@ fn swim_messages(bencher: Bencher) {
     });
 }
 
-/// One write after the other by each client, until there were enough.
+/// Runs a closed-loop workload until `WRITES` writes have completed.
 fn write(bencher: Bencher, spawn: fn(&mut World<AnyNode>) -> Vec<NodeId>) {
     let store = || {
         let mut world = world();

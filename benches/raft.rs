@@ -21,7 +21,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster that has elected its leader.
+    /// Creates a cluster and runs it until it has a leader.
     fn new(size: u32, config: Config) -> Self {
         let mut world = World::new(config);
         let voters: Vec<NodeId> = (0..size).map(NodeId).collect();
@@ -50,7 +50,7 @@ impl Cluster {
         Op::Put { key: self.key.clone(), value: (value as i64).into() }
     }
 
-    /// One command after the other.
+    /// Commits the commands sequentially.
     fn one_by_one(&mut self, commands: u64) {
         for i in 0..commands {
             let op = self.put(i);
@@ -59,7 +59,7 @@ impl Cluster {
         }
     }
 
-    /// 64 commands after 64 others.
+    /// Commits the commands in sequential batches of 64.
     fn in_batches(&mut self, commands: u64) {
         for batch in 0..commands / 64 {
             let ops = (batch * 64..(batch + 1) * 64).map(|i| self.put(i)).collect();
@@ -114,7 +114,7 @@ fn in_batches_with_full_trace(bencher: Bencher, size: u32) {
     });
 }
 
-/// Forking a world of five nodes whose logs have 10,000 entries each, put there one by one.
+/// Forks a five-node world whose logs have 10,000 entries, which were appended one at a time.
 #[divan::bench]
 fn fork(bencher: Bencher) {
     let mut cluster = Cluster::new(5, Config::default());
@@ -122,7 +122,7 @@ fn fork(bencher: Bencher) {
     bencher.bench_local(|| cluster.world.clone());
 }
 
-/// Saving such a world, as a file has it.
+/// Serializes the same world in the format of a saved file.
 #[divan::bench]
 fn save(bencher: Bencher) {
     let mut cluster = Cluster::new(5, Config::default());

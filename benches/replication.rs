@@ -1,6 +1,6 @@
-//! Writes of a chain beside bare messages: how much of a delivery is the protocol's.
+//! Message rate of replicated writes, compared with that of echo nodes, which have no protocol logic.
 //!
-//! All worlds are of the union of all protocols, as Python's is.
+//! The worlds use the union of all protocols, as the Python bindings do.
 use std::sync::Arc;
 
 use distlab::components::store::{MachineKind, Op};
@@ -13,12 +13,12 @@ use divan::Bencher;
 use divan::counter::ItemsCount;
 
 const WRITES: u64 = 20_000;
-/// Of a write: request, two forwards, answer, two acknowledgements.
+/// A write takes six messages: the request, two forwards, the response and two acknowledgements.
 const DELIVERIES: u64 = 6 * WRITES;
-/// How many writes are under way at once.
-const AT_ONCE: u64 = 10;
-/// Every write is over after so long: six messages take 1.5 ms each at most.
-const LONGEST: Time = 9_000_000;
+/// Number of writes in flight.
+const IN_FLIGHT: u64 = 10;
+/// Upper bound on the latency of a write, in nanoseconds: six messages of at most 1.5 ms each.
+const MAX_LATENCY: Time = 9_000_000;
 
 fn main() {
     divan::main();
@@ -28,12 +28,12 @@ fn world() -> World<AnyNode> {
     World::new(sim::Config { trace: TraceLevel::Off, ..sim::Config::default() })
 }
 
-/// Two nodes that bounce as many messages as a chain has writes.
+/// The baseline: two echo nodes with as many messages in flight as the chain has writes in flight.
 #[divan::bench]
 fn echo_deliveries(bencher: Bencher) {
     let mut world = world();
     let [a, b] = ["a", "b"].map(|name| world.spawn(name, AnyNode::Echo(echo::Node::default())).unwrap());
-    for _ in 0..AT_ONCE {
+    for _ in 0..IN_FLIGHT {
         world.inject(a, b, AnyMsg::Echo(echo::Msg::Ping(u32::MAX))).unwrap();
     }
     bencher
@@ -72,7 +72,7 @@ impl Replicated {
             world.spawn(&format!("n{}", id.0), wrap(Node::Server(Server::new(config.clone())))).unwrap();
         }
         let (arbiter, peers) = (Arbiter::Epoch, Vec::new());
-        let told = configuration::Config {
+        let service_config = configuration::Config {
             servers,
             scheme,
             arbiter,
@@ -82,20 +82,20 @@ impl Replicated {
             peers,
             mutant: None,
         };
-        world.spawn("cfg", wrap(Node::Service(Service::new(told.into())))).unwrap();
+        world.spawn("cfg", wrap(Node::Service(Service::new(service_config.into())))).unwrap();
         let client = world.spawn("c0", wrap(Node::Client(Client::new(config)))).unwrap();
         world.run_until(10_000_000).unwrap();
         Self { world, client, key: "k".into() }
     }
 
-    /// Some writes, and as many again when they are answered.
+    /// Executes `WRITES` writes, in rounds of `IN_FLIGHT` concurrent writes.
     fn write(&mut self, wrap: impl Fn(Call) -> AnyCall) {
-        for _ in 0..WRITES / AT_ONCE {
-            for value in 0..AT_ONCE as i64 {
+        for _ in 0..WRITES / IN_FLIGHT {
+            for value in 0..IN_FLIGHT as i64 {
                 let op = Op::Put { key: self.key.clone(), value: value.into() };
                 self.world.call(self.client, wrap(Call::Execute { op, server: None })).unwrap();
             }
-            self.world.run_until(self.world.now() + LONGEST).unwrap();
+            self.world.run_until(self.world.now() + MAX_LATENCY).unwrap();
         }
         assert_eq!(self.world.metrics().replies, WRITES);
     }

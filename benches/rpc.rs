@@ -1,4 +1,4 @@
-//! Remote procedure calls through the whole simulator: who asks, the network, who answers, and what that remembers.
+//! Call rate of RPC through the whole simulator: client, network, server and reply cache.
 use std::sync::Arc;
 
 use distlab::protocols::AnyNode;
@@ -15,7 +15,7 @@ fn main() {
     divan::main();
 }
 
-/// A server and its clients, who ask one call after the other.
+/// Returns a world with one server and `CLIENTS` closed-loop clients.
 fn world(config: Config) -> World<AnyNode> {
     let config = Arc::new(config);
     let mut world = World::new(Setup::default());
@@ -39,16 +39,16 @@ fn run(world: &mut World<AnyNode>) {
     assert_eq!(world.metrics().replies, CALLS);
 }
 
-const PROMISES: [Semantics; 4] =
+const SEMANTICS: [Semantics; 4] =
     [Semantics::Maybe, Semantics::AtLeastOnce, Semantics::AtMostOnce, Semantics::ExactlyOnce];
 
-#[divan::bench(args = PROMISES, sample_count = 10)]
+#[divan::bench(args = SEMANTICS, sample_count = 10)]
 fn calls(bencher: Bencher, semantics: Semantics) {
     let new = || world(Config { semantics, ..Config::default() });
     bencher.counter(ItemsCount::new(CALLS)).with_inputs(new).bench_local_refs(run);
 }
 
-#[divan::bench(args = PROMISES, sample_count = 10)]
+#[divan::bench(args = SEMANTICS, sample_count = 10)]
 fn calls_over_connections(bencher: Bencher, semantics: Semantics) {
     let new = || world(Config { semantics, transport: Transport::Tcp, ..Config::default() });
     bencher.counter(ItemsCount::new(CALLS)).with_inputs(new).bench_local_refs(run);

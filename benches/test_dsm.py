@@ -1,8 +1,4 @@
-"""Programs on shared memory, written in Rust and in Python: ``make bench``.
-
-Nothing here asserts a time. What is aimed at: 20 million local accesses a second of programs in Rust, 0.3 million
-yields a second of programs in Python, and Jacobi on eight machines in 3 s and 200 MB.
-"""
+"""Speed of programs on distributed shared memory, written in Rust and in Python."""
 
 import subprocess
 import sys
@@ -15,18 +11,18 @@ NUMBERS, YIELDS = 20_000_000, 300_000
 
 
 def test_local_accesses(benchmark, rate):
-    """One machine adds up numbers that it has: each is an access of 8 bytes."""
+    """One machine sums an array in its local memory, 8 bytes per access."""
 
     def setup():
         dsm = dl.Dsm(1)
         return (dsm, dsm.start("sum", count=NUMBERS)), {}
 
     benchmark.pedantic(lambda dsm, run: dsm.run_until(run, "1h"), setup=setup, rounds=3)
-    rate(NUMBERS, "accesses a second")
+    rate(NUMBERS, "accesses per second")
 
 
 def test_yields(benchmark, rate):
-    """One machine reads and writes a variable, a number at a time."""
+    """One machine increments a variable, with a yield for each read and each write."""
 
     def count(m):
         for _ in range(YIELDS // 2):
@@ -37,31 +33,31 @@ def test_yields(benchmark, rate):
         return (dsm, dsm.start(count)), {}
 
     benchmark.pedantic(lambda dsm, run: dsm.run_until(run, "1h"), setup=setup, rounds=3)
-    rate(YIELDS, "yields a second")
+    rate(YIELDS, "yields per second")
 
 
-ALONE = """
+PEAK_MEMORY = """
 import resource, distlab as dl
 dsm = dl.Dsm(8, costs=dl.dsm.TREADMARKS)
 assert dsm.run_until(dsm.start("jacobi"), "1h")
 print(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1_000)
 """
-"""The same in a process of its own, whose memory is that of nothing else."""
+"""A script that prints the peak memory of the Jacobi benchmark, in MB. It runs in a process of its own."""
 
 
 def test_jacobi(benchmark):
-    """A hundred rounds of 2,000 x 1,000 numbers on eight machines."""
+    """Run 100 Jacobi iterations on a 2,000 x 1,000 grid on eight machines."""
 
     def setup():
         dsm = dl.Dsm(8, costs=dl.dsm.TREADMARKS)
         return (dsm, dsm.start("jacobi")), {}
 
     benchmark.pedantic(lambda dsm, run: dsm.run_until(run, "1h"), setup=setup, rounds=3)
-    benchmark.extra_info["most memory, MB"] = int(subprocess.check_output([sys.executable, "-c", ALONE]))
+    benchmark.extra_info["peak memory, MB"] = int(subprocess.check_output([sys.executable, "-c", PEAK_MEMORY]))
 
 
 def test_jacobi_in_python(benchmark):
-    """The same, written with numpy."""
+    """Run the same computation, written in Python with numpy."""
 
     def jacobi(m, grid):
         rows = m.share(len(grid))

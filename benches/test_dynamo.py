@@ -1,7 +1,4 @@
-"""Writes a second of Dynamo beside Raft, forks of large stores, and quorums beside numpy: ``make bench``.
-
-Nothing here asserts a time.
-"""
+"""Write rate of Dynamo and Raft, forks of a large store, and quorum trials compared with numpy."""
 
 import numpy as np
 import pytest
@@ -14,7 +11,7 @@ COMMANDS, KEYS, TRIALS = 50_000, 100_000, 1_000_000
 @pytest.mark.parametrize("system", [dl.Dynamo, dl.Raft])
 @pytest.mark.parametrize("clients", [1, 16])
 def test_writes(benchmark, rate, clients, system):
-    """Three servers; each client has one write after the other."""
+    """Closed-loop clients write to three servers."""
 
     def setup():
         store = system(3, seed=3, trace="off")
@@ -30,7 +27,7 @@ def test_writes(benchmark, rate, clients, system):
 
 
 def test_fork(benchmark):
-    """Three servers that have all keys."""
+    """Fork three servers that each store 100,000 keys."""
     shop = dl.Dynamo(3, seed=3, trace="off", anti_entropy=None)
     ann = shop.client("ann")
     for number in range(KEYS):
@@ -44,11 +41,13 @@ def test_fork(benchmark):
 
 def test_quorum(benchmark, rate):
     benchmark.pedantic(lambda: dl.Quorum(3, r=1, w=1).fresh(write=dl.Exponential("2ms"), trials=TRIALS), rounds=5)
-    rate(TRIALS, "trials a second")
+    rate(TRIALS, "trials per second")
 
 
 def test_quorum_in_numpy(benchmark, rate):
-    """The same trials: a read is fresh if the first replica to answer it had the write when it was asked."""
+    """Run the same trials in numpy: a read is fresh if the write reached the first replica to respond before the read
+    did.
+    """
 
     def fresh():
         rng = np.random.default_rng(1)
@@ -59,4 +58,4 @@ def test_quorum_in_numpy(benchmark, rate):
         return np.mean(arrived <= written + asked)
 
     benchmark.pedantic(fresh, rounds=5)
-    rate(TRIALS, "trials a second")
+    rate(TRIALS, "trials per second")

@@ -1,6 +1,6 @@
-"""What experiments cost beside the runs, with pytest-benchmark: ``make bench``. Nothing here asserts a time.
+"""Overhead of sweeps, and the time to shrink a fault plan.
 
-All times are CPU time, that of other processes included: so other work on the machine counts for less.
+All times are CPU time, including that of worker processes.
 """
 
 import os
@@ -14,7 +14,7 @@ RUNS = 20_000
 
 
 def cpu_seconds():
-    """Of this process, and of all that it has begun and seen end."""
+    """Return the CPU time of this process and of its terminated children."""
     return sum(os.times()[:4])
 
 
@@ -26,14 +26,14 @@ def nothing(x, seed):
 
 
 def test_sweep_of_a_function_that_does_nothing(benchmark):
-    """All of it is what a run costs in the pool of processes, and beginning the pool."""
+    """Measure the overhead of the process pool: its start and its cost per run."""
     benchmark.extra_info["runs"] = RUNS
     benchmark.pedantic(dl.sweep, (nothing, {"x": [1, 2]}, RUNS // 2), rounds=5)
 
 
 @pytest.mark.parametrize("how", ["alone", "sweep"])
 def test_built_in_experiment(benchmark, how):
-    """Elections by themselves, and as rows."""
+    """Run the same elections directly, and as the rows of a sweep."""
     benchmark.extra_info["runs"] = RUNS
     if how == "alone":
         benchmark.pedantic(dl.election_times, kwargs={"count": RUNS}, rounds=5)
@@ -42,16 +42,16 @@ def test_built_in_experiment(benchmark, how):
 
 
 def test_shrink_a_plan_of_many_faults(benchmark):
-    """Five nodes of which one rule is broken, and more than sixty faults."""
+    """Shrink a failing plan of at least 60 faults for a five-node Raft mutant."""
     found = dl.swarm(lambda seed: dl.Raft(5, seed=seed, trace="off", mutant="no_log_check"), runs=20)
     failure = next(it for it in found.failures if len(it.plan.strikes) >= 60)
     benchmark.extra_info["faults"] = len(failure.plan.strikes)
     benchmark.pedantic(failure.shrink, rounds=5)
 
 
-@pytest.mark.skipif(not os.path.isdir("/proc/self/task"), reason="only Linux tells what each thread has done")
+@pytest.mark.skipif(not os.path.isdir("/proc/self/task"), reason="needs the per-thread CPU times of Linux")
 def test_cores_have_equal_shares_of_a_sweep(benchmark):
-    """Which part of the work each thread of the core does."""
+    """Record each Rust worker thread's share of the CPU time of a sweep."""
 
     def by_thread():
         found = {}

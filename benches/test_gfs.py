@@ -1,7 +1,4 @@
-"""A file system as large as those of its paper, and a small one in which much goes wrong: ``make bench``.
-
-Nothing here asserts a time.
-"""
+"""GFS at the scale of the clusters in its paper, and a small cluster under many faults."""
 
 import random
 import resource
@@ -13,17 +10,17 @@ MIB = 2**20
 
 
 def test_install(benchmark):
-    """A million and a half chunks, three times each, on 227 chunkservers."""
+    """Install 1.5 million chunks with three replicas each on 227 chunkservers."""
 
     def install():
         dl.Gfs(227, trace="off").install({"/in": dl.Generated(CHUNKS * 64 * MIB)})
 
     benchmark.pedantic(install, rounds=3)
-    benchmark.extra_info["most memory, MB"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1_000
+    benchmark.extra_info["peak memory, MB"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1_000
 
 
 def test_clones(benchmark):
-    """A chunkserver with 15,000 chunks is lost: until each has three replicas again."""
+    """Re-replicate the 15,000 chunks of a crashed chunkserver."""
 
     def lost():
         gfs = dl.Gfs(227, clones=91, chunk_size="40MB", trace="off")
@@ -42,7 +39,7 @@ def test_clones(benchmark):
 
 
 def test_chaos(benchmark, rate):
-    """Five chunkservers and three clients under faults, with all invariants checked."""
+    """Run five chunkservers and three clients under faults, with all invariants checked."""
     seeds = iter(range(10**6))
 
     def storm():
@@ -52,13 +49,13 @@ def test_chaos(benchmark, rate):
         return (gfs,), {}
 
     benchmark.pedantic(lambda gfs: gfs.run(until="300s"), setup=storm, rounds=5)
-    rate(300, "simulated seconds a second", of="mean")
+    rate(300, "simulated seconds per second")
 
 
 def test_read_rates(benchmark):
-    """Figure 3 (a) of the paper: one to sixteen clients read 4 MB at a time for a minute."""
-    dice = random.Random(3)
-    commands = [("read", "/in", 64 * MIB * dice.randrange(4_000), 4_000_000) for _ in range(2_000)]
+    """Reproduce Figure 3 (a) of the GFS paper: 1 to 16 clients read 4 MB at a time for a minute."""
+    rng = random.Random(3)
+    commands = [("read", "/in", 64 * MIB * rng.randrange(4_000), 4_000_000) for _ in range(2_000)]
 
     def read(clients):
         places = {"places": [0] * 17 + [1] * clients, "between": [[0.0, 0.0], [0.0, 0.0]]}
@@ -69,11 +66,11 @@ def test_read_rates(benchmark):
         return load.counts()["ok"] * 4 / 60
 
     rates = benchmark.pedantic(lambda: [read(clients) for clients in range(1, 17)], rounds=3)
-    benchmark.extra_info["MB a second"] = [round(it, 1) for it in rates]
+    benchmark.extra_info["MB per second"] = [round(it, 1) for it in rates]
 
 
 def test_replicate_64_mib(benchmark):
-    """From new bytes to three replicas."""
+    """Append 64 MiB of new data, which is written to three replicas."""
     data = random.Random(1).randbytes(64 * MIB)
 
     def write():

@@ -1,4 +1,4 @@
-"""How long placements and Merkle trees take, from Python: ``make bench``. Nothing here asserts a time."""
+"""Speed of consistent hashing and Merkle trees, compared with numpy, uhashring and pymerkle if they are installed."""
 
 import numpy as np
 import pytest
@@ -37,11 +37,18 @@ def test_numpy_searchsorted_without_hashing(benchmark, ring):
     benchmark(lambda: np.searchsorted(positions, keys) % len(positions))
 
 
+def test_uhashring_lookups(benchmark, rate):
+    peer = pytest.importorskip("uhashring").HashRing([f"n{it}" for it in range(NODES)], vnodes=VNODES)
+    keys = KINDS["list of str"]()
+    benchmark.pedantic(lambda: [peer.get_node(key) for key in keys], rounds=3)
+    rate(KEYS)
+
+
 def test_building_a_ring(benchmark):
     assert benchmark(lambda: dl.hashing.HashRing(NODES, vnodes=VNODES)).size_bytes > 0
 
 
-def test_what_moves_when_a_server_joins(benchmark, ring):
+def test_keys_moved_by_a_new_server(benchmark, ring):
     grown = ring.copy()
     grown.add("one more")
     keys = numbers()
@@ -52,6 +59,12 @@ def test_what_moves_when_a_server_joins(benchmark, ring):
 def test_building_a_merkle_tree(benchmark, name):
     store = {f"key{i:06d}": b"value %d" % i for i in range(100_000)}
     benchmark.pedantic(lambda: dl.hashing.MerkleTree(store, hash=name), rounds=3)
+
+
+def test_building_a_pymerkle_tree(benchmark):
+    peer = pytest.importorskip("pymerkle")
+    entries = [b"key%06d value %d" % (i, i) for i in range(100_000)]
+    benchmark.pedantic(lambda: peer.InmemoryTree.init_from_entries(entries, algorithm="sha256").get_state(), rounds=3)
 
 
 def test_updating_a_merkle_tree(benchmark):

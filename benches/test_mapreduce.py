@@ -1,7 +1,4 @@
-"""Word counts of Python's manual on a cluster beside the same in this process, and the sort of 2004: ``make bench``.
-
-Nothing here asserts a time.
-"""
+"""A word count of Python's help topics, locally and on a cluster, and the sort benchmark of the MapReduce paper."""
 
 from pydoc_data.topics import topics
 
@@ -22,7 +19,8 @@ def total(word, ones):
 
 
 def run(seed, job, faults=()):
-    # A coordinator that crashes goes on, too: else half of the jobs would end early, and look fast.
+    # Checkpoints let a job survive a crash of the coordinator. Without them, half of the jobs would end early and look
+    # fast.
     mr = dl.MapReduce(nodes=8, seed=seed, trace="off", checkpoint="5s" if faults else None).install(MANUAL)
     if faults:
         mr.nemesis(*faults, until="8s")
@@ -37,7 +35,7 @@ def test_word_count_in_this_process(benchmark):
 
 
 def test_word_count_on_a_cluster(benchmark):
-    """Functions are called again in each round: each has another constant."""
+    """Compile a different map function for each round, so that no cached result is reused."""
     rounds = iter(range(10**6))
 
     def fresh():
@@ -52,7 +50,7 @@ def test_word_count_on_a_cluster(benchmark):
 
 
 def test_word_count_with_faults(benchmark, rate):
-    """A thousand seeds, one after the other; functions are called for the first only."""
+    """Run 1,000 seeds. The results of the map and reduce functions are cached after the first."""
     job, seeds = dl.Job(words, total, reduces=4, format="file"), iter(range(10**6))
     expected = run(0, job)
 
@@ -60,7 +58,7 @@ def test_word_count_with_faults(benchmark, rate):
         assert run(next(seeds), job, ("crash", "pause", "lossy")) == expected
 
     benchmark.pedantic(once, rounds=1_000)
-    rate(1, "runs a second", of="mean")
+    rate(1, "runs per second")
 
 
 def sort(share, backups=True, killed=0):
@@ -74,13 +72,13 @@ def sort(share, backups=True, killed=0):
 
 @pytest.mark.parametrize("share", [0.1, 1.0])
 def test_sort(benchmark, share):
-    """Ten billion records on 1,700 machines, or a tenth of that. Published: 891 s."""
+    """Sort ten billion records on 1,700 machines, or a tenth of both. The paper reports 891 s."""
     seconds = benchmark.pedantic(sort, (share,), rounds=3 if share < 1 else 1)
     assert seconds == pytest.approx(891, rel=0.1)
 
 
 @pytest.mark.parametrize(("options", "published"), [({"backups": False}, 1_283), ({"killed": 200}, 933)])
 def test_sort_without_backups_and_with_crashes(benchmark, options, published):
-    """The same on all 1,700 machines: without backups, and with 200 processes killed after 300 s."""
+    """Run the full sort without backup tasks, and with 200 workers killed after 300 s."""
     seconds = benchmark.pedantic(sort, (1.0,), options, rounds=1)
     assert seconds == pytest.approx(published, rel=0.1)

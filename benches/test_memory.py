@@ -1,6 +1,6 @@
-"""What replays of references and of addresses take, from numpy arrays: ``make bench``. Nothing here asserts a time.
+"""Speed of page replacement and of the MMU on traces in numpy arrays.
 
-The peer, libCacheSim, is measured in the same run where it is installed, with a hash table of the right size.
+The peer, libCacheSim, is measured if it is installed. Its hash table is sized for the trace.
 """
 
 import shutil
@@ -18,7 +18,7 @@ SIZES = {"64k": (65_536, 8_192, 16), "1m": (1_000_000, 10_000, 17)}
 
 
 def zipf(pages, references, seed=7):
-    """Pages by Zipf's law with sparse numbers."""
+    """Return references to sparse page numbers with Zipf-distributed popularity."""
     rng = np.random.default_rng(seed)
     below = np.cumsum(1 / np.arange(1, pages + 1))
     ranks = np.searchsorted(below, rng.random(references) * below[-1])
@@ -33,28 +33,28 @@ def trace(request):
 
 @pytest.mark.parametrize("policy", paging.POLICIES)
 def test_replay(benchmark, trace, policy):
-    """Every policy, counts only."""
+    """Replay the trace with a policy, and record only the totals."""
     refs, frames, _ = trace
     benchmark.extra_info["references"] = REFERENCES
     benchmark.pedantic(paging.simulate, (refs, frames, policy), rounds=5)
 
 
 def test_replay_with_outcomes_and_writes(benchmark, trace):
-    """What each reference met, and dirty pages."""
+    """Replay the trace with dirty pages, and record the outcome of each reference."""
     refs, frames, _ = trace
     writes = np.arange(REFERENCES) % 4 == 0
     benchmark.extra_info["references"] = REFERENCES
     benchmark.pedantic(paging.simulate, (refs, frames), {"outcomes": True, "kinds": writes}, rounds=5)
 
 
-def test_the_whole_curve_of_lru(benchmark, trace):
-    """All numbers of frames from one pass."""
+def test_lru_miss_ratio_curve(benchmark, trace):
+    """Compute the miss ratio for every number of frames in one pass."""
     benchmark.extra_info["references"] = REFERENCES
     benchmark.pedantic(paging.miss_ratio_curve, trace[:1], rounds=5)
 
 
 def test_all_policies_at_ten_sizes(benchmark):
-    """On all cores."""
+    """Compare all policies at ten memory sizes, on all cores."""
     refs = zipf(65_536, REFERENCES // 4)
     sizes = np.geomspace(64, 32_768, 10).astype(int)
     benchmark.extra_info["references"] = len(refs) * 10 * len(paging.POLICIES)
@@ -62,7 +62,7 @@ def test_all_policies_at_ten_sizes(benchmark):
 
 
 def oracle_general(refs):
-    """libCacheSim's records: time, page, size, next reference."""
+    """Convert references to libCacheSim's records: time, page, size and next reference."""
     n = len(refs)
     order = np.argsort(refs, kind="stable")
     after = np.full(n, np.iinfo(np.int64).max)
@@ -75,7 +75,7 @@ def oracle_general(refs):
 
 @pytest.mark.parametrize("policy", ["fifo", "lru", "clock", "lfu", "random", "opt", "arc", "2q", "s3-fifo", "sieve"])
 def test_libcachesim_replays(benchmark, trace, policy, tmp_path):
-    """The same with libCacheSim; and the same misses, but for lots of its own."""
+    """Replay the same trace with libCacheSim, and check that the misses agree for every deterministic policy."""
     peer = pytest.importorskip("libcachesim")
     named = {"2q": "TwoQ", "s3-fifo": "S3FIFO", "opt": "Belady", "clock": "Clock", "random": "Random", "sieve": "Sieve"}
     refs, frames, hashpower = trace
@@ -94,7 +94,7 @@ def test_libcachesim_replays(benchmark, trace, policy, tmp_path):
 
 
 def test_a_plain_loop_replays(benchmark):
-    """LRU with 64 frames as OSTEP's paging-policy.py keeps it: a list that is searched."""
+    """Replay LRU with 64 frames by linear search in a list, as OSTEP's paging-policy.py does."""
     refs = zipf(300, 20_000)
 
     def replay(pages):
@@ -116,8 +116,8 @@ def test_a_plain_loop_replays(benchmark):
 
 @pytest.mark.parametrize("outcomes", [False, True])
 @pytest.mark.parametrize("case", ["sample", "64k", "1m"])
-def test_the_whole_machine_replays(benchmark, case, outcomes):
-    """Two levels of TLBs, a walk cache, four levels of tables, frames, dirty bits; from an empty memory on."""
+def test_mmu_replay(benchmark, case, outcomes):
+    """Replay addresses from a cold start, with two TLB levels, a walk cache, four page table levels and dirty bits."""
     if case == "sample":
         trace = memory.sample_trace()
         addresses, kinds, frames = trace.addresses, trace.kinds, 200
@@ -134,10 +134,10 @@ def test_the_whole_machine_replays(benchmark, case, outcomes):
     benchmark.pedantic(memory.Mmu.replay, setup=setup, rounds=5)
 
 
-@pytest.mark.skipif(not shutil.which("zstd"), reason="zstd is not installed, which packs the text")
+@pytest.mark.skipif(not shutil.which("zstd"), reason="needs the program zstd")
 @pytest.mark.parametrize("packing", ["plain", "zstd"])
 def test_traces_are_read(benchmark, packing, tmp_path):
-    """Lackey's text, which is a few million records here, as it comes and packed."""
+    """Parse a few million records of Valgrind's Lackey format, plain and compressed."""
     packed = resources.files("distlab.samples") / "sample.lackey.zst"
     text = subprocess.run(["zstd", "-dc", str(packed)], capture_output=True, check=True).stdout * 5
     path = tmp_path / "trace"

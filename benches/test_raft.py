@@ -1,4 +1,4 @@
-"""What Raft's options cost, with pytest-benchmark: ``make bench``. Nothing here asserts a time."""
+"""Commit rate of Raft with and without its options, and its speed under faults."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def elected(**options):
 
 
 def serve(raft, change=False):
-    """Sixteen clients write, one command after the other."""
+    """Commit ``COMMANDS`` writes from 16 closed-loop clients."""
     load = raft.workload(clients=16, reads=0.0, keys=100, limit=COMMANDS)
     if change:
         raft.add_server("new").run_for("1s")
@@ -25,19 +25,19 @@ def serve(raft, change=False):
 
 
 def test_without_options(benchmark):
-    """The paper's Raft, everything else off."""
+    """Run Raft as the paper describes it, without extensions."""
     benchmark.extra_info["commands"] = COMMANDS
     benchmark.pedantic(serve, setup=elected, rounds=5)
 
 
 @pytest.mark.parametrize("option", ["prevote", "check_quorum", "leader_liveness"])
 def test_with_one_option(benchmark, option):
-    """One of the options."""
+    """Run with one extension."""
     benchmark.pedantic(serve, setup=lambda: elected(**{option: True}), rounds=5)
 
 
 def test_with_options_snapshots_and_a_change(benchmark):
-    """Pre-votes, checked quorums, a snapshot every 10,000 entries, and one server replaced on the way."""
+    """Run with PreVote, CheckQuorum, a snapshot every 10,000 entries, and the replacement of one server."""
     options = {"prevote": True, "check_quorum": True, "compaction": 10_000}
 
     def setup():
@@ -48,7 +48,7 @@ def test_with_options_snapshots_and_a_change(benchmark):
 
 
 def test_chaos(benchmark):
-    """A minute of crashes, partitions, pauses and loss under load, with all invariants."""
+    """Simulate a minute of crashes, partitions, pauses and loss under load, with all invariants checked."""
 
     def setup():
         options = {"prevote": True, "check_quorum": True, "compaction": 10_000, "check_invariants": True}

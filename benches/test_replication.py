@@ -1,22 +1,19 @@
-"""Deliveries a second of a chain's writes beside those of bare messages: ``make bench``.
-
-Nothing here asserts a time.
-"""
+"""Message rate of replicated writes, compared with that of echo nodes, which have no protocol logic."""
 
 import pytest
 
 import distlab as dl
 
-WRITES, AT_ONCE = 48_000, 16
-# Of a write: request, two forwards, answer, two acknowledgements.
+WRITES, IN_FLIGHT = 48_000, 16
+# A write takes six messages: the request, two forwards, the response and two acknowledgements.
 DELIVERIES = 6 * WRITES
 
 
 def test_echo(measured):
     def setup():
         pair = dl.Cluster.of({"a": {"echo": {}}, "b": {"echo": {}}}, trace="off")
-        for _ in range(AT_ONCE):
-            pair.inject("a", "b", {"echo": {"ping": DELIVERIES // AT_ONCE}})
+        for _ in range(IN_FLIGHT):
+            pair.inject("a", "b", {"echo": {"ping": DELIVERIES // IN_FLIGHT}})
         return pair
 
     measured(DELIVERIES, setup)
@@ -24,11 +21,11 @@ def test_echo(measured):
 
 @pytest.mark.parametrize("system", [dl.Chain, dl.PrimaryBackup])
 def test_writes(measured, system):
-    """Three servers, a hundred keys; each client asks for one write after the other."""
+    """Closed-loop clients write to 100 keys on three servers."""
 
     def setup():
         store = system(3, seed=3, trace="off").run_for("2s")
-        return store, store.workload(clients=AT_ONCE, reads=0.0, keys=100, limit=WRITES)
+        return store, store.workload(clients=IN_FLIGHT, reads=0.0, keys=100, limit=WRITES)
 
     def serve(both):
         store, load = both

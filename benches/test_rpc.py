@@ -1,9 +1,10 @@
-"""Calls and segments a second, beside Go's net/rpc and ns.py: ``make bench``. Nothing here asserts a time.
+"""Call rate of RPC and segment rate of TCP, compared with Go's net/rpc and ns.py.
 
-Peers are measured in the same run where they are installed: ns.py as a package, Go as the program ``go``.
+The peers are skipped unless the program ``go`` and the package ns.py are installed.
 """
 
 import shutil
+import statistics
 import subprocess
 
 import pytest
@@ -47,20 +48,20 @@ def test_calls(measured, semantics, transport):
     measured(CALLS, setup)
 
 
-def test_go_itself(benchmark, tmp_path):
-    """The notes' service over a connection of this machine with itself, by one processor."""
+def test_real_go(benchmark, tmp_path):
+    """Call the same service with Go's net/rpc over a loopback connection, on one processor."""
     if shutil.which("go") is None:
-        pytest.skip("there is no go")
+        pytest.skip("needs the program go")
     (tmp_path / "main.go").write_text(GO)
     subprocess.run(["go", "build", "-o", "main", "main.go"], cwd=tmp_path, check=True)
     benchmark.pedantic(lambda: None)
-    best = max(float(subprocess.check_output([tmp_path / "main"])) for _ in range(5))
-    benchmark.extra_info["a second"] = round(best)
+    rates = [float(subprocess.check_output([tmp_path / "main"])) for _ in range(5)]
+    benchmark.extra_info["per second"] = round(statistics.median(rates))
 
 
 @pytest.mark.parametrize("congestion", ["none", "reno"])
 def test_segments(measured, congestion):
-    """A long transfer: every segment with bytes is acknowledged by one of its own."""
+    """Transfer a long stream, with one acknowledgement for each data segment."""
     size = SEGMENTS // 2 * 1000
     programs = {"a": [("connect",), ("send", size)], "b": [("listen",), ("recv", size)]}
     options = {"congestion": congestion, "latency": "1ms", "trace": "off"}
@@ -68,7 +69,7 @@ def test_segments(measured, congestion):
 
 
 def test_ns_py_segments(measured):
-    """The same over two wires of ns.py, with its Reno and 512 bytes a segment."""
+    """Transfer a stream with ns.py's Reno over two wires, with 512 bytes per segment."""
     simpy = pytest.importorskip("simpy")
     pytest.importorskip("ns.packet.tcp_generator")
     from ns.flow.cc import TCPReno

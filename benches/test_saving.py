@@ -1,7 +1,4 @@
-"""Saving and loading a five-node Raft with 10,000 entries: ``make bench``. Released versions run these too.
-
-Nothing here asserts a time.
-"""
+"""Time to save and load a five-node Raft cluster with 10,000 log entries."""
 
 import pytest
 

@@ -1,7 +1,4 @@
-"""Transfers a second of Spanner beside those of two-phase commit without copies, and a zone that burns: ``make bench``.
-
-Nothing here asserts a time. What is aimed at: a third as many transfers, and a million reads of 1,250 groups in 30 s.
-"""
+"""Transfer rate of Spanner and of unreplicated two-phase commit, and the failure of a whole zone."""
 
 import pytest
 
@@ -16,7 +13,7 @@ SYSTEMS = {
 
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_transfers(benchmark, rate, system):
-    """Between accounts that hardly ever meet, half of them in two groups."""
+    """Transfer between accounts with little contention. Half of the transfers span two groups."""
 
     def setup():
         bank = SYSTEMS[system]().run_for("2s")
@@ -30,8 +27,8 @@ def test_transfers(benchmark, rate, system):
     rate(TRANSFERS)
 
 
-def test_a_zone_that_burns(benchmark):
-    """The paper's figure 5 in full size: 1,250 groups, 50,000 reads a second, and a zone that goes with all leaders."""
+def test_failure_of_the_leader_zone(benchmark):
+    """Reproduce Figure 5 of the paper: 1,250 groups serve 50,000 reads per second, and the leaders' zone fails."""
 
     def setup():
         options = {"groups": 1_250, "zones": 5, "replicas": 5, "home": "z0", "heartbeat": "9.9s", "promise": None}

@@ -1,6 +1,7 @@
-//! The engine for whole systems: shared capacity, thousands of nodes, large contents.
+//! The simulator at scale: shared bandwidth, thousands of nodes and large payloads.
 //!
-//! All worlds are of the union of all protocols, as Python's is. Compare with `bounce` of `engine.rs`.
+//! The worlds use the union of all protocols, as the Python bindings do. The baseline is `bounce` in
+//! `engine.rs`.
 use distlab::components::content::Content;
 use distlab::protocols::{AnyCall, AnyMsg, AnyNode, carrier, echo};
 use distlab::sim::{Config, DiskModel, Distribution, Network, NodeId, Time, TraceLevel, World};
@@ -14,7 +15,7 @@ fn main() {
     divan::main();
 }
 
-/// What a network has for everybody.
+/// The parts of the network whose bandwidth is shared by all messages that pass through them.
 #[derive(Clone, Copy, Debug)]
 enum Shared {
     Nothing,
@@ -38,7 +39,7 @@ fn run(world: &mut World<AnyNode>) {
     assert_eq!(events, EVENTS);
 }
 
-/// A message there and back, as in `engine.rs`, through what it shares with others.
+/// Echoes messages as `engine.rs` does, but through shared bandwidth.
 #[divan::bench(args = [Shared::Nothing, Shared::Interfaces, Shared::InterfacesAndBackbone])]
 fn bounce(bencher: Bencher, shared: Shared) {
     let mut world = World::new(config(shared));
@@ -50,7 +51,8 @@ fn bounce(bencher: Bencher, shared: Shared) {
     bencher.counter(ItemsCount::new(EVENTS)).bench_local(|| run(&mut world));
 }
 
-/// 1,800 nodes that tell one that they live, ten times a second, while every tenth pushes 64 MB to two others.
+/// Returns 1,800 nodes that each send ten heartbeats per second to a master. Every tenth node also pushes 64
+/// MB to two others.
 fn cluster() -> World<AnyNode> {
     let mut world = World::new(Config {
         disk: DiskModel { speed: Some(100_000_000), ..DiskModel::default() },
@@ -82,7 +84,7 @@ fn fork_of_1_800(bencher: Bencher) {
     bencher.bench_local(|| world.clone());
 }
 
-/// From bytes that are new to three disks that have them.
+/// Replicates 64 MiB of new data to three disks.
 #[divan::bench]
 fn replicate_64_mib(bencher: Bencher) {
     let bytes = || (0..64_u64 << 17).flat_map(u64::to_le_bytes).collect::<Vec<u8>>();

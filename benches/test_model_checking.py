@@ -1,4 +1,4 @@
-"""Explorations from Python: a specification written in Python, one of the core, and a cluster of a real protocol."""
+"""Speed of model checking: a specification in Python, the same in Rust, and a cluster of a real protocol."""
 
 import pytest
 
@@ -40,14 +40,14 @@ class TwoPhase(dl.Spec):
 def test_specification_in_python(benchmark, rate):
     found = benchmark.pedantic(lambda: dl.explore(TwoPhase(6)), rounds=3)
     assert found.distinct == 50_816
-    rate(found.generated, "generated a second")
+    rate(found.generated, "generated per second")
 
 
 @pytest.mark.parametrize("threads", [1, 2])
 def test_specification_of_the_core(benchmark, rate, threads):
     found = benchmark.pedantic(lambda: dl.explore(dl.specs.TwoPhase(7), threads=threads), rounds=5)
     assert found.distinct == 296_448
-    rate(found.generated, "generated a second")
+    rate(found.generated, "generated per second")
 
 
 @pytest.mark.parametrize("threads", [1, 2])
@@ -60,4 +60,4 @@ def test_cluster_of_three_participants(benchmark, rate, threads):
     )
     assert found.ok
     assert found.distinct > 100_000
-    rate(found.distinct, "distinct a second")
+    rate(found.distinct, "distinct per second")

@@ -1,9 +1,10 @@
-"""How fast goroutines run and are explored, beside Go itself and SimPy: ``make bench``. Nothing here asserts a time.
+"""Speed of running and model checking goroutines, compared with Go and SimPy.
 
-Peers are measured in the same run where they are installed: SimPy as a package, Go as the program ``go``.
+The peers are skipped unless the program ``go`` and the package SimPy are installed.
 """
 
 import shutil
+import statistics
 import subprocess
 
 import pytest
@@ -13,12 +14,12 @@ import distlab as dl
 COUNT = 1_000_000
 
 GO = {
-    # Two goroutines let each other go first.
+    # Two goroutines yield to each other.
     "switches": "go turns(n); turns(n)",
-    # One sends to another over a channel without room.
+    # One goroutine sends to another over an unbuffered channel.
     "rendezvous": "c := make(chan int); go func() { for i := 0; i < n; i++ { c <- i }; close(c) }(); for range c {}",
 }
-USED = """package main
+CPU_TIME = """package main
 import ("fmt"; "runtime"; "syscall")
 func used() float64 {
     var it syscall.Rusage
@@ -44,26 +45,26 @@ def test_goroutines(measured, what, races):
 
 
 @pytest.mark.parametrize("what", GO)
-def test_go_itself(benchmark, what, tmp_path):
-    """The same loops on one processor; the processor's time that the program says it took."""
+def test_real_go(benchmark, what, tmp_path):
+    """Run the same loops with Go on one processor. The program reports its own CPU time."""
     if shutil.which("go") is None:
-        pytest.skip("there is no go")
+        pytest.skip("needs the program go")
     main = f"runtime.GOMAXPROCS(1); began, n := used(), {COUNT}; {GO[what]}; fmt.Println(used() - began)"
-    text = f"{USED}\n{TURNS}\nfunc main() {{ {main} }}"
+    text = f"{CPU_TIME}\n{TURNS}\nfunc main() {{ {main} }}"
     (tmp_path / "main.go").write_text(text)
     subprocess.run(["go", "build", "-o", "main", "main.go"], cwd=tmp_path, check=True)
     took = [float(subprocess.check_output([tmp_path / "main"])) for _ in range(5)]
     benchmark.pedantic(lambda: None)
-    benchmark.extra_info["a second"] = round((2 if what == "switches" else 1) * COUNT / min(took))
+    benchmark.extra_info["per second"] = round((2 if what == "switches" else 1) * COUNT / statistics.median(took))
 
 
-def test_accesses_that_are_watched_for_races(measured):
+def test_accesses_with_race_detection(measured):
     loop = f"for i := 0; i < {COUNT}; i++ {{ x = x + 1 }}"
     text = f"var x int\nfunc main() {{ done := make(chan bool); go func() {{ {loop}; done <- true }}(); <-done }}"
     measured(2 * COUNT, lambda: dl.Goroutines(text))
 
 
-def test_all_orders_of_a_lost_update(benchmark):
+def test_model_checking_a_lost_update(benchmark):
     found = benchmark.pedantic(lambda: dl.Goroutines(LOST_UPDATE).explore(), rounds=20)
     assert len(found.outcomes) == 3
 
@@ -85,7 +86,7 @@ def test_functions_in_python(measured):
 
 
 def test_simpy_processes(measured):
-    """The same with a store between two processes."""
+    """Pass the same values through a store between two SimPy processes."""
     simpy = pytest.importorskip("simpy")
 
     def setup():

@@ -1,7 +1,4 @@
-"""What Python users wait for, with pytest-benchmark: ``make bench``. Nothing here asserts a time.
-
-The peer, SimPy, is measured in the same run where it is installed.
-"""
+"""Event rate of the simulator from Python, compared with SimPy if that is installed."""
 
 import pytest
 
@@ -11,7 +8,7 @@ EVENTS = 100_000
 
 
 class Bouncer(dl.Node):
-    """Sends a number back, one less, until it is zero."""
+    """A node that replies to each number with that number minus one, until it reaches zero."""
 
     def on_message(self, cx, sender, left):
         if left:
@@ -25,20 +22,20 @@ def bouncing(nodes, message):
 
 
 def test_built_in_nodes_bounce(benchmark):
-    """An event of two built-in nodes, through the full network model."""
+    """Two built-in nodes exchange a message through the full network model."""
     echoes = [{"echo": {}}, {"echo": {}}]
     benchmark.extra_info["events"] = EVENTS
     benchmark.pedantic(dl.Cluster.run, setup=lambda: bouncing(echoes, {"echo": {"ping": EVENTS}}), rounds=10)
 
 
 def test_python_nodes_bounce(benchmark):
-    """An event of two nodes written in Python."""
+    """Two nodes written in Python do the same."""
     benchmark.extra_info["events"] = EVENTS
-    benchmark.pedantic(dl.Cluster.run, setup=lambda: bouncing([Bouncer(), Bouncer()], EVENTS), rounds=5)
+    benchmark.pedantic(dl.Cluster.run, setup=lambda: bouncing([Bouncer(), Bouncer()], EVENTS), rounds=10)
 
 
 def test_simpy_processes_bounce(benchmark):
-    """The same with SimPy: two processes, a store each, a delay on the way."""
+    """Two SimPy processes do the same, each with a store as its inbox and a timeout as the latency."""
     simpy = pytest.importorskip("simpy")
 
     def bounce(environment, own, other):
@@ -57,30 +54,30 @@ def test_simpy_processes_bounce(benchmark):
         return (environment,), {}
 
     benchmark.extra_info["events"] = EVENTS
-    benchmark.pedantic(lambda environment: environment.run(), setup=setup, rounds=3)
+    benchmark.pedantic(lambda environment: environment.run(), setup=setup, rounds=7)
 
 
-def test_the_whole_election_figure(benchmark):
-    """Nine curves of a thousand elections each."""
+def test_election_figure(benchmark):
+    """Compute nine curves of 1,000 leader elections each, as in Figure 16 of the Raft paper."""
     ranges = [(150, 151), (150, 155), (150, 175), (150, 200), (150, 300), (12, 24), (25, 50), (50, 100), (100, 200)]
-    benchmark.pedantic(lambda: [dl.election_times((low / 1e3, high / 1e3)) for low, high in ranges], rounds=3)
+    benchmark.pedantic(lambda: [dl.election_times((low / 1e3, high / 1e3)) for low, high in ranges], rounds=7)
 
 
 @pytest.mark.parametrize("checked", [False, True], ids=["plain", "invariants"])
 def test_raft_under_load(benchmark, checked):
-    """Ten simulated seconds of five servers and eight clients."""
+    """Simulate five servers and eight clients for ten seconds."""
 
     def setup():
         raft = dl.Raft(5, seed=1, trace="off", check_invariants=checked)
         raft.workload(clients=8, rate=2_000, until="10s")
         return (raft,), {}
 
-    benchmark.pedantic(lambda raft: raft.run(until="10s"), setup=setup, rounds=3)
+    benchmark.pedantic(lambda raft: raft.run(until="10s"), setup=setup, rounds=7)
 
 
-def test_a_million_columns(benchmark):
-    """Latencies of a long load as numpy columns."""
+def test_latency_column(benchmark):
+    """Read the latencies of 200,000 operations as a numpy array."""
     raft = dl.Raft(3, seed=1, trace="off")
     load = raft.workload(clients=16, limit=200_000)
     raft.run_for("600s")
-    assert len(benchmark.pedantic(lambda: load.latency.values, rounds=3)) == 200_000
+    assert len(benchmark.pedantic(lambda: load.latency.values, rounds=7)) == 200_000

@@ -1,4 +1,4 @@
-"""How long the judges take on large histories, from numpy columns: ``make bench``. Nothing here asserts a time."""
+"""Speed of the consistency checkers on large histories that are given as numpy columns."""
 
 import numpy as np
 import pytest
@@ -10,7 +10,7 @@ TRANSACTIONS = 100_000
 
 
 def atomic(n, keys, clients, seed=1):
-    """Reads and writes of distinct values on atomic registers; intervals of a client do not overlap."""
+    """Return the columns of a linearizable register history with distinct values and sequential clients."""
     rng = np.random.default_rng(seed)
     effect = np.arange(n, dtype=np.float64) + rng.random(n) / 2
     key = rng.integers(0, keys, n)
@@ -36,7 +36,7 @@ def atomic(n, keys, clients, seed=1):
 
 
 def appends(n, keys_alive=50, clients=20, seed=1):
-    """Transactions of one to four reads and appends on lists, serializable in the order of their commits."""
+    """Return the columns of a serializable history of transactions with one to four list reads and appends each."""
     rng = np.random.default_rng(seed)
     lists, alive = {}, list(range(keys_alive))
     starts, function, key, value, list_starts, elements = [0], [], [], [], [0], []
@@ -86,13 +86,13 @@ def transactions():
     return appends(TRANSACTIONS)
 
 
-def test_a_million_operations_in(benchmark, columns):
-    """From numpy columns to a history."""
+def test_building_a_history(benchmark, columns):
+    """Build a history from numpy columns."""
     benchmark.pedantic(lambda: dl.History.from_columns(columns, initial=0), rounds=3)
 
 
 def test_linearizable_from_columns_to_verdict(benchmark, columns):
-    """The way in included."""
+    """Build the history and check it."""
     verdict = benchmark.pedantic(lambda: dl.History.from_columns(columns, initial=0).check(), rounds=3)
     assert verdict.ok
 
@@ -113,14 +113,14 @@ MODELS = (
 
 @pytest.mark.parametrize("model", MODELS)
 def test_a_million_operations(benchmark, history, model):
-    """A thousand keys, fifty clients."""
-    verdict = benchmark.pedantic(lambda: history.check(model, time_limit=None), rounds=2)
+    """Check a history with 1,000 keys and 50 clients."""
+    verdict = benchmark.pedantic(lambda: history.check(model, time_limit=None), rounds=3)
     assert verdict.ok
 
 
 @pytest.mark.parametrize("model", ["read-committed", "serializable", "strict-serializable"])
 def test_transactions_on_lists(benchmark, transactions, model):
-    """A hundred thousand transactions."""
+    """Check 100,000 list-append transactions."""
     history = dl.History.from_transactions(**transactions)
-    verdict = benchmark.pedantic(lambda: history.check(model, time_limit=None), rounds=2)
+    verdict = benchmark.pedantic(lambda: history.check(model, time_limit=None), rounds=3)
     assert verdict.ok
