@@ -1,8 +1,8 @@
 """Plots of runs and measurements, with matplotlib.
 
-Plotting functions take data (numpy arrays by column name, or an object that has them) and an optional ``ax``. They
-return the ``ax`` they drew on, a new figure's if none is given. Times are in seconds. Colours can be told apart by
-colour-blind readers and in print.
+Each function takes data (numpy arrays by column name, or an object that has them) and an optional ``ax``. It returns
+the axes that it drew on, which belong to a new figure if ``ax`` is not given. Times are in seconds. The colours are
+distinguishable for colour-blind readers and in print.
 
 matplotlib is imported by the first call that draws. Install it with ``pip install 'distlab[plot]'``.
 
@@ -10,26 +10,27 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
   client operations;
 - :func:`heatmap`: a value measured over two parameters; :func:`sweep`: the results of a parameter sweep;
 - :func:`timeline`: the role of each node over time, and the terms of leaders;
-- :func:`plan`: which nodes each fault hits, and for how long;
+- :func:`plan`: the nodes that each fault affects, and its duration;
 - :func:`spacetime`: the messages between nodes (:func:`distlab.spacetime` is the interactive version);
-- :func:`cluster_ring`, :func:`logs`: the present state of a cluster, and its replicated logs;
+- :func:`cluster_ring`, :func:`logs`: the current state of a cluster, and its replicated logs;
 - :func:`history_intervals`, :func:`verdict`, :func:`transaction_cycle`, :func:`ladder`: whether a history is
   consistent, and why;
-- :func:`exploration`, :func:`state_graph`, :func:`behavior`: the states an exploration visited, and a counterexample;
-- :func:`ring`, :func:`ring_change`, :func:`vnode_balance`, :func:`comparison`: which servers store which keys, and how
-  evenly;
-- :func:`chunk_layout`: which servers of a file system have which chunks;
-- :func:`job_tasks`, :func:`job_rates`: which machine ran which task of a MapReduce job, and how much was moved;
-- :func:`speed_up`: how much faster a program on shared memory is on more machines;
-- :func:`merkle_descent`: how two Merkle trees were compared;
+- :func:`exploration`, :func:`state_graph`, :func:`behavior`: the states that the model checker visited, and a
+  counterexample;
+- :func:`ring`, :func:`ring_change`, :func:`vnode_balance`, :func:`comparison`: the placement of keys on servers, and
+  its balance;
+- :func:`chunk_layout`: the placement of GFS chunks on chunkservers;
+- :func:`job_tasks`, :func:`job_rates`: the tasks of a MapReduce job by machine, and its data rates;
+- :func:`speed_up`: the speedup of a shared-memory program by number of machines;
+- :func:`merkle_descent`: the nodes visited in a comparison of two Merkle trees;
 - :func:`dynamo_efficiency`: the load balance of Dynamo's placement strategies, against published results;
 - :func:`miss_ratio_curves`, :func:`tlb_reach`, :func:`emat_surface`, :func:`reference_pattern`, :func:`page_walk`,
   :func:`mmu_comparison`, :func:`timetable`: page replacement, TLBs, address translation and access times;
 - :func:`segments`, :func:`call_stack`: the segments of a TCP connection, and the layers of a remote procedure call;
-- :func:`phi`, :func:`suspicions`: a failure detector's view of a silence, and who suspected whom when;
-- :func:`goroutines`, :func:`tasks`, :func:`interleaving`: which goroutine, thread or task ran when and where;
-- :func:`clock_error`, :func:`truetime`: the errors of clocks, and the bounds they give for them;
-- :func:`election_figure`: how long a cluster is without a leader, against published results.
+- :func:`phi`, :func:`suspicions`: the suspicion level of a failure detector, and suspicions between nodes over time;
+- :func:`goroutines`, :func:`tasks`, :func:`interleaving`: schedules of goroutines, threads and tasks;
+- :func:`clock_error`, :func:`truetime`: clock errors and their bounds;
+- :func:`election_figure`: the time to elect a new leader, against published results.
 """
 
 from __future__ import annotations

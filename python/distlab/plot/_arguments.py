@@ -1,4 +1,4 @@
-"""Checks of the arguments of plotting functions."""
+"""Argument validation for the plotting functions."""
 
 from __future__ import annotations
 
@@ -24,28 +24,28 @@ def _is_axes(value: Any) -> bool:
 
 
 def check_common(ax: Any, seed: Any = None) -> None:
-    """Check the axes and the seed for the caption, which most plots take, before a figure is created."""
+    """Validate ``ax`` and ``seed``, which most plots take, before a figure is created."""
     if ax is not None:
-        expect(Kind(_is_axes, "axes of matplotlib's"), NONE, ax=ax)
+        expect(Kind(_is_axes, "matplotlib Axes"), NONE, ax=ax)
     expect(INTEGER, NONE, seed=seed)
     if seed is not None:
         units.seed(seed)
 
 
 def axes(ax: Any, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
-    """``ax``, if it is one, or the axes of a new figure."""
+    """Return ``ax`` after checking its type, or the axes of a new figure if it is ``None``."""
     if ax is not None and not _is_axes(ax):
-        raise ParameterTypeError("ax", ax, "axes of matplotlib's, or None")
+        raise ParameterTypeError("ax", ax, "matplotlib Axes, or None")
     return style.axes(ax, size)
 
 
 def words(value: Any, parameter: str) -> str | None:
-    """Text, or None."""
+    """Return ``value`` if it is a string or ``None``; raise ``ParameterTypeError`` otherwise."""
     return None if value is None else units.text(value, parameter, "text, or None")
 
 
 def numbers(values: Any, parameter: str, allowed: str) -> NDArray[np.float64]:
-    """Numbers of any shape."""
+    """Convert numbers of any shape to a float array; raise ``ParameterTypeError`` for other values."""
     try:
         found: NDArray[Any] = np.asarray(values)
     except ValueError:
@@ -56,6 +56,6 @@ def numbers(values: Any, parameter: str, allowed: str) -> NDArray[np.float64]:
 
 
 def an(expected: type[Any], value: Any, parameter: str) -> None:
-    """Something of a class."""
+    """Raise ``ParameterTypeError`` unless ``value`` is an instance of ``expected``."""
     if not isinstance(value, expected):
         raise ParameterTypeError(parameter, value, f"a {expected.__name__}")

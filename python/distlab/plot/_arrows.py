@@ -1,4 +1,4 @@
-"""The messages of a space-time diagram: which ones are in a time window, and how they are drawn."""
+"""Selects the messages in a time window and draws them as the arrows of a space-time diagram."""
 
 from __future__ import annotations
 
@@ -16,30 +16,30 @@ from ._records import Trace
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-#: How far an arrow goes that never arrives, as a share of the way.
+#: The arrow of an undelivered message ends at this fraction of the distance to the receiver.
 LOST_AT = 0.6
 
-#: More messages than this are drawn as thin lines without heads.
+#: Above this number of messages, they are drawn as thin lines without arrowheads.
 DENSE = 400
 
-#: How lines are interrupted: messages still under way, and copies.
+#: Dash patterns of messages in flight, and of duplicates.
 PENDING, COPY = (0, (5, 3)), (0, (1.5, 1.5))
 
-#: Colours of kinds of messages; vermillion is for what is lost or wrong, black comes last.
+#: Colours of the message kinds. Vermillion is reserved for losses and errors.
 COLOURS = (
     *(style.BLUE, style.GREEN, style.PURPLE, style.ORANGE, style.SKY),
     *("#882255", "#999933", "#44AA99", "#5B4DB2", style.BLACK),
 )
 
-#: How visible a message is that a chosen event has nothing to do with.
+#: Opacity of the messages outside the causal past and future of the selected event.
 FAINT = 0.16
 
 
 @dataclass(frozen=True)
 class Messages:
-    """The messages of a window: when and where each left, when it arrived, what became of it.
+    """The messages of a time window, as one array for each attribute.
 
-    ``row`` and ``fate`` are the rows where it leaves and where its fate is told, -1 for a fate that is not known.
+    ``row`` is the trace row of the send. ``fate`` is the row of the delivery or drop, or -1 if there is none yet.
     """
 
     sent: NDArray[np.float64]
@@ -53,13 +53,13 @@ class Messages:
     fate: NDArray[np.int64]
 
     def pick(self, chosen: NDArray[np.bool_]) -> Messages:
-        """Only the chosen ones."""
+        """Return the messages that the mask ``chosen`` selects."""
         return Messages(*(getattr(self, name)[chosen] for name in self.__dataclass_fields__))
 
 
 @dataclass(frozen=True)
 class Lines:
-    """Where messages begin and end in a picture, and which are lost, under way, copies."""
+    """The start and end points of the message arrows, in data coordinates."""
 
     x0: NDArray[np.float64]
     y0: NDArray[np.float64]
@@ -68,7 +68,7 @@ class Lines:
 
 
 def messages_of(rows: Trace, begin: float, end: float, lanes: list[int], labels: Collection[str] | None) -> Messages:
-    """Every message that is under way at some time of the window, between the chosen nodes."""
+    """Return the messages between the nodes in ``lanes`` that are in flight at any time from ``begin`` to ``end``."""
     sends = np.flatnonzero(np.isin(rows.kind, ["send", "duplicate"]))
     fates = np.flatnonzero(np.isin(rows.kind, ["deliver", "drop"]))
     last = float(rows.time.max(initial=0.0))
@@ -101,28 +101,28 @@ def messages_of(rows: Trace, begin: float, end: float, lanes: list[int], labels:
     return found.pick(chosen)
 
 
-def lines_of(messages: Messages, lanes: list[int], usual: float) -> Lines:
-    """Where each message begins and ends; one that never arrives goes a part of the way."""
+def lines_of(messages: Messages, lanes: list[int], default_delay: float) -> Lines:
+    """Return the end points of the arrows. The arrow of an undelivered message stops short of the receiver."""
     place = np.full(max(lanes, default=0) + 1, -1)
     place[lanes] = np.arange(len(lanes))
     y0, y1 = place[messages.source].astype(np.float64), place[messages.target].astype(np.float64)
     x0, x1 = messages.sent, messages.arrived.copy()
     pending = ~np.isfinite(x1)
-    # A message lost on leaving, or not yet arrived, is drawn as far as one that arrives would get.
+    # A message that was dropped when it was sent, or is still in flight, has no arrival time. Use the median delay.
     stub = pending | (messages.lost & (x1 <= x0))
-    x1[stub] = x0[stub] + _usual_delay(messages, usual)
+    x1[stub] = x0[stub] + _median_delay(messages, default_delay)
     short = messages.lost | pending
     x1, y1 = np.where(short, x0 + LOST_AT * (x1 - x0), x1), np.where(short, y0 + LOST_AT * (y1 - y0), y1)
     return Lines(x0, y0, x1, y1)
 
 
-def _usual_delay(messages: Messages, otherwise: float) -> float:
-    took = (messages.arrived - messages.sent)[np.isfinite(messages.arrived) & ~messages.lost]
-    return float(np.median(took)) if len(took) else otherwise
+def _median_delay(messages: Messages, default: float) -> float:
+    delays = (messages.arrived - messages.sent)[np.isfinite(messages.arrived) & ~messages.lost]
+    return float(np.median(delays)) if len(delays) else default
 
 
 def colours_of(label: NDArray[np.str_]) -> dict[str | None, str]:
-    """A colour for each of the most frequent labels; None stands for all that the palette has none left for."""
+    """Assign colours to the most frequent labels. The key ``None`` holds the colour of all remaining labels."""
     names, counts = np.unique(label, return_counts=True)
     frequent = [str(it) for it in names[np.argsort(-counts, kind="stable")]]
     colours: dict[str | None, str] = dict(zip(sorted(frequent[: len(COLOURS)]), COLOURS, strict=False))
@@ -132,7 +132,7 @@ def colours_of(label: NDArray[np.str_]) -> dict[str | None, str]:
 def draw_messages(
     ax: Axes, messages: Messages, lines: Lines, faint: NDArray[np.bool_], colours: dict[str | None, str]
 ) -> None:
-    """All messages, those that are ``faint`` below the others; of thousands only thin lines."""
+    """Draw the messages, those in the mask ``faint`` translucently. More than ``DENSE`` become thin lines."""
     pending, dense = ~np.isfinite(messages.arrived), len(messages.sent) > DENSE
     whole = ~messages.lost & ~pending & ~messages.copy
     dashed, copied = (messages.lost | pending) & ~messages.copy, messages.copy
@@ -152,7 +152,7 @@ def draw_messages(
             heads = some & copied & ~messages.lost & ~pending
             ax.plot(lines.x1[heads], lines.y1[heads], ">", color=colour, markersize=3.5, linestyle="none", alpha=alpha)
         ax.plot([], [], "-", color=colour, label="other kinds" if name is None else name)
-    for some, style_of, name in ((pending & ~messages.copy, PENDING, "still under way"), (copied, COPY, "copy")):
+    for some, style_of, name in ((pending & ~messages.copy, PENDING, "in flight"), (copied, COPY, "duplicate")):
         if some.any():
             ax.plot([], [], linestyle=style_of, color=style.GREY, label=name)
     if messages.lost.any():
@@ -162,7 +162,7 @@ def draw_messages(
 
 
 def arrows(ax: Axes, lines: Lines, chosen: NDArray[np.bool_], colour: str, **options: Any) -> None:
-    """All arrows of one colour as one artist."""
+    """Draw the chosen arrows in one colour, as a single matplotlib artist."""
     if not chosen.any():
         return
     a, b, c, d = lines.x0[chosen], lines.y0[chosen], lines.x1[chosen], lines.y1[chosen]
@@ -179,7 +179,7 @@ def arrows(ax: Axes, lines: Lines, chosen: NDArray[np.bool_], colour: str, **opt
 
 
 def segments(ax: Axes, lines: Lines, chosen: NDArray[np.bool_], colour: str, **options: Any) -> None:
-    """All lines of one colour as one artist."""
+    """Draw the chosen lines in one colour, as a single matplotlib artist."""
     if not chosen.any():
         return
     from matplotlib.collections import LineCollection

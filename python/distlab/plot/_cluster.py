@@ -1,4 +1,4 @@
-"""Plot of a cluster at one moment: nodes in a ring, messages under way, and replicated logs."""
+"""Plot of a cluster at one moment: nodes in a ring, messages in flight, and replicated logs."""
 
 from __future__ import annotations
 
@@ -20,22 +20,22 @@ if TYPE_CHECKING:
 
     from ..cluster import Cluster
 
-#: How a node looks, by the tone of its role; other roles get colours of the palette.
+#: Fill colour of a node by `Portrait.tone`. Roles without a tone take a colour from `ROLES`.
 TONES = {"leading": style.BLUE, "running": style.ORANGE, "calm": "#F6F7F9"}
 ROLES = (style.GREEN, style.PURPLE, style.SKY, style.GREY)
 
 RADIUS = 0.17
-"""Of a node, where the ring has radius 1."""
+"""Radius of a node, relative to a ring of radius 1."""
 
-MOST_NODES = 60
-"""More are drawn as dots."""
+MAX_NODES = 60
+"""Above this number of nodes, they are drawn as dots."""
 
 
 @literal_text
 def cluster_ring(
     cluster: Cluster, ax: Axes | None = None, *, sent: Mapping[int, float] | None = None, logs: bool = True
 ) -> Axes:
-    """Plot the present state of a cluster: nodes in a ring with roles and timers, messages under way, cut links.
+    """Plot the current state of a cluster: nodes in a ring with roles and timers, messages in flight, cut links.
 
     More than 60 nodes are drawn as dots, coloured by role.
 
@@ -46,8 +46,8 @@ def cluster_ring(
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
     sent : mapping of int to float, optional
-        When each message under way was sent, in seconds, by message id; from the cluster's trace by default. A message
-        whose time is not known is drawn half-way.
+        The send time of each message in flight, in seconds, by message id. By default it is read from the cluster's
+        trace. A message with an unknown send time is drawn halfway.
     logs : bool
         Whether to draw the nodes' replicated logs below the ring.
 
@@ -70,30 +70,30 @@ def cluster_ring(
     expect(FLAG, logs=logs)
     given.check_common(ax)
     names = cluster._world.names
-    faces = {name: cluster.portrait(name) for name in names}
-    with_logs = [name for name in cluster.nodes if faces[name].log is not None] if logs else []
+    portraits = {name: cluster.portrait(name) for name in names}
+    with_logs = [name for name in cluster.nodes if portraits[name].log is not None] if logs else []
     ax = given.axes(ax, (6.4, 4.4 + 0.28 * len(with_logs)))
     ax.set(xticks=[], yticks=[], aspect="equal", xlim=(-2.1 if len(names) == len(cluster.nodes) else -2.75, 2.1))
     ax.spines[:].set_visible(False)
-    places = _places(cluster)
+    positions = _positions(cluster)
     waiting = cluster._world.pending(False)
-    _draw_cuts(ax, cluster, places)
-    _draw_messages(ax, cluster, places, waiting, _sent(cluster) if sent is None else sent)
-    if len(names) > MOST_NODES:
-        _draw_dots(ax, cluster, faces, places)
-    for name in names if len(names) <= MOST_NODES else ():
-        _draw_node(ax, cluster, name, faces[name], places[name], _roles(faces))
+    _draw_cuts(ax, cluster, positions)
+    _draw_messages(ax, cluster, positions, waiting, _send_times(cluster) if sent is None else sent)
+    if len(names) > MAX_NODES:
+        _draw_dots(ax, cluster, portraits, positions)
+    for name in names if len(names) <= MAX_NODES else ():
+        _draw_node(ax, cluster, name, portraits[name], positions[name], _role_colours(portraits))
     low = -1.45
     if with_logs:
         low = -1.65 - 0.24 * len(with_logs)
-        _draw_rows(ax, {name: faces[name].log for name in with_logs}, -1.6)
+        _draw_logs(ax, {name: portraits[name].log for name in with_logs}, -1.6)
     ax.set_ylim(low, 1.6)
     style.caption(ax, f"at {cluster.now:.6g} s", style.seed_text(cluster.seed))
     return ax
 
 
-def _places(cluster: Cluster) -> dict[str, tuple[float, float]]:
-    """Where each node stands: those of the protocol in a ring, others in a column left of it."""
+def _positions(cluster: Cluster) -> dict[str, tuple[float, float]]:
+    """Return the position of each node: servers on a ring, and clients and other nodes in a column to its left."""
     n, found = len(cluster.nodes), {}
     for i, name in enumerate(cluster.nodes):
         angle = math.pi / 2 - 2 * math.pi * i / n
@@ -105,30 +105,30 @@ def _places(cluster: Cluster) -> dict[str, tuple[float, float]]:
     return found
 
 
-def _roles(faces: Mapping[str, Portrait]) -> dict[str, str]:
-    """Colours for roles without a tone."""
-    roles = dict.fromkeys(it.role for it in faces.values() if it.role and not it.tone)
+def _role_colours(portraits: Mapping[str, Portrait]) -> dict[str, str]:
+    """Return a colour for each role that has no tone."""
+    roles = dict.fromkeys(it.role for it in portraits.values() if it.role and not it.tone)
     return {role: ROLES[i % len(ROLES)] for i, role in enumerate(roles)}
 
 
-def _sent(cluster: Cluster) -> dict[int, float]:
-    """When messages were sent, from the cluster's own trace."""
+def _send_times(cluster: Cluster) -> dict[int, float]:
+    """Return the send time of each message in the cluster's trace, by message id."""
     columns = cluster.trace.columns
     leaves = columns["kind"] == list(columns["kinds"]).index("send")
     return dict(zip(columns["id"][leaves].tolist(), columns["time"][leaves].tolist(), strict=True))
 
 
 def _draw_dots(
-    ax: Axes, cluster: Cluster, faces: Mapping[str, Portrait], places: Mapping[str, tuple[float, float]]
+    ax: Axes, cluster: Cluster, portraits: Mapping[str, Portrait], positions: Mapping[str, tuple[float, float]]
 ) -> None:
-    """Many nodes, with how many there are of each role."""
-    roles, groups = _roles(faces), dict[tuple[str, str], list[str]]()
-    for name, face in faces.items():
+    """Draw the nodes as dots, with the number of nodes in each role in the legend."""
+    roles, groups = _role_colours(portraits), dict[tuple[str, str], list[str]]()
+    for name, portrait in portraits.items():
         up = cluster.up(name)
-        colour = (TONES.get(face.tone) or roles.get(face.role, style.GREY)) if up else style.VERMILLION
-        groups.setdefault(("down" if not up else face.role or "up", colour), []).append(name)
+        colour = (TONES.get(portrait.tone) or roles.get(portrait.role, style.GREY)) if up else style.VERMILLION
+        groups.setdefault(("down" if not up else portrait.role or "up", colour), []).append(name)
     for (role, colour), named in groups.items():
-        x, y = zip(*(places[name] for name in named), strict=True)
+        x, y = zip(*(positions[name] for name in named), strict=True)
         look: dict[str, Any] = {"marker": "x" if role == "down" else "o", "zorder": 4}
         look["color"] = style.GREY if colour == TONES["calm"] else colour
         ax.scatter(x, y, s=12, label=f"{len(named):,} {role}", **look)
@@ -136,13 +136,13 @@ def _draw_dots(
 
 
 def _draw_node(
-    ax: Axes, cluster: Cluster, name: str, face: Portrait, place: tuple[float, float], roles: Mapping[str, str]
+    ax: Axes, cluster: Cluster, name: str, portrait: Portrait, position: tuple[float, float], roles: Mapping[str, str]
 ) -> None:
     from matplotlib.patches import Circle
 
-    (x, y), up, paused = place, cluster.up(name), cluster._world.is_paused(name)
+    (x, y), up, paused = position, cluster.up(name), cluster._world.is_paused(name)
     radius = RADIUS if name in cluster.nodes else 0.6 * RADIUS
-    colour = TONES.get(face.tone) or roles.get(face.role, TONES["calm"]) if up else "white"
+    colour = TONES.get(portrait.tone) or roles.get(portrait.role, TONES["calm"]) if up else "white"
     edge = style.GREY if colour == TONES["calm"] else colour
     outline = {"edgecolor": edge, "linewidth": 1.4} if up else {"edgecolor": style.VERMILLION, "linestyle": "--"}
     ax.add_patch(Circle((x, y), radius, facecolor=colour, zorder=4, **cast("dict[str, Any]", outline)))
@@ -151,12 +151,12 @@ def _draw_node(
     if not up:
         ax.plot([x], [y], "x", color=style.VERMILLION, markersize=14, zorder=5)
     elif name in cluster.nodes:
-        ax.text(x, y, face.badge or name, color=ink, **bold)
+        ax.text(x, y, portrait.badge or name, color=ink, **bold)
     if paused:
         ax.text(x + 0.16, y - 0.16, "II", color=style.BROWN, **bold)
-    role = "down" if not up else "paused" if paused else face.role
-    timer = _timer_words(cluster, name, face) if up and not paused and name in cluster.nodes else None
-    inside = up and name in cluster.nodes and not face.badge
+    role = "down" if not up else "paused" if paused else portrait.role
+    timer = _timer_text(cluster, name, portrait) if up and not paused and name in cluster.nodes else None
+    inside = up and name in cluster.nodes and not portrait.badge
     words = "\n".join(filter(None, (None if inside else name, role, timer)))
     side = 0 if abs(x) < 0.3 or name not in cluster.nodes else math.copysign(1, x)
     dx, dy = (side * 0.28, 0.0) if side else (0.0, radius + 0.1 if y > 0 and name in cluster.nodes else -radius - 0.06)
@@ -165,21 +165,21 @@ def _draw_node(
     ax.text(x + dx, y + dy, words, ha=align, va=vertical, fontsize=style.SMALL, zorder=6)
 
 
-def _timer_words(cluster: Cluster, name: str, face: Portrait) -> str | None:
-    """Which of its timers is to go off, and in how long."""
+def _timer_text(cluster: Cluster, name: str, portrait: Portrait) -> str | None:
+    """Return the name and remaining time of the node's next timer, or ``None`` if it has none."""
     armed = [row for row in cluster._world.pending(False) if row["kind"] == "timer" and row["dst"] == name]
-    chosen = [row for row in armed if row["label"] == face.timer] if face.timer else armed
+    chosen = [row for row in armed if row["label"] == portrait.timer] if portrait.timer else armed
     if not chosen:
         return None
     first = min(chosen, key=lambda row: row["at_ns"])
     return f"{first['label']} in {style.duration(max(units.seconds(first['at_ns']) - cluster.now, 0.0))}"
 
 
-def _draw_cuts(ax: Axes, cluster: Cluster, places: Mapping[str, tuple[float, float]]) -> None:
-    """Cut links, dashed and crossed in their middle."""
+def _draw_cuts(ax: Axes, cluster: Cluster, positions: Mapping[str, tuple[float, float]]) -> None:
+    """Draw each cut link as a dashed line with a cross in the middle."""
     for a, b in sorted({(min(it), max(it)) for it in cluster.cuts}):
-        if a in places and b in places:
-            (x0, y0), (x1, y1) = places[a], places[b]
+        if a in positions and b in positions:
+            (x0, y0), (x1, y1) = positions[a], positions[b]
             ax.plot([x0, x1], [y0, y1], "--", color=style.VERMILLION, linewidth=0.8, alpha=0.6, zorder=1)
             ax.plot([(x0 + x1) / 2], [(y0 + y1) / 2], "x", color=style.VERMILLION, markersize=6, zorder=1)
 
@@ -187,16 +187,16 @@ def _draw_cuts(ax: Axes, cluster: Cluster, places: Mapping[str, tuple[float, flo
 def _draw_messages(
     ax: Axes,
     cluster: Cluster,
-    places: Mapping[str, tuple[float, float]],
+    positions: Mapping[str, tuple[float, float]],
     waiting: Any,
     sent: Mapping[int, float],
 ) -> None:
     import numpy as np
 
-    flying = [row for row in waiting if row["kind"] == "message" and row["src"] != row["dst"]]
-    colours = colours_of(np.asarray([row["label"] for row in flying], np.str_)) if flying else {}
-    for row in flying:
-        (x0, y0), (x1, y1) = places[row["src"]], places[row["dst"]]
+    in_flight = [row for row in waiting if row["kind"] == "message" and row["src"] != row["dst"]]
+    colours = colours_of(np.asarray([row["label"] for row in in_flight], np.str_)) if in_flight else {}
+    for row in in_flight:
+        (x0, y0), (x1, y1) = positions[row["src"]], positions[row["dst"]]
         begin, end = sent.get(row["id"]), units.seconds(row["at_ns"])
         share = 0.5 if begin is None or end <= begin else min(max((cluster.now - begin) / (end - begin), 0.0), 1.0)
         length = math.hypot(x1 - x0, y1 - y0)
@@ -210,13 +210,13 @@ def _draw_messages(
             arrowprops={"arrowstyle": "-|>", "color": colour, "linewidth": 1.2, "shrinkA": 0, "shrinkB": 0},
             zorder=3,
         )
-    for label in dict.fromkeys(row["label"] for row in flying):
+    for label in dict.fromkeys(row["label"] for row in in_flight):
         ax.plot([], [], ">-", color=colours.get(label, style.GREY), markersize=4, label=label)
     style.legend(ax, loc="upper right", bbox_to_anchor=(1.0, 1.02))
 
 
-def _draw_rows(ax: Axes, logs: Mapping[str, LogPortrait | None], top: float) -> None:
-    """The ends of logs as rows of boxes, in the coordinates of the ring."""
+def _draw_logs(ax: Axes, logs: Mapping[str, LogPortrait | None], top: float) -> None:
+    """Draw the last entries of each log as a row of boxes, in the coordinates of the ring."""
     size, columns = 0.19, 18
     last = max(log.last for log in logs.values() if log is not None)
     first = max(1, last - columns + 1)

@@ -1,4 +1,4 @@
-"""Plots of explorations: new states by depth, the graph of states, and a behavior step by step."""
+"""Plots for model checking: new states by depth, the state graph, and a counterexample step by step."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
 
 
 class TooManyStates(DistlabError, ValueError):
-    """The graph has more states than may be drawn.
+    """The graph has more states than the limit for drawing.
 
     Attributes
     ----------
     states : int
-        How many states the graph has.
+        The number of states in the graph.
     limit : int
-        How many may be drawn.
+        The maximum number of states to draw.
 
     Examples
     --------
@@ -49,12 +49,12 @@ class TooManyStates(DistlabError, ValueError):
 
 @literal_text
 def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None) -> Axes:
-    """Plot how many new states an exploration found at each depth.
+    """Plot the number of new states that the model checker found at each depth.
 
     Parameters
     ----------
     found : Exploration
-        What :func:`distlab.explore` returned.
+        The result of :func:`distlab.explore`.
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise. Several explorations may share one ``ax``.
     label : str, optional
@@ -74,7 +74,7 @@ def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None)
     """
     expect(TEXT, NONE, label=label)
     given.check_common(ax)
-    _made("found", found, "level_distinct", "an Exploration")
+    _require_attribute("found", found, "level_distinct", "an Exploration")
     alone = ax is None
     ax = style.axes(ax)
     levels = np.asarray(found.level_distinct)
@@ -118,11 +118,11 @@ def state_graph(
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
     text : callable, optional
-        Returns the text to write at a state. By default the state itself is written if there are at most 30 states.
+        Returns the label of a state. By default each state is labelled with its value if there are at most 30.
     colour : callable, optional
         Returns a value for a state. States with equal values have the same colour.
     limit : int
-        How many states to draw at most.
+        The maximum number of states to draw.
 
     Returns
     -------
@@ -137,12 +137,12 @@ def state_graph(
     expect(CALLABLE, NONE, text=text, colour=colour)
     expect(INTEGER, limit=limit)
     given.check_common(ax)
-    _made("graph", graph, "kinds", "a StateGraph: the attribute graph of an Exploration")
+    _require_attribute("graph", graph, "kinds", "a StateGraph: the attribute graph of an Exploration")
     count = len(graph.states)
     if count > limit:
         raise TooManyStates(count, limit)
     level = _levels(graph)
-    place = _places(graph, level)
+    place = _layout(graph, level)
     width, height = int(level.max(initial=0)) + 1, int(np.bincount(level).max(initial=1))
     ax = style.axes(ax, (min(2.0 + 0.9 * width, 14.0), min(1.6 + 0.5 * height, 10.0)))
     for kind, name in enumerate(graph.kinds):
@@ -168,8 +168,8 @@ def state_graph(
     return ax
 
 
-def _made(parameter: str, value: Any, attribute: str, allowed: str) -> None:
-    """What only an exploration makes is known by what it has."""
+def _require_attribute(parameter: str, value: Any, attribute: str, allowed: str) -> None:
+    """Raise ``ParameterTypeError`` unless ``value`` has ``attribute``, which identifies the expected result type."""
     if not hasattr(value, attribute):
         raise ParameterTypeError(parameter, value, allowed)
 
@@ -192,8 +192,8 @@ def _levels(graph: Any) -> Any:
     return level
 
 
-def _places(graph: Any, level: Any) -> Any:
-    """Each state in the column of its level; in a column, near to those before it."""
+def _layout(graph: Any, level: Any) -> Any:
+    """Lay out the states in one column per depth, ordered by the mean height of their predecessors."""
     place = np.zeros((len(level), 2))
     before: dict[int, list[int]] = {}
     for a, b in zip(graph.source.tolist(), graph.target.tolist(), strict=True):
@@ -201,8 +201,8 @@ def _places(graph: Any, level: Any) -> Any:
             before.setdefault(b, []).append(a)
     for depth in range(int(level.max(initial=0)) + 1):
         here = np.flatnonzero(level == depth)
-        wish = np.array([np.mean(place[before[i], 1]) if i in before else 0.0 for i in here.tolist()])
-        order = here[np.argsort(wish, kind="stable")]
+        preferred = np.array([np.mean(place[before[i], 1]) if i in before else 0.0 for i in here.tolist()])
+        order = here[np.argsort(preferred, kind="stable")]
         place[order, 0] = depth
         place[order, 1] = np.arange(len(order)) - (len(order) - 1) / 2
     return place
@@ -239,7 +239,7 @@ def behavior(found: Any, ax: Axes | None = None) -> Axes:
     Parameters
     ----------
     found : Counterexample
-        The counterexample that an exploration found.
+        A counterexample that the model checker found.
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
 
@@ -249,8 +249,8 @@ def behavior(found: Any, ax: Axes | None = None) -> Axes:
         ``ax``, or the new one.
     """
     given.check_common(ax)
-    _made("found", found, "lasso", "a Counterexample")
-    columns = [_parts(it) for it in found.states]
+    _require_attribute("found", found, "lasso", "a Counterexample")
+    columns = [_variables(it) for it in found.states]
     names = list(dict.fromkeys(name for column in columns for name in column))
     longest = max((len(text) for column in columns for text in column.values()), default=1)
     wide = 0.35 + 0.075 * max(longest, *(len(str(it)) for it in found.actions), 4)
@@ -271,11 +271,11 @@ def behavior(found: Any, ax: Axes | None = None) -> Axes:
     ax.tick_params(length=0)
     if found.lasso is not None:
         last = len(columns) - 1
-        name = _brief(found.actions[-1]) if len(found.actions) == len(columns) else "stays"
+        name = _brief(found.actions[-1]) if len(found.actions) == len(columns) else "stutters"
         back = {"arrowstyle": "-|>", "color": style.VERMILLION, "connectionstyle": "arc3,rad=-0.25", "linewidth": 1.4}
         bottom = len(names) - 0.6
         ax.annotate("", (found.lasso, bottom), (last, bottom), arrowprops=back, annotation_clip=False)
-        style.write(ax, f"{name}, for ever", (last, bottom), (0, -22), ha="center", va="top", color=style.VERMILLION)
+        style.write(ax, f"{name}, forever", (last, bottom), (0, -22), ha="center", va="top", color=style.VERMILLION)
     style.caption(ax, found._headline())
     return ax
 
@@ -284,8 +284,8 @@ def _band(row: int, rows: int) -> tuple[float, float]:
     return 1 - (row + 1) / rows, 1 - row / rows
 
 
-def _parts(state: Any) -> dict[str, str]:
-    """The parts of a state by name, as text."""
+def _variables(state: Any) -> dict[str, str]:
+    """Return the variables of a state as text, by name."""
     if isinstance(state, Mapping):
         return {str(name): _brief(it) for name, it in state.items()}
     if is_dataclass(state) and not isinstance(state, type):

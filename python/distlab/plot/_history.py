@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from matplotlib.text import Text
 
 LIMIT = 400
-"""How many operations a picture shows before it asks for a window."""
+"""The maximum number of operations in a plot. A longer history needs a ``window``."""
 
 _NEAR = 40
 """Number of operations drawn around a violation if there are more than ``LIMIT``."""
@@ -33,7 +33,7 @@ _COLOUR = {"read": style.SKY, "txn": style.PURPLE, "acquire": style.ORANGE, "rel
 _WRITE = "#9CD3BE"
 _LETTER = {"read": "R", "r": "R", "write": "W", "w": "W", "acquire": "L", "release": "U"}
 _RETURNING = ("read", "r", "dequeue", "pop")
-"""Kinds whose label has the result in place of the argument."""
+"""Operation kinds that are labelled with their result instead of their argument."""
 
 _EDGE = {
     "wr": style.GREEN,
@@ -67,7 +67,7 @@ def history_intervals(
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
     points : mapping of int to float, optional
-        When each operation took effect, in seconds, by row; drawn as a dot on its bar.
+        The linearization point of each operation, in seconds, by row; drawn as a dot on its bar.
     numbers : mapping of int to int, optional
         The position of each operation in an order, by row; written before its name.
     stuck : collection of rows
@@ -109,7 +109,7 @@ def history_intervals(
     if len(rows) > LIMIT:
         raise ParameterError("window", window, f"a window with at most {LIMIT} operations (this one has {len(rows)})")
     lanes = list(dict.fromkeys(str(column["process"][i]) for i in rows))
-    lanes.sort(key=_natural)
+    lanes.sort(key=_natural_key)
     ax = style.axes(ax, (7.2, 0.9 + 0.52 * max(len(lanes), 1)))
     ax.set_xlim(low - margin, high + 2 * margin)
     ax.set_ylim(len(lanes) - 0.4, -0.6)
@@ -120,8 +120,8 @@ def history_intervals(
         number = f"{numbers[row]} " if numbers and row in numbers else ""
         name = f"{names[row]}: " if names and row in names else ""
         text = number + name + short(history[row])
-        pointed = points is not None and row in points
-        _label(ax, text, lane, (float(begin[row]), float(stop)), row in stuck, pointed)
+        has_point = points is not None and row in points
+        _label(ax, text, lane, (float(begin[row]), float(stop)), row in stuck, has_point)
         if points is not None and row in points:
             ax.plot([points[row]] * 2, [lane - 0.25, lane + 0.25], color=style.BLACK, linewidth=1.2)
             ax.plot([points[row]], [lane], "o", color=style.BLACK, markersize=4)
@@ -132,15 +132,15 @@ def history_intervals(
     return ax
 
 
-def _natural(name: str) -> tuple[Any, ...]:
-    """Numbers in names count as numbers: c2 before c10."""
+def _natural_key(name: str) -> tuple[Any, ...]:
+    """Return a sort key that compares embedded numbers by value, so that c2 sorts before c10."""
     import re
 
     return tuple((0, int(it), "") if it.isdigit() else (1, 0, it) for it in re.split(r"(\d+)", name) if it)
 
 
 def short(op: Operation) -> str:
-    """An operation as the figures write it: ``Wx1``, ``Rx0``; with brackets where that could be read in two ways.
+    """Return the short label of an operation, such as ``Wx1`` or ``Rx0``, with parentheses if it would be ambiguous.
 
     Examples
     --------
@@ -157,14 +157,14 @@ def short(op: Operation) -> str:
     has_result = op.result is not None and op.status != "info" and op.kind not in _RETURNING
     is_echo = word == "W" and op.result == op.argument  # logs repeat the written value
     result = f"\N{RIGHTWARDS ARROW}{op.result}" if has_result and not is_echo else ""
-    return _written(word, op.key, value) + result
+    return _notation(word, op.key, value) + result
 
 
 def _access(function: str, key: Any, value: Any) -> str:
-    return _written(function if function == "append" else function.upper(), key, value)
+    return _notation(function if function == "append" else function.upper(), key, value)
 
 
-def _written(word: str, *given: Any) -> str:
+def _notation(word: str, *given: Any) -> str:
     parts = [str(it) for it in given if it is not None]
     is_clear = len(word) == 1 and all(len(it) <= 2 for it in parts) and not any(it[-1:].isdigit() for it in parts[:-1])
     return word + ("".join(parts) if is_clear else f"({','.join(parts)})")
@@ -193,12 +193,12 @@ def _bar(ax: Axes, op: Operation, lane: int, span: tuple[float, float], stuck: b
     )
 
 
-def _label(ax: Axes, text: str, lane: int, span: tuple[float, float], stuck: bool, pointed: bool) -> None:
-    """Inside its bar if it fits and no point is drawn there; otherwise above it."""
+def _label(ax: Axes, text: str, lane: int, span: tuple[float, float], stuck: bool, has_point: bool) -> None:
+    """Write the label inside the bar if it fits and the bar has no linearization point, and above the bar otherwise."""
     left, right = ax.get_xlim()
     begin, end = span
     room = (end - begin) / (right - left) * style.characters(ax)
-    inside = len(text) + 1 <= room and not pointed
+    inside = len(text) + 1 <= room and not has_point
     at = (begin + (end - begin) / 2, lane) if inside else (begin, lane - 0.27)
     colour = "white" if stuck and inside else style.VERMILLION if stuck else style.BLACK
     place = {"ha": "center", "va": "center"} if inside else {"ha": "left", "va": "bottom"}
@@ -215,9 +215,10 @@ def _label(ax: Axes, text: str, lane: int, span: tuple[float, float], stuck: boo
 def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     """Plot the evidence for a verdict.
 
-    For a linearizable history, this is a point at which each operation took effect; for other models, the position of
-    each operation in the order found; for a violation, the counterexample, with the operation that breaks the model in
-    red, or a cycle of transactions. Of a counterexample with more than 400 operations, only those near the violation.
+    For a linearizable history, the plot shows a linearization point for each operation. For other models that hold, it
+    shows the position of each operation in the order that was found. For a violation, it shows the counterexample with
+    the offending operation in red, or a cycle of transactions. If the counterexample has more than 400 operations, only
+    those near the violation are drawn.
 
     Parameters
     ----------
@@ -257,7 +258,7 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
             names=names,
         )
     elif verdict.order is not None and verdict.model in ("linearizable", "strict-serializable"):
-        ax = history_intervals(verdict.history, ax, points=_points(verdict.history, verdict.order))
+        ax = history_intervals(verdict.history, ax, points=_linearization_points(verdict.history, verdict.order))
     elif verdict.order is not None:
         places = {row: place + 1 for place, row in enumerate(verdict.order)}
         ax = history_intervals(verdict.history, ax, numbers=places)
@@ -277,14 +278,14 @@ def _evidence(verdict: Verdict) -> tuple[History, Sequence[int]]:
 
 
 def _nearest(history: History, culprits: Sequence[int]) -> list[int]:
-    """Return the rows to draw of a history that is too long: the culprits, and those closest in time to the first."""
+    """Return the rows to draw from a long history: the culprits, and the rows closest in time to the first culprit."""
     begin = np.asarray(history.columns["invoked"], dtype=np.float64)
     near = np.argsort(np.abs(begin - begin[culprits[0] if culprits else -1]), kind="stable")[:_NEAR]
     return sorted(list(dict.fromkeys([*culprits, *near.tolist()]))[:LIMIT])
 
 
 def _numbered(verdict: Verdict, shown: History, rows: Sequence[int]) -> dict[int, str]:
-    """Return the names such as ``c3#2`` by index into ``rows``, if the reason has any: lanes do not identify them."""
+    """Return operation names such as ``c3#2``, by index into ``rows``, if the verdict's reason uses such names."""
     if "#" not in verdict.reason:
         return {}
     names = {index: str(shown.native.name(row)) for index, row in enumerate(rows)}
@@ -298,8 +299,8 @@ def _wrapped(text: str, width: int = 95) -> str:
     return "\n".join(textwrap.wrap(text, width))
 
 
-def _points(history: History, order: Sequence[int]) -> dict[int, float]:
-    """The times at which operations may have taken effect in this order: as early as it allows, spread a little."""
+def _linearization_points(history: History, order: Sequence[int]) -> dict[int, float]:
+    """Return a linearization point for each row, consistent with ``order`` and spaced apart where possible."""
     begin = np.asarray(history.columns["invoked"], dtype=np.float64)
     end = np.asarray(history.columns["completed"], dtype=np.float64)
     latest: dict[int, float] = {}
@@ -321,7 +322,7 @@ def _points(history: History, order: Sequence[int]) -> dict[int, float]:
 
 @literal_text
 def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
-    """Plot the cycle of transactions that a verdict found: which must come before which, and why.
+    """Plot the dependency cycle of a verdict: the transactions, and the kind of each dependency between them.
 
     Parameters
     ----------
@@ -360,7 +361,7 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     ax = style.axes(ax, (6.4, 3.4 + 0.9 * lines))
     angle = {row: math.pi / 2 - 2 * math.pi * i / len(cycle) for i, row in enumerate(cycle)}
     place = {row: (1.5 * math.cos(angle[row]), math.sin(angle[row])) for row in cycle}
-    for i, row in enumerate(others):  # below the cycle, which rests on what they wrote or read
+    for i, row in enumerate(others):  # transactions that the cycle depends on go below it
         line, column = divmod(i, _PER_LINE)
         place[row] = (1.5 * (column - (min(len(others) - line * _PER_LINE, _PER_LINE) - 1) / 2), -1.8 - 0.8 * line)
     boxes = {row: _box(ax, shown, rows.index(row), at, row in cycle) for row, at in place.items()}
@@ -395,8 +396,8 @@ def _edge(ax: Axes, source: Text, target: Text, kind: str, bend: float) -> None:
     ax.text(*middle, kind, color=colour, fontsize=style.SMALL, ha="center", va="center", bbox=box, zorder=4)
 
 
-#: Where each model stands in the picture of the ladder: column and row.
-_PLACES = {
+#: The column and row of each consistency model in the plot of the hierarchy.
+_POSITIONS = {
     "linearizable": (1, 0),
     "sequential": (1, 1),
     "eventual": (3, 1),
@@ -430,14 +431,15 @@ _PLACES = {
 
 @literal_text
 def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
-    """Plot which consistency models hold (green) and which fail (red). Each is below the models that imply it.
+    """Plot the hierarchy of consistency models: green if a model holds, red if it fails, and weaker models lower down.
 
-    A model is grey if its result is unknown (a question mark) or vacuous (the sign of the empty set).
+    A model is grey if its result is unknown (marked with a question mark) or vacuous (marked with the empty set
+    symbol).
 
     Parameters
     ----------
     classification : Classification
-        What :func:`distlab.classify` returned.
+        The result of :func:`distlab.classify`.
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
 
@@ -453,11 +455,11 @@ def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
     """
     expect(instance_of(Classification), classification=classification)
     given.check_common(ax)
-    rows = max((_PLACES[model][1] for model in classification), default=1)
+    rows = max((_POSITIONS[model][1] for model in classification), default=1)
     ax = style.axes(ax, (7.2, 0.9 + 0.55 * rows))
     for model, weaker in classification.implies.items():
         for other in weaker:
-            if other in classification and _direct(classification, model, other):
+            if other in classification and _implies_directly(classification, model, other):
                 arrow = {"arrowstyle": "-|>", "color": style.GREY, "linewidth": 0.8, "shrinkA": 9, "shrinkB": 9}
                 ax.annotate("", _at(other), _at(model), arrowprops=arrow, zorder=1)
     colours = {"holds": style.GREEN, "fails": style.VERMILLION}
@@ -467,7 +469,7 @@ def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
         box = {"boxstyle": "round,pad=0.3", "facecolor": colour, "edgecolor": "none", "alpha": 0.95}
         text = signs[it._outcome] + model
         ax.text(*_at(model), text, color="white", fontsize=style.SMALL, ha="center", va="center", bbox=box, zorder=2)
-    xs = [_PLACES[model][0] for model in classification] or [0]
+    xs = [_POSITIONS[model][0] for model in classification] or [0]
     ax.set(xlim=(min(xs) - 0.6, max(xs) + 0.6), ylim=(-rows - 0.5, 0.5))
     ax.set_axis_off()
     if classification.vacuous:
@@ -476,11 +478,11 @@ def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
 
 
 def _at(model: str) -> tuple[float, float]:
-    column, row = _PLACES[model]
+    column, row = _POSITIONS[model]
     return float(column), -float(row)
 
 
-def _direct(classification: Classification, model: str, weaker: str) -> bool:
-    """Whether nothing stands between the two."""
+def _implies_directly(classification: Classification, model: str, weaker: str) -> bool:
+    """Return whether ``model`` implies ``weaker`` directly, with no third model between them."""
     between = classification.implies[model]
     return not any(weaker in classification.implies.get(it, ()) for it in between if it != weaker)

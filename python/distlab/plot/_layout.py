@@ -1,4 +1,4 @@
-"""Plot of which chunkservers have which chunks."""
+"""Plot of the placement of GFS chunks on chunkservers."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-MOST = 60
-"""How many chunks are drawn at most."""
+MAX_CHUNKS = 60
+"""The maximum number of chunks to draw."""
 
-CROWD = 180
-"""With more chunkservers, only those are drawn that have one of these chunks."""
+MAX_SERVERS = 180
+"""Above this number of chunkservers, only those that store one of the drawn chunks are shown."""
 
 
 @literal_text
@@ -29,11 +29,11 @@ def chunk_layout(
     paths: Sequence[str] | None = None,
     seed: int | None = None,
 ) -> Axes:
-    """Plot which chunkservers have which chunks of a Google File System: figure 2.59 of the lecture notes.
+    """Plot which chunkservers store which chunks in a GFS cluster (Figure 2.59 of the lecture notes).
 
-    Each box is a replica, coloured by file, with the version of the chunk. A black frame marks the primary.
-    Chunkservers that are down are crossed out. Of more than 180 chunkservers, those that have none of the chunks are
-    left out.
+    Each box is a replica, coloured by file and labelled with the version of the chunk. A black frame marks the primary.
+    Chunkservers that are down are crossed out. If there are more than 180 chunkservers, those that store none of the
+    chunks are left out.
 
     Parameters
     ----------
@@ -66,22 +66,22 @@ def chunk_layout(
     files = gfs.files if paths is None else list(paths)
     rows = [(path, number, chunk) for path in files for number, chunk in enumerate(gfs.chunks(path))]
     if not rows:
-        raise ParameterError("gfs", gfs, "one with a file that has something in it")
-    more, rows = len(rows) - MOST, rows[:MOST]
-    names, having = gfs.chunkservers, {name for _, _, chunk in rows for name in chunk.replicas}
-    shown = names if len(names) <= CROWD else [name for name in names if name in having]
-    servers = {name: place for place, name in enumerate(shown)}
+        raise ParameterError("gfs", gfs, "a file system with at least one non-empty file")
+    more, rows = len(rows) - MAX_CHUNKS, rows[:MAX_CHUNKS]
+    names, holders = gfs.chunkservers, {name for _, _, chunk in rows for name in chunk.replicas}
+    shown = names if len(names) <= MAX_SERVERS else [name for name in names if name in holders]
+    servers = {name: index for index, name in enumerate(shown)}
     ax = given.axes(ax, (min(1.6 + 0.45 * len(servers), 14.0), 0.9 + 0.28 * len(rows)))
-    room = style.width(ax) / len(servers)  # for each, in points: edges must not cover what they frame
-    colours = {path: style.PALETTE[place % 6] for place, path in enumerate(files)}
+    room = style.width(ax) / len(servers)  # points per server; limits the width of the frames
+    colours = {path: style.PALETTE[index % 6] for index, path in enumerate(files)}
     for row, (path, _, chunk) in enumerate(rows):
         for server in chunk.replicas:
-            leads = server == chunk.primary
+            is_primary = server == chunk.primary
             edge: dict[str, Any] = {
-                "edgecolor": style.BLACK if leads else "white",
-                "linewidth": min(1.6, 0.2 * room) if leads else min(0.5, 0.05 * room),
+                "edgecolor": style.BLACK if is_primary else "white",
+                "linewidth": min(1.6, 0.2 * room) if is_primary else min(0.5, 0.05 * room),
             }
-            ax.bar(servers[server], 0.8, 0.8, row - 0.4, color=colours[path], zorder=3 if leads else 2, **edge)
+            ax.bar(servers[server], 0.8, 0.8, row - 0.4, color=colours[path], zorder=3 if is_primary else 2, **edge)
             if len(servers) <= 30:
                 text: dict[str, Any] = {
                     "ha": "center",
@@ -91,10 +91,10 @@ def chunk_layout(
                     "zorder": 4,
                 }
                 ax.text(servers[server], row, str(chunk.version), **text)
-    for server, place in servers.items():
+    for server, index in servers.items():
         if not gfs.up(server):
             ax.axvspan(
-                place - 0.48, place + 0.48, facecolor="none", edgecolor=style.GREY, hatch="xx", linewidth=0, zorder=1
+                index - 0.48, index + 0.48, facecolor="none", edgecolor=style.GREY, hatch="xx", linewidth=0, zorder=1
             )
     ax.set(xlim=(-0.6, len(servers) - 0.4), ylim=(len(rows) - 0.4, -0.6), xlabel="chunkserver")
     step = max(1, len(servers) // 20)
@@ -102,6 +102,6 @@ def chunk_layout(
     ax.set_yticks(range(len(rows)), [f"{path} {number}" for path, number, _ in rows])
     ax.tick_params(length=0)
     ax.spines[:].set_visible(False)
-    others = f"{len(names) - len(shown):,} other chunkservers have none of these" if len(shown) < len(names) else None
+    others = f"{len(names) - len(shown):,} other chunkservers store none of these" if len(shown) < len(names) else None
     style.caption(ax, f"and {more:,} more chunks" if more > 0 else None, others, style.seed_text(seed))
     return ax

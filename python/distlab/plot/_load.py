@@ -23,11 +23,11 @@ if TYPE_CHECKING:
 
 Faults = Iterable[FaultInterval | tuple[float, float, str]]
 
-#: More operations than this are drawn as quantiles, not as points.
-MOST_POINTS = 5_000
+#: Above this number of operations, quantiles are drawn instead of points.
+MAX_POINTS = 5_000
 
-#: The most time bins of a plot.
-MOST_BINS = 1_000_000
+#: The maximum number of time bins in a plot.
+MAX_BINS = 1_000_000
 
 
 @literal_text
@@ -40,7 +40,7 @@ def latency_cdf(
     scale: Literal["linear", "logit"] = "linear",
     seed: int | None = None,
 ) -> Axes:
-    """Plot the cumulative distribution of latency: the share of operations that were answered within a given time.
+    """Plot the cumulative distribution of latency: the fraction of operations that completed within a given time.
 
     Parameters
     ----------
@@ -93,7 +93,7 @@ def latency_cdf(
         ax.set_yticks([], minor=True)
     else:
         ax.set(ylim=(0, 1.02))
-    ax.set(xlabel="latency", ylabel="fraction of answered operations")
+    ax.set(xlabel="latency", ylabel="fraction of completed operations")
     ax.grid(axis="both", color="0.92")
     style.legend(ax, loc="upper left" if scale == "logit" else "lower right")
     style.caption(ax, style.seed_text(seed))
@@ -105,7 +105,7 @@ def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequen
     unanswered = len(load.latency) - len(latency)
     unsuccessful = np.count_nonzero(load.status[load.answered])
     missing = f" ({unsuccessful:,} not ok)" if unsuccessful else ""
-    missing += f", {unanswered:,} without answer" if unanswered else ""
+    missing += f", {unanswered:,} without a response" if unanswered else ""
     marked = [(q, f"p{100 * q:g}", float(load.quantile(q))) for q in quantiles if len(latency)]
     values = "" if alone else "".join(f", {name} {style.duration(value)}" for _, name, value in marked)
     text = f"{prefix}{len(latency):,} operations{missing}{values}"
@@ -131,17 +131,17 @@ def latency_steps(
     quantile: float | None = 0.5,
     seed: int | None = None,
 ) -> Axes:
-    """Plot the cumulative distribution of latency of several runs in one picture.
+    """Plot the cumulative distributions of latency of several runs on the same axes.
 
     Parameters
     ----------
     groups : mapping of str to load or array_like
         For each name a load (as for :func:`latency_cdf`), a :class:`distlab.Latency`, or latencies in seconds.
-        Operations without an answer (nan) count, so their curve ends below 1.
+        Operations without a response (nan) are counted, so a curve that has some ends below 1.
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
     quantile : float, optional
-        The quantile of the answered operations to mark with a dot and write in the legend; None for none.
+        The quantile of the completed operations to mark with a dot and show in the legend, or None.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -162,7 +162,7 @@ def latency_steps(
     >>> import distlab as dl
     >>> ax = dl.plot.latency_steps({"3 servers": [0.010, 0.012, 0.011], "5 servers": [0.015, 0.012, float("nan")]})
     >>> [it.get_text() for it in ax.get_legend().get_texts()]
-    ['3 servers: p50 11 ms', '5 servers: p50 13.5 ms, 1 without answer']
+    ['3 servers: p50 11 ms', '5 servers: p50 13.5 ms, 1 without a response']
     """
     expect(MAPPING, groups=groups)
     expect(NUMBER, NONE, quantile=quantile)
@@ -176,12 +176,12 @@ def latency_steps(
     for colour, (name, latency) in zip(_cycle(), found.items(), strict=False):
         answered = np.sort(latency[np.isfinite(latency)])
         missing = len(latency) - len(answered)
-        told = [f"{missing:,} without answer"] if missing else []
+        details = [f"{missing:,} without a response"] if missing else []
         if quantile is not None and len(answered):
             at = float(Latency(answered).quantile(quantile))
-            told.insert(0, f"p{100 * quantile:g} {style.duration(at)}")
+            details.insert(0, f"p{100 * quantile:g} {style.duration(at)}")
             ax.plot([at], [np.searchsorted(answered, at, "right") / len(latency)], "o", color=colour, markersize=4)
-        text, shown = f"{name}: {', '.join(told)}" if told else name, _thin(len(answered))
+        text, shown = f"{name}: {', '.join(details)}" if details else name, _thin(len(answered))
         share = (shown + 1) / max(len(latency), 1)
         ax.step(answered[shown], share, where="post", color=colour, linewidth=1.5, label=text)
     style.log_durations(ax.xaxis)
@@ -193,19 +193,19 @@ def latency_steps(
 
 
 def _latencies(source: Any, parameter: str) -> Floats:
-    """Latencies in seconds; nan for operations without a response."""
+    """Return the latencies in seconds, with nan for operations without a response."""
     if isinstance(source, Mapping) or isinstance(getattr(source, "columns", None), Mapping):
         return Load.of(source).latency
     found = given.numbers(source, parameter, "a load, or latencies in seconds")
     if found.ndim != 1:
-        raise ParameterError(parameter, found.shape, "a row of latencies")
+        raise ParameterError(parameter, found.shape, "a one-dimensional array of latencies")
     if (found < 0).any() or np.isinf(found).any():
-        raise ParameterError(parameter, source, "latencies from 0 on, or nan")
+        raise ParameterError(parameter, source, "finite latencies of 0 or more, or nan")
     return found
 
 
 def _thin(count: int) -> NDArray[np.int64]:
-    """Which of ``count`` sorted values a curve needs: evenly many, and every one near the tail."""
+    """Return the indices of the sorted values to draw: evenly spaced ones, and more of them towards the tail."""
     if count <= 2_000:
         return np.arange(count)
     even = np.linspace(0, count - 1, 1_000)
@@ -237,7 +237,7 @@ def latency_series(
         "points" draws one point for each operation, "quantiles" the median and the 99th percentile of each time bin.
         "auto" draws points for up to 5,000 operations.
     bins : int
-        How many time bins to use for quantiles.
+        The number of time bins for the quantiles.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -261,17 +261,17 @@ def latency_series(
     columns = Load.of(load)
     if draw not in ("auto", "points", "quantiles"):
         raise ParameterError("draw", draw, "'auto', 'points' or 'quantiles'")
-    if not 1 <= bins <= MOST_BINS:
-        raise ParameterError("bins", bins, f"at least 1 and at most {MOST_BINS:,}")
+    if not 1 <= bins <= MAX_BINS:
+        raise ParameterError("bins", bins, f"at least 1 and at most {MAX_BINS:,}")
     ax = given.axes(ax, (7.2, 3.4))
     good = columns.pick(columns.answered)
-    if draw == "points" or (draw == "auto" and len(good.latency) <= MOST_POINTS):
+    if draw == "points" or (draw == "auto" and len(good.latency) <= MAX_POINTS):
         for colour, (name, group) in zip(_cycle(), _by_kind(good), strict=False):
             ax.plot(group.invoked, group.latency, ".", color=colour, markersize=2.5, alpha=0.6, label=name)
     else:
         _quantile_band(ax, good, bins)
     style.log_durations(ax.yaxis)
-    _without_success(ax, columns)
+    _mark_unsuccessful(ax, columns)
     ax.set(xlabel="time of the request (s)", ylabel="latency")
     ax.grid(axis="y", color="0.92")
     style.shade_faults(ax, faults)
@@ -293,8 +293,8 @@ def _quantile_band(ax: Axes, load: Load, bins: int) -> None:
     ax.fill_between(middle, median, p99, color=style.BLUE, alpha=0.12, linewidth=0)
 
 
-def _without_success(ax: Axes, load: Load) -> None:
-    """A rug at the top for what failed, and for what nobody knows the outcome of."""
+def _mark_unsuccessful(ax: Axes, load: Load) -> None:
+    """Mark failed and indeterminate operations along the top edge."""
     marks = ((FAIL, "failed", style.BLACK, "x"), (INFO, "indeterminate", style.VERMILLION, "|"))
     for row, (code, name, colour, marker) in enumerate(marks):
         at = load.invoked[load.status == code]
@@ -322,7 +322,7 @@ def throughput(
     faults: Faults = (),
     seed: int | None = None,
 ) -> Axes:
-    """Plot how many operations per second succeeded, and how many failed or are indeterminate.
+    """Plot the rate of successful operations over time, and that of failed or indeterminate ones.
 
     Parameters
     ----------
@@ -378,14 +378,14 @@ def throughput(
 
 
 def _edges(times: Floats, bins: int, width: float | None = None) -> Floats:
-    """Edges of bins that cover ``times``."""
+    """Return the edges of bins that cover ``times``."""
     low, high = (float(times.min()), float(times.max())) if len(times) else (0.0, 1.0)
     if high <= low:
         high = low + 1.0
     if width is None:
         return np.linspace(low, high, bins + 1)
-    if (high - low) / width > MOST_BINS:
-        raise ParameterError("bin_width", width, f"a width that gives at most {MOST_BINS:,} bins")
+    if (high - low) / width > MAX_BINS:
+        raise ParameterError("bin_width", width, f"a width that gives at most {MAX_BINS:,} bins")
     return np.arange(max(math.ceil((high - low) / width), 1) + 1, dtype=np.float64) * width + low
 
 

@@ -1,4 +1,4 @@
-"""Overlays of a space-time diagram: the causal past and future of an event, cuts, and chains of causes."""
+"""Overlays of a space-time diagram: the causal past and future of an event, cuts, and critical paths."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ if TYPE_CHECKING:
     from ..checkers.causality import Causality
     from ._causality import DrawnCut
 
-#: Colours of what is drawn over all else.
+#: Colours of the critical path and of consistent cuts.
 CHAIN, CUT = "#D81B60", "#7A3E9D"
 
 
 @dataclass(frozen=True)
 class Cone:
-    """The causal past and future of an event, by row, and where they end and begin at each node."""
+    """The causal past and future of an event: a mask of rows for each, and their boundaries at each node."""
 
     event: int
     past: NDArray[np.bool_]
@@ -34,14 +34,14 @@ class Cone:
     since: NDArray[np.float64]
 
     def touches(self, rows: NDArray[np.int64], fates: NDArray[np.int64]) -> NDArray[np.bool_]:
-        """Which messages carry something into the event or out of it, by the rows they leave by and of their fates."""
+        """Return a mask of the messages in the cone, given the rows of their sends and of their fates."""
         arrives = (fates >= 0) & (self.send[fates] >= 0)
         leaves = np.where(arrives, self.send[fates], rows)
         return (arrives & self.past[fates]) | self.future[leaves]
 
 
 def cone_of(order: Causality, event: int, x: NDArray[np.float64]) -> Cone:
-    """The cone of an event, where rows stand at ``x``; the event itself counts as both past and future."""
+    """Return the cone of an event; ``x`` is each row's position. The event belongs to both its past and its future."""
     past, future = np.zeros(len(order), np.bool_), np.zeros(len(order), np.bool_)
     past[order.past(event)], future[order.future(event)] = True, True
     past[event] = future[event] = True
@@ -52,7 +52,7 @@ def cone_of(order: Causality, event: int, x: NDArray[np.float64]) -> Cone:
 
 
 def draw_cone(ax: Axes, cone: Cone, rows: Trace, lanes: list[int]) -> None:
-    """Past and future as shaded regions, with the event in the middle."""
+    """Shade the causal past and future, and circle the event."""
     left, right = ax.get_xlim()
     margin = 0.05 * (right - left)
     for edges, away, colour, name in (
@@ -76,7 +76,7 @@ def draw_cone(ax: Axes, cone: Cone, rows: Trace, lanes: list[int]) -> None:
 
 
 def draw_chain(ax: Axes, chain: NDArray[np.int64], rows: Trace, order: Causality, lanes: list[int]) -> None:
-    """A chain of causes: thick along the lanes, and along the messages between them."""
+    """Draw a causal chain as a thick line along the lanes and the messages between them."""
     if not len(chain):
         return
     lane = {node: float(i) for i, node in enumerate(lanes)}
@@ -90,7 +90,7 @@ def draw_chain(ax: Axes, chain: NDArray[np.int64], rows: Trace, order: Causality
 
 
 def draw_cuts(ax: Axes, cuts: list[DrawnCut], rows: Trace, order: Causality, lanes: list[int]) -> None:
-    """Each cut as a line through the lanes, red where it is inconsistent, with the messages that contradict it."""
+    """Draw each cut as a line across the lanes. An inconsistent cut and the messages that violate it are red."""
     left, right = ax.get_xlim()
     near = 0.012 * (right - left)
     contradicting: set[tuple[int, int]] = set()
@@ -109,13 +109,13 @@ def draw_cuts(ax: Axes, cuts: list[DrawnCut], rows: Trace, order: Causality, lan
 
 
 def _crossings(cut: DrawnCut, lanes: list[int], x: NDArray[np.float64], near: float) -> list[float]:
-    """Where a cut crosses each lane: between the last event inside and the first outside, as straight as possible."""
+    """Return where the cut crosses each lane: between the last event inside and the first one outside."""
     after = np.asarray([x[it] if it >= 0 else -np.inf for it in cut.inside[lanes]])
     before = np.asarray([x[it] if it >= 0 else np.inf for it in cut.outside[lanes]])
     lowest, highest = float(after.max(initial=-np.inf)), float(before.min(initial=np.inf))
     if np.isinf(lowest):
         middle = highest - near if np.isfinite(highest) else float(x.min(initial=0.0))
-    elif lowest < highest:  # a straight line parts inside from outside
+    elif lowest < highest:  # a vertical line separates inside from outside
         middle = min((lowest + highest) / 2, lowest + near)
     else:
         middle = float(np.median(after[np.isfinite(after)]))
@@ -128,11 +128,11 @@ def _crossings(cut: DrawnCut, lanes: list[int], x: NDArray[np.float64], near: fl
 def _draw_contradictions(
     ax: Axes, found: list[tuple[int, int]], rows: Trace, order: Causality, lanes: list[int]
 ) -> None:
-    """Messages that are received inside and sent outside: from the future."""
+    """Highlight the messages that are received inside a cut but sent outside it."""
     send, delivery = np.asarray(found, np.int64).T
     shown = np.isin(order.node[send], lanes) & np.isin(order.node[delivery], lanes)
     y = [np.asarray([lanes.index(int(it)) for it in order.node[some[shown]]], np.float64) for some in (send, delivery)]
     if shown.any():
         lines = Lines(rows.time[send[shown]], y[0], rows.time[delivery[shown]], y[1])
         arrows(ax, lines, np.ones(len(y[0]), np.bool_), style.VERMILLION, width=0.022, headwidth=5, zorder=4.5)
-        ax.plot([], [], "-", color=style.VERMILLION, linewidth=2.5, label="contradicts a cut")
+        ax.plot([], [], "-", color=style.VERMILLION, linewidth=2.5, label="sent after a cut, received before it")

@@ -1,4 +1,4 @@
-"""Plot of a fault plan: which nodes each fault hits, and for how long."""
+"""Plot of a fault plan: the nodes that each fault affects, and its duration."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
 
 NETWORK = "network"
 
-#: The colour of what is hit, by how the names of its faults begin.
+#: For each legend entry, its colour and the prefixes of the fault names that belong to it.
 COLOURS = {
-    "nodes": (style.VERMILLION, ("crash", "wipe")),
-    "their pace": (style.PURPLE, ("pause", "slow")),
-    "clocks": (style.GREEN, ("clock",)),
-    "disks": (style.ORANGE, ("disk",)),
-    "messages": (style.BLUE, ("",)),
+    "crashes": (style.VERMILLION, ("crash", "wipe")),
+    "pauses and slowdowns": (style.PURPLE, ("pause", "slow")),
+    "clock faults": (style.GREEN, ("clock",)),
+    "disk faults": (style.ORANGE, ("disk",)),
+    "network faults": (style.BLUE, ("",)),
 }
 
 
@@ -40,8 +40,7 @@ def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | Non
     ax : matplotlib.axes.Axes, optional
         Where to draw; a new figure otherwise.
     until : duration, optional
-        Where the time axis ends; shortly after the last fault by default. Faults that are never repaired last until
-        there.
+        The end of the time axis; shortly after the last fault by default. A fault that is never repaired extends to it.
 
     Returns
     -------
@@ -73,16 +72,16 @@ def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | Non
     ax.set_yticks(range(len(names)), names)
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
-    _explain(ax, {kind for bars in lanes.values() for _, _, kind in bars})
+    _draw_legend(ax, {kind for bars in lanes.values() for _, _, kind in bars})
     return ax
 
 
 def _family(kind: str) -> str:
-    return next(name for name, (_, begins) in COLOURS.items() if kind.startswith(begins))
+    return next(name for name, (_, prefixes) in COLOURS.items() if kind.startswith(prefixes))
 
 
 def _lane(ax: Axes, lane: int, bars: list[tuple[float, float, str]]) -> None:
-    """Bars that overlap stand below each other."""
+    """Draw the faults of one lane, stacking those that overlap in time."""
     ends: list[float] = []
     rows = []
     for start, stop, _ in sorted(bars):
@@ -103,10 +102,10 @@ def _lane(ax: Axes, lane: int, bars: list[tuple[float, float, str]]) -> None:
             ax.text(*centre, words, ha="center", va="center", color="white", fontsize=style.SMALL - 1)
 
 
-def _explain(ax: Axes, kinds: set[str]) -> None:
+def _draw_legend(ax: Axes, kinds: set[str]) -> None:
     from matplotlib.patches import Patch
 
     families = {_family(kind) for kind in kinds}
     handles = [Patch(color=colour, alpha=0.85, label=name) for name, (colour, _) in COLOURS.items() if name in families]
     if handles:
-        ax.legend(handles=handles, loc="lower left", bbox_to_anchor=(0, 1), ncols=len(handles), frameon=False)
+        style.legend(ax, handles=handles, loc="lower left", bbox_to_anchor=(0, 1), ncols=len(handles), handlelength=1)

@@ -27,31 +27,31 @@ if TYPE_CHECKING:
 
     from ..checkers.causality import Causality
 
-#: What happens at one node, and its mark.
+#: The marker, colour and legend entry of each kind of local event.
 MARKS = {
     "timer": ("v", style.BLACK, "timer"),
-    "call": ("o", style.GREEN, "asked"),
-    "reply": ("s", style.GREEN, "answered"),
-    "write": ("|", style.PURPLE, "written"),
-    "sync": ("D", style.PURPLE, "synced"),
+    "call": ("o", style.GREEN, "request"),
+    "reply": ("s", style.GREEN, "response"),
+    "write": ("|", style.PURPLE, "disk write"),
+    "sync": ("D", style.PURPLE, "disk sync"),
     "note": ("*", style.ORANGE, "note"),
 }
 
 
-#: The words of more notes than this are not written.
-WORDS = 60
-MOST_NAMES = 100
+#: Above this number of notes, they are marked but not labelled.
+MAX_LABELLED_NOTES = 60
+MAX_LANE_LABELS = 100
 
 
 class TooManyArrows(DistlabError, ValueError):
-    """The time window contains more messages than may be drawn.
+    """The time window contains more messages than the limit for drawing.
 
     Attributes
     ----------
     messages : int
-        How many messages the window contains.
+        The number of messages in the window.
     limit : int
-        How many may be drawn.
+        The maximum number of messages to draw.
 
     Examples
     --------
@@ -92,10 +92,10 @@ def spacetime(
     """Plot the space-time diagram of a trace: a horizontal line for each node, and an arrow for each message.
 
     Arrows lead from sender to receiver and are coloured by the kind of message. A lost message ends in a cross, one
-    still under way at the end of the trace is dashed, and a duplicate made by the network is dotted. More than 400
+    still in flight at the end of the trace is dashed, and a duplicate made by the network is dotted. More than 400
     messages are drawn as thin lines. A node's line is interrupted while the node is down, and dotted while it is
-    paused. Network faults are shaded. Notes are written where there is room, if there are at most 60. With more than
-    100 nodes, only some are named.
+    paused. Network faults are shaded. If there are at most 60 notes, they are labelled where there is space. With more
+    than 100 nodes, only some lanes are labelled.
 
     Parameters
     ----------
@@ -124,10 +124,10 @@ def spacetime(
     cone : int, optional
         The row of an event whose causal past and future to shade. Messages outside of both are faint.
     chain : True, int or sequence of int, optional
-        A chain of causes to highlight: True for the one that ends in the last event, a row for the one that ends there,
-        or the rows of the chain itself. See :meth:`Causality.critical_path`.
+        A causal chain to highlight: True for the one that ends in the last event, a row for the one that ends there, or
+        the rows of the chain itself. See :meth:`Causality.critical_path`.
     limit : int
-        How many messages may be drawn.
+        The maximum number of messages to draw.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -170,7 +170,7 @@ def spacetime(
     if axis == "order" or any(it is not None for it in (cut, cone, chain)):
         order = order_of(trace)
     if axis == "order" and order is not None:
-        rows = replace(rows, time=stamps(rows, order))
+        rows = replace(rows, time=lamport_timestamps(rows, order))
     begin, end = _window(rows, window)
     lanes = _lanes(rows, nodes)
     _check_names("kinds", kinds, MARKS)
@@ -196,11 +196,11 @@ def spacetime(
     if order is not None:
         draw_chain(ax, chain_of(order, chain), rows, order, lanes)
         draw_cuts(ax, cuts_of(order, cut), rows, order, lanes)
-    named = range(0, len(lanes), math.ceil(len(lanes) / MOST_NAMES) or 1)
+    named = range(0, len(lanes), math.ceil(len(lanes) / MAX_LANE_LABELS) or 1)
     ax.set_yticks(named, [rows.name(lanes[lane]) for lane in named])
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
-    ax.set(xlabel="time (s)" if axis == "time" else "Lamport stamp")
+    ax.set(xlabel="time (s)" if axis == "time" else "Lamport timestamp")
     if axis == "time":
         style.shade_faults(ax, network_faults(rows, end))
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
@@ -219,15 +219,15 @@ def _limit(limit: Any) -> int:
 
 
 def _check_names(parameter: str, given: Any, known: Collection[str]) -> None:
-    """A collection of names all of which are known."""
+    """Raise an error unless ``given`` is a collection of names that are all in ``known``."""
     if isinstance(given, str) or not isinstance(given, Collection):
         raise ParameterTypeError(parameter, given, "a collection of names")
     if unknown := sorted(str(it) for it in given if it not in known):
         raise ParameterError(parameter, unknown, f"some of {', '.join(known)}")
 
 
-def stamps(rows: Trace, order: Causality) -> NDArray[np.float64]:
-    """The Lamport stamp of each row; of a copy, that of what its node did last; 0 of what is nowhere."""
+def lamport_timestamps(rows: Trace, order: Causality) -> NDArray[np.float64]:
+    """Return the Lamport timestamp of each row. A duplicate takes that of its node's previous event, or 0."""
     found = order.lamport.astype(np.float64)
     for i in np.flatnonzero(rows.kind == "duplicate"):
         before = found[:i][(rows.node[:i] == rows.node[i]) & (rows.kind[:i] != "drop")]
@@ -260,7 +260,7 @@ def _window(rows: Trace, window: tuple[float, float] | None) -> tuple[float, flo
 
 
 def _lanes(rows: Trace, nodes: Collection[str] | None) -> list[int]:
-    """The nodes to draw, from top to bottom."""
+    """Return the indices of the nodes to draw, from top to bottom."""
     if nodes is None:
         return list(range(len(rows.names)))
     _check_names("nodes", nodes, rows.names)
@@ -269,7 +269,7 @@ def _lanes(rows: Trace, nodes: Collection[str] | None) -> list[int]:
 
 
 def lane_breaks(rows: Trace) -> list[tuple[int, int, int, str]]:
-    """When a node was not up: node, the row that began it, the row that ended it (-1: none), "down" or "paused"."""
+    """Return the outages as (node, first row, last row or -1 if it has not ended, "down" or "paused")."""
     found: list[tuple[int, int, int, str]] = []
     begun: dict[int, tuple[int, str]] = {}
     for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP]) & (rows.node != NOBODY)).tolist():
@@ -283,7 +283,7 @@ def lane_breaks(rows: Trace) -> list[tuple[int, int, int, str]]:
 
 
 def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: float) -> None:
-    """A line while a node is up, none while it is down, dots while it is paused."""
+    """Draw each node's line: solid while it is up, dotted while it is paused, and absent while it is down."""
     breaks: dict[int, list[tuple[int, int, str]]] = {}
     for node, first, last, state in lane_breaks(rows):
         breaks.setdefault(node, []).append((first, last, state))
@@ -296,13 +296,13 @@ def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: floa
             stretches[state].append((lane, max(start, since), stop))
             since = max(since, stop)
         stretches["up"].append((lane, since, end))
-    width = min(1.2, 0.2 * style.height(ax) / max(len(lanes), 1))  # or they would cover what is between them
+    width = min(1.2, 0.2 * style.height(ax) / max(len(lanes), 1))  # thinner when the lanes are close
     for state, line in (("up", "-"), ("paused", (0, (1, 2)))):
         drawn = [it for it in stretches[state] if it[2] > it[1]]
         look: dict[str, Any] = {"color": "0.55", "linewidth": width, "linestyle": line, "zorder": 1}
-        if len(drawn) > MOST_NAMES:
+        if len(drawn) > MAX_LANE_LABELS:
             ax.hlines(*zip(*drawn, strict=True), **look)
-        for lane, start, stop in drawn if len(drawn) <= MOST_NAMES else ():
+        for lane, start, stop in drawn if len(drawn) <= MAX_LANE_LABELS else ():
             ax.plot([start, stop], [lane, lane], **look)
     crashed = np.flatnonzero((rows.kind == "crash") & (rows.time >= begin) & (rows.time <= end))
     crashed = crashed[np.isin(rows.node[crashed], lanes)]
@@ -323,29 +323,31 @@ def _draw_marks(
             continue
         y = [lanes.index(int(rows.node[i])) for i in here]
         size = scale * (6.0 if kind == "note" else 3.5)
-        if kind == "note" and (wordless := _write_notes(ax, rows, here, lanes) if len(here) <= WORDS else len(here)):
-            name = f"note ({wordless} without room for words)"
+        if kind == "note" and (
+            unlabelled := _write_notes(ax, rows, here, lanes) if len(here) <= MAX_LABELLED_NOTES else len(here)
+        ):
+            name = f"note ({unlabelled} not labelled)"
         ax.plot(rows.time[here], y, marker, color=colour, markersize=size, linestyle="none", zorder=3, label=name)
 
 
 def _write_notes(ax: Axes, rows: Trace, notes: NDArray[np.int64], lanes: list[int]) -> int:
-    """The words of the notes above their lanes; for how many there is no room."""
+    """Write the labels of the notes above their lanes. Return the number of labels that did not fit."""
     bottom, top = ax.get_ylim()
     gap = style.height(ax) / (bottom - top)
-    levels, wordless = max(int((gap - 10) / 8), 1), 0
+    levels, unlabelled = max(int((gap - 10) / 8), 1), 0
     for lane, node in enumerate(lanes):
         mine = notes[rows.node[notes] == node]
         times, words = rows.time[mine].tolist(), rows.label[mine].tolist()
         found = style.places(ax, times, words, levels)
-        wordless += found.count(None)
+        unlabelled += found.count(None)
         for time, text, place in zip(times, words, found, strict=True):
             if place is not None:
                 offset = (3.0 * place.away, 5.0 + 8.0 * place.level)
                 look: dict[str, Any] = {"color": style.BROWN, "fontsize": style.SMALL - 1, "path_effects": style.halo()}
                 style.write(ax, text, (time, lane), offset, ha=place.side, **look)
-    return wordless
+    return unlabelled
 
 
 def network_faults(rows: Trace, end: float) -> list[FaultInterval]:
-    """The faults that are not already seen as broken lanes."""
+    """Return the faults other than crashes and pauses, which the lanes already show."""
     return [it for it in fault_intervals(rows, end) if not it.label.endswith((" crashed", " paused"))]

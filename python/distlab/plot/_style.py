@@ -21,20 +21,20 @@ BLUE, VERMILLION, GREEN, PURPLE = "#0072B2", "#D55E00", "#009E73", "#CC79A7"
 ORANGE, SKY, BLACK, GREY, PALE = "#E69F00", "#56B4E9", "#000000", "#8C8C8C", "#DEDEDE"
 BROWN = "#7A5300"
 
-#: Okabe and Ito's colours, without the yellow that vanishes on white.
+#: The Okabe-Ito palette, without the yellow that is hard to see on white.
 PALETTE = (BLUE, VERMILLION, GREEN, PURPLE, ORANGE, SKY, BLACK)
 
 SMALL = 8.0
-"""Size of what is written inside a picture, in points."""
+"""Font size of annotations, in points."""
 
 
 def pyplot() -> Any:
-    """Matplotlib's pyplot, imported when first needed."""
+    """Import and return matplotlib's pyplot."""
     return optional("matplotlib.pyplot", "plot")
 
 
 def axes(ax: Axes | None, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
-    """``ax``, or the axes of a new figure; without the frame that carries no information."""
+    """Return ``ax``, or the axes of a new figure, with the top and right spines hidden."""
     plt = pyplot()
     found: Axes = plt.subplots(figsize=size, layout="constrained")[1] if ax is None else ax
     found.spines[["top", "right"]].set_visible(False)
@@ -43,21 +43,21 @@ def axes(ax: Axes | None, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
 
 
 def panels(ax: Axes, count: int, gap: float = 0.06) -> list[Axes]:
-    """Equally wide axes side by side within ``ax``, which shows nothing of its own any more."""
+    """Hide ``ax`` and return ``count`` equally wide axes side by side in its area."""
     ax.set_axis_off()
     width = (1 - gap * (count - 1)) / count
     return [axes(ax.inset_axes((at * (width + gap), 0, width, 1))) for at in range(count)]
 
 
 def caption(ax: Axes, *parts: str | None) -> None:
-    """Write what the reader needs to run it again in the corner below the axes."""
+    """Write the parameters of the run, such as its seed, below the right corner of the axes."""
     text = ", ".join(part for part in parts if part)
     if text:
         write(ax, text, (1, 0), (0, -36), "axes fraction", ha="right", va="top", color=GREY)
 
 
 def notice(ax: Axes, text: str) -> None:
-    """Write in the middle of a picture why something is missing there."""
+    """Write a notice in the middle of the plot that explains why data is missing."""
     import textwrap
 
     lines = textwrap.fill(text, int(min(max(0.7 * characters(ax), 30), 70)))
@@ -66,7 +66,7 @@ def notice(ax: Axes, text: str) -> None:
 
 
 def halo() -> list[Any]:
-    """A rim around words that stand on lines."""
+    """Return path effects that outline text in white, so that it is legible on top of lines."""
     from matplotlib.patheffects import withStroke
 
     return [withStroke(linewidth=2, foreground="white")]
@@ -80,18 +80,18 @@ def write(
     coords: str | tuple[str, str] = "data",
     **options: Any,
 ) -> None:
-    """Write a few small words, ``offset`` points away from ``at``."""
+    """Write a small annotation, ``offset`` points away from ``at``."""
     options = {"fontsize": SMALL, "xycoords": coords, "textcoords": "offset points"} | options
     ax.annotate(text, at, offset, **options)
 
 
 def seed_text(seed: int | None) -> str | None:
-    """How a caption names the seed."""
+    """Return the seed as the text of a caption."""
     return None if seed is None else f"seed {seed}"
 
 
 def duration(seconds: float) -> str:
-    """A duration in the unit a person would use, three digits.
+    """Format a duration with three significant digits, in s, ms, µs or ns.
 
     Examples
     --------
@@ -107,7 +107,7 @@ def duration(seconds: float) -> str:
 
 
 def log_durations(axis: Any) -> None:
-    """A logarithmic axis of durations, its ticks written as ``10 ms``."""
+    """Make ``axis`` logarithmic, and format its ticks as durations such as ``10 ms``."""
     from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 
     def write(value: float, _position: int | None = None) -> str:
@@ -120,7 +120,7 @@ def log_durations(axis: Any) -> None:
 
 
 def shade_faults(ax: Axes, faults: Iterable[FaultInterval | tuple[float, float, str]]) -> None:
-    """Shade each fault while it lasts, and name it above the axes.
+    """Shade the interval of each fault, and label it above the axes.
 
     A fault without an end (nan or infinity) lasts until the right edge, so shade after the data is drawn.
     """
@@ -132,37 +132,37 @@ def shade_faults(ax: Axes, faults: Iterable[FaultInterval | tuple[float, float, 
     seen = [it for it in known if it[0] <= right and not it[1] < left]
     starts = [max(start, left) for start, _, _ in seen]
     found = places(ax, starts, [label for _, _, label in seen])
-    nameless: str | None = f"{found.count(None)} more faults"  # said in the legend, once
+    unlabelled: str | None = f"{found.count(None)} more faults"  # one legend entry for all unlabelled faults
     for (_, end, label), start, place in zip(seen, starts, found, strict=True):
         if end > start or not math.isfinite(end):
             stop = min(end, right) if math.isfinite(end) else right
             ax.axvspan(start, stop, color=ORANGE, alpha=0.16, linewidth=0, zorder=0)
-        ax.axvline(start, color=ORANGE, linewidth=0.8, zorder=0.5, label=None if place else nameless)
-        nameless = nameless if place else None
+        ax.axvline(start, color=ORANGE, linewidth=0.8, zorder=0.5, label=None if place else unlabelled)
+        unlabelled = unlabelled if place else None
         if place is not None:
             at: dict[str, Any] = {"ha": place.side, "color": BROWN, "fontsize": SMALL - 1}
             write(ax, label, (start, 1.0), (place.away, 2 + 9 * place.level), ("data", "axes fraction"), **at)
     ax.set_xlim(left, right)
 
 
-class Place(NamedTuple):
-    """Where to write a few words that belong to a time: on which line, and to which side of it."""
+class LabelPosition(NamedTuple):
+    """The position of a label on a time axis: its line above the axes, and its horizontal alignment."""
 
     level: int
     side: str
 
     @property
     def away(self) -> int:
-        """How far from the time, in points."""
+        """The horizontal offset from the labelled time, in points."""
         return 1 if self.side == "left" else -1
 
 
-def places(ax: Axes, starts: Sequence[float], texts: Sequence[str], levels: int = 3) -> list[Place | None]:
-    """Where to write each text, so that none is cut off or covers another one; None: there is no room for it."""
+def places(ax: Axes, starts: Sequence[float], texts: Sequence[str], levels: int = 3) -> list[LabelPosition | None]:
+    """Lay out labels so that none is clipped or overlaps another. A label that does not fit gets ``None``."""
     left, right = ax.get_xlim()
     per_character = 1.2 * (right - left) / characters(ax)  # a legend beside the axes will take some of their width
     taken: list[list[tuple[float, float]]] = [[] for _ in range(levels)]
-    found: list[Place | None] = []
+    found: list[LabelPosition | None] = []
     for start, text in zip(starts, texts, strict=True):
         width = (len(text) + 1) * per_character
         side = "left" if start + width <= right or start - width < left else "right"
@@ -171,30 +171,30 @@ def places(ax: Axes, starts: Sequence[float], texts: Sequence[str], levels: int 
         level = next((i for i, it in enumerate(free) if it), None)
         if level is not None:
             taken[level].append((begin, end))
-        found.append(None if level is None else Place(level, side))
+        found.append(None if level is None else LabelPosition(level, side))
     return found
 
 
 def figure_of(ax: Axes) -> Figure:
-    """The whole figure, also where the axes are in a part of one: ``get_figure(root=True)`` before matplotlib 3.10."""
+    """Return the root figure, even from a subfigure. ``get_figure(root=True)`` needs matplotlib 3.10."""
     return ax.figure.figure
 
 
 def width(ax: Axes) -> float:
-    """How wide the axes are, in points."""
+    """Return the width of the axes, in points."""
     return float(ax.get_window_extent().width / figure_of(ax).dpi * 72)
 
 
 def height(ax: Axes) -> float:
-    """How high the axes are, in points."""
+    """Return the height of the axes, in points."""
     return float(ax.get_window_extent().height / figure_of(ax).dpi * 72)
 
 
 def characters(ax: Axes) -> float:
-    """How many small characters fit side by side into the axes."""
+    """Return the approximate number of small characters that fit across the axes."""
     return max(width(ax) / (0.55 * (SMALL - 1)), 1.0)
 
 
 def legend(ax: Axes, **options: Any) -> None:
-    """A legend without a frame, if there is anything to explain."""
+    """Add a legend without a frame, unless no artist has a label."""
     _text.legend(ax, frameon=False, fontsize=SMALL, **options)

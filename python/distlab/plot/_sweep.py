@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ..experiments import Sweep
 
 SPREAD = (10, 90)
-"""Between which percentiles of the runs the shade lies."""
+"""The percentiles of the runs that bound the shaded band."""
 
 
 @literal_text
@@ -34,12 +34,12 @@ def sweep(
     value: str | None = None,
     **options: Any,
 ) -> Axes:
-    """Plot a result of a parameter sweep over one parameter, or over two.
+    """Plot one result of a parameter sweep against one parameter, or against two as a heat map.
 
     Parameters
     ----------
     found : Sweep
-        What :func:`distlab.sweep` returned.
+        The result of :func:`distlab.sweep`.
     x : str
         The parameter on the horizontal axis.
     y : str, optional
@@ -84,46 +84,48 @@ def sweep(
     if options:
         raise ParameterError("options", sorted(options), "none, unless x and y are two parameters")
     result = _numbers(found, _one_of(y or value or found.results[0], "y", [*found.results, *found.grid]))
-    places, ticks = _places(found.grid[x])
+    positions, ticks = _positions(found.grid[x])
     ax = style.axes(ax)
-    at = _which(found, x)
+    at = _value_indices(found, x)
     lines = [None] if by is None else list(range(len(found.grid[_one_of(by, "by", found.grid)])))
-    of = None if by is None else _which(found, by)
+    of = None if by is None else _value_indices(found, by)
     for number, line in enumerate(lines):
         mine = np.ones(len(at), bool) if line is None or of is None else of == line
-        groups = [result[mine & (at == place) & ~np.isnan(result)] for place in range(len(places))]
+        groups = [result[mine & (at == place) & ~np.isnan(result)] for place in range(len(positions))]
         mean = [np.mean(it) if len(it) else np.nan for it in groups]
         low, high = ([np.percentile(it, q) if len(it) else np.nan for it in groups] for q in SPREAD)
         colour = style.PALETTE[number % len(style.PALETTE)]
-        name = None if line is None or by is None else f"{by} {_words(found.grid[by][line])}"
-        ax.plot(places, mean, marker="o", markersize=3.5, color=colour, label=name)
-        ax.fill_between(places, low, high, color=colour, alpha=0.15, linewidth=0)
+        name = None if line is None or by is None else f"{by} {_format_value(found.grid[by][line])}"
+        ax.plot(positions, mean, marker="o", markersize=3.5, color=colour, label=name)
+        ax.fill_between(positions, low, high, color=colour, alpha=0.15, linewidth=0)
     ax.set(xlabel=x, ylabel=y or value or found.results[0])
     if ticks is not None:
-        ax.set_xticks(places, ticks)
+        ax.set_xticks(positions, ticks)
     if by is not None:
         legend(ax, frameon=False)
-    runs = found.runs // max(len(places) * len(lines), 1)
+    runs = found.runs // max(len(positions) * len(lines), 1)
     style.caption(ax, f"mean of {runs:,} runs each; shaded: from the {SPREAD[0]}th to the {SPREAD[1]}th percentile")
     return ax
 
 
 def _surface(found: Sweep, x: str, y: str, value: str, ax: Axes | None, options: dict[str, Any]) -> Axes:
     if x == y:
-        raise ParameterError("y", y, "another parameter than x")
-    result, across, up = _numbers(found, value), _which(found, x), _which(found, y)
+        raise ParameterError("y", y, "a parameter other than x")
+    result, across, up = _numbers(found, value), _value_indices(found, x), _value_indices(found, y)
     surface = np.full((len(found.grid[y]), len(found.grid[x])), np.nan)
     for row, column in np.ndindex(*surface.shape):
         runs = result[(across == column) & (up == row) & ~np.isnan(result)]
         surface[row, column] = runs.mean() if len(runs) else np.nan
     named = {"xlabel": x, "ylabel": y, "label": value} | options
-    columns, rows = ([_words(it) for it in found.grid[name]] for name in (x, y))
+    columns, rows = ([_format_value(it) for it in found.grid[name]] for name in (x, y))
     return heatmap(columns, rows, surface, ax, **named)  # type: ignore[arg-type]
 
 
 def _one_of(name: str, parameter: str, known: Any) -> str:
     if name not in known:
-        raise ParameterError(parameter, name, " or ".join(repr(it) for it in known) or "nothing: the grid is one point")
+        raise ParameterError(
+            parameter, name, " or ".join(repr(it) for it in known) or "nothing, since the grid has no parameters"
+        )
     return name
 
 
@@ -134,22 +136,22 @@ def _numbers(found: Sweep, name: str) -> NDArray[np.float64]:
     return column.astype(np.float64)
 
 
-def _which(found: Sweep, name: str) -> NDArray[np.int64]:
-    """For every run the place of its value among those of a parameter."""
+def _value_indices(found: Sweep, name: str) -> NDArray[np.int64]:
+    """Return, for each run, the index of its value of the parameter ``name`` in the grid."""
     sizes = [len(values) for values in found.grid.values()]
     points = int(np.prod(sizes))
     point = np.repeat(np.arange(points), found.runs // points)
     return np.unravel_index(point, sizes)[list(found.grid).index(name)].astype(np.int64)
 
 
-def _places(values: list[Any]) -> tuple[list[float], list[str] | None]:
-    """Numbers stand where they are; anything else side by side."""
+def _positions(values: list[Any]) -> tuple[list[float], list[str] | None]:
+    """Return x positions and tick labels. Numbers are their own positions; other values are spaced evenly."""
     if all(isinstance(it, int | float) and not isinstance(it, bool) for it in values):
         return [float(it) for it in values], None
-    return [float(it) for it in range(len(values))], [_words(it) for it in values]
+    return [float(it) for it in range(len(values))], [_format_value(it) for it in values]
 
 
-def _words(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if isinstance(value, tuple | list):
-        return "-".join(map(_words, value))
+        return "-".join(map(_format_value, value))
     return f"{value:g}" if isinstance(value, float) else str(value)

@@ -1,4 +1,4 @@
-"""Names are drawn as they are written.
+"""Keeps matplotlib from interpreting markup in users' names.
 
 Matplotlib parses text between dollar signs as a formula, and leaves a label that begins with an underscore out of the
 legend. Names of nodes, keys and parameters may contain both. Every plotting function is decorated with
@@ -32,7 +32,7 @@ _UNLABELLED = re.compile(r"_(child|container|line|collection|image)\d+|_no_?lege
 _TEX_MARKUP = re.compile(r"[\\_$%&#{}^~]")
 
 _earlier: ContextVar[Mapping[int, tuple[Any, str | None]] | None] = ContextVar("earlier", default=None)
-"""During a plotting call: the artists that were in the figure before it, by id, each with its text."""
+"""The artists that were in the figure before the current plotting call, by id, each with its text."""
 
 
 def literal_text(draw: Callable[_P, _A]) -> Callable[_P, _A]:
@@ -127,12 +127,12 @@ def _make_literal(ax: Axes, earlier: Mapping[int, tuple[Any, str | None]], formu
     axes = [it for it in artists if isinstance(it, Axis)]
     ticks = {id(it) for axis in axes for tick in (*axis.majorTicks, *axis.minorTicks) for it in tick.get_children()}
     # A new legend repeats the labels of artists that the caller drew.
-    theirs = {label for it, _ in earlier.values() if isinstance(label := getattr(it, "_label", None), str)}
+    caller_labels = {label for it, _ in earlier.values() if isinstance(label := getattr(it, "_label", None), str)}
     for text in (it for it in artists if isinstance(it, Text) and id(it) not in ticks):
         words = text.get_text()
         is_new = id(text) not in earlier or earlier[id(text)][1] != words
-        is_theirs = any(it in words for it in formulas) or words in theirs
-        if is_new and not (is_theirs and _is_formula(words)):
+        is_callers = any(it in words for it in formulas) or words in caller_labels
+        if is_new and not (is_callers and _is_formula(words)):
             _without_markup(text, words)
     for axis in axes:
         # Other formatters write numbers, possibly as formulas.

@@ -1,4 +1,4 @@
-"""Interactive pictures, for notebooks and as HTML pages.
+"""Interactive views of a run, for notebooks and as HTML pages.
 
 - :func:`spacetime`: the messages between nodes, as a diagram with zoom and filters;
 - :func:`player`: a cluster to play forwards and backwards, and to inject faults into;

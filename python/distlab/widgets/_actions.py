@@ -1,4 +1,4 @@
-"""The actions that a player offers: on a node, a link, a message, or an event that waits at a node."""
+"""The actions that the player offers on a node, a link, a message or a pending event."""
 
 from __future__ import annotations
 
@@ -19,38 +19,39 @@ MESSAGE_VERBS: Mapping[str, Callable[[Any, int], object]] = MappingProxyType(
         "duplicate": lambda cluster, id: cluster.duplicate(id),
     }
 )
-"""What may be done to a message under way."""
+"""The actions on a message in flight, by name."""
 
-Named = tuple[str, Callable[[Any], object]]
+NamedAction = tuple[str, Callable[[Any], object]]
 
 
-def asked_action(asked: Mapping[str, Any], recordings: Sequence[Recording]) -> Named:
-    """What the browser asks for, with a name for its branch.
+def asked_action(request: Mapping[str, Any], recordings: Sequence[Recording]) -> NamedAction:
+    """Return the action that the browser requested, and a name for the branch that it creates.
 
     Parameters
     ----------
     asked : mapping
-        With ``verb``; and ``node``, perhaps ``other`` or ``waiting``, or ``recording`` and ``message``.
+        The key ``verb``, and either ``node`` (with ``other`` or ``waiting`` for some verbs) or ``recording`` and
+        ``message``.
     recordings : sequence of Recording
-        All that the player has.
+        The recordings of all branches of the player.
 
     Raises
     ------
     ParameterError
-        If there is no such verb, or what it is about waits no longer.
+        If the verb is unknown, or the event that it refers to is no longer pending.
     """
-    verb = str(asked["verb"])
-    if asked.get("message") is not None:
-        return _about_message(verb, recordings[int(asked["recording"])], int(asked["message"]))
-    node = str(asked.get("node", ""))
+    verb = str(request["verb"])
+    if request.get("message") is not None:
+        return _message_action(verb, recordings[int(request["recording"])], int(request["message"]))
+    node = str(request.get("node", ""))
     if verb == "deliver all":
         return verb, lambda cluster: cluster.settle()
-    if verb == "let" and asked.get("waiting") is not None:
-        label = str(asked["waiting"])
-        return f"{label} of {node}", lambda cluster: cluster.deliver(_waiting(cluster, node, label))
-    if verb == "link" and asked.get("other") is not None:
-        other = str(asked["other"])
-        return f"link {node} - {other}", lambda cluster: _switch_link(cluster, node, other)
+    if verb == "let" and request.get("waiting") is not None:
+        label = str(request["waiting"])
+        return f"{label} of {node}", lambda cluster: cluster.deliver(_pending_event(cluster, node, label))
+    if verb == "link" and request.get("other") is not None:
+        other = str(request["other"])
+        return f"link {node} - {other}", lambda cluster: _toggle_link(cluster, node, other)
     known = type(recordings[0].cluster)._verbs
     if verb not in known:
         raise ParameterError("verb", verb, f"one of {', '.join(known)}")
@@ -58,24 +59,24 @@ def asked_action(asked: Mapping[str, Any], recordings: Sequence[Recording]) -> N
     return (verb if known[verb].when == "cut" else f"{verb} {node}"), lambda cluster: act(cluster, node)
 
 
-def _about_message(verb: str, recording: Recording, place: int) -> Named:
+def _message_action(verb: str, recording: Recording, index: int) -> NamedAction:
     if verb not in MESSAGE_VERBS:
         raise ParameterError("verb", verb, f"one of {', '.join(MESSAGE_VERBS)}")
-    id, words = recording.message(place)
+    id, words = recording.message(index)
     return f"{verb} {words}", lambda cluster: MESSAGE_VERBS[verb](cluster, id)
 
 
-def _waiting(cluster: Cluster, node: str, label: str) -> int:
-    """The first thing of a name that waits at a node and is no message."""
+def _pending_event(cluster: Cluster, node: str, label: str) -> int:
+    """Return the id of the first pending event at ``node`` that has this label and is not a message."""
     rows = cluster._world.pending(False)
     found = [row["id"] for row in rows if (row["dst"], row["label"]) == (node, label) and row["kind"] != "message"]
     if not found:
-        raise ParameterError("waiting", label, f"something that waits at {node}")
+        raise ParameterError("waiting", label, f"the label of a pending event at {node}")
     return found[0]
 
 
-def _switch_link(cluster: Cluster, a: str, b: str) -> None:
-    """Cut the link between two nodes, or mend it if it is cut."""
+def _toggle_link(cluster: Cluster, a: str, b: str) -> None:
+    """Cut the link between two nodes, or repair it if it is cut."""
     if {(a, b), (b, a)} & set(cluster.cuts):
         cluster.mend(a, b)
     else:

@@ -1,4 +1,4 @@
-"""Encoding of a trace as JSON: columns are compressed and in base64, texts are in tables."""
+"""Encodes a trace as JSON for the browser, with compressed base64 columns and string tables."""
 
 from __future__ import annotations
 
@@ -22,28 +22,28 @@ from ..plot._spacetime import lane_breaks, network_faults
 from ._knowledge import Lasting
 
 ROW_LIMIT = 4_000_000
-"""How many rows a picture takes at most: what a browser holds in memory with ease."""
+"""The maximum number of trace rows in a view, chosen to fit comfortably into a browser's memory."""
 
 TEXT_LIMIT = 2_000
-"""How many characters of a detail are kept; what is cut off is counted at its end."""
+"""The maximum length of a detail text. A longer one is truncated, and ends with the number of omitted characters."""
 
 _NANOS = 1_000_000_000
 
 
 def column(values: NDArray[Any]) -> dict[str, Any]:
-    """Whole numbers or floats, in the narrowest type that holds them."""
+    """Encode integers or floats as a compressed column of the narrowest type that holds them."""
     values = np.ascontiguousarray(values)
     if values.dtype.kind == "f":
         kind = "f8"
     else:
-        most = int(values.max(initial=0))
-        kind = "u1" if most < 2**8 else "u2" if most < 2**16 else "u4" if most < 2**32 else "f8"
+        largest = int(values.max(initial=0))
+        kind = "u1" if largest < 2**8 else "u2" if largest < 2**16 else "u4" if largest < 2**32 else "f8"
     data = zlib.compress(values.astype(f"<{kind}").tobytes(), 6)
     return {"type": kind, "count": len(values), "data": base64.b64encode(data).decode("ascii")}
 
 
 def time_column(time: NDArray[np.float64]) -> dict[str, Any]:
-    """Seconds that never decrease: as differences in nanoseconds where nothing is lost by that."""
+    """Encode non-decreasing times in seconds, as nanosecond deltas if that is lossless."""
     nanos = np.rint(time * _NANOS)
     if not len(time) or np.abs(nanos).max() >= 2**53 or not np.array_equal(nanos / _NANOS, time):
         return column(time)
@@ -53,15 +53,15 @@ def time_column(time: NDArray[np.float64]) -> dict[str, Any]:
 
 
 def words(table: Sequence[str]) -> dict[str, Any]:
-    """A table of words: JSON, deflated."""
+    """Encode a string table as compressed JSON."""
     data = zlib.compress(json.dumps(table, separators=(",", ":")).encode("utf-8"), 6)
     return {"type": "words", "count": len(table), "data": base64.b64encode(data).decode("ascii")}
 
 
 def links(trace: records.Trace, order: Causality) -> NDArray[np.int64]:
-    """For each message that leaves, how many rows later its fate is; for each that arrives, how many rows ago it left.
+    """Return, for each row, the distance from a send to its delivery or drop, or from a delivery back to its send.
 
-    0 where there is none: under way when the trace ends, or sent before it begins.
+    The distance is in rows. It is 0 if the message is in flight when the trace ends, or was sent before it begins.
     """
     kind, ids = trace.columns["kind"], np.asarray(trace.columns["id"])
     codes = {name: code for code, name in enumerate(trace.columns["kinds"])}
@@ -80,7 +80,7 @@ def links(trace: records.Trace, order: Causality) -> NDArray[np.int64]:
 
 
 def checked(trace: records.Trace) -> records.Trace:
-    """The trace, if its times and its length can be drawn."""
+    """Return the trace after checking that it is short enough to draw, and that its times are finite and sorted."""
     if len(trace) > ROW_LIMIT:
         problem = f"{len(trace):,} rows, at most {ROW_LIMIT:,} are drawn: record a shorter run"
         raise ParameterError("trace", len(trace), f"at most {ROW_LIMIT:,} rows", problem)
@@ -94,7 +94,7 @@ def checked(trace: records.Trace) -> records.Trace:
 
 
 def encode(trace: records.Trace, order: Causality) -> dict[str, Any]:
-    """The part of the payload that is the trace itself."""
+    """Return the part of the payload that holds the trace."""
     columns = trace.columns
     kinds = list(columns["kinds"])
     numbered = np.isin(columns["kind"], [kinds.index(it) for it in ("note", "call", "reply")])
@@ -122,14 +122,14 @@ def encode(trace: records.Trace, order: Causality) -> dict[str, Any]:
 
 
 def _colours(rows: _records.Trace, labels: Sequence[str]) -> tuple[list[str], list[int]]:
-    """The colours in use, and for each label which of them."""
+    """Return the colours in use, and the index of each label's colour."""
     named = colours_of(rows.label[np.isin(rows.kind, ["send", "duplicate"])])
     colours = list(dict.fromkeys([*named.values(), "#8C8C8C"]))
     return colours, [colours.index(named.get(str(it), "#8C8C8C")) for it in labels]
 
 
 def encode_cut(cut: DrawnCut) -> dict[str, Any]:
-    """A cut: where it crosses the lanes, and which deliveries contradict it."""
+    """Encode a cut: where it crosses each lane, and the deliveries that make it inconsistent."""
     return {
         "name": cut.name,
         "consistent": cut.judged.consistent,
@@ -141,24 +141,24 @@ def encode_cut(cut: DrawnCut) -> dict[str, Any]:
 
 
 def encode_details(details: Mapping[str, Any] | None, rows: int) -> list[dict[str, Any]]:
-    """Words about rows, under headings: a mapping of rows to words, or words for all rows (None: nothing to say)."""
+    """Encode ``details``: for each heading, a mapping from rows to texts, or a text or None for each row."""
     if details is None:
         return []
-    allowed = "a mapping of headings to words by row"
+    allowed = "a mapping of headings to texts by row"
     if not isinstance(details, Mapping):
         raise ParameterTypeError("details", details, allowed)
-    return [{"name": str(name), **_words(f"details[{name!r}]", it, rows)} for name, it in details.items()]
+    return [{"name": str(name), **_encode_texts(f"details[{name!r}]", it, rows)} for name, it in details.items()]
 
 
-def _words(parameter: str, given: Any, rows: int) -> dict[str, Any]:
+def _encode_texts(parameter: str, given: Any, rows: int) -> dict[str, Any]:
     if isinstance(given, Mapping):
         pairs = list(given.items())
     elif isinstance(given, Sequence | np.ndarray) and not isinstance(given, str | bytes):
         if len(given) != rows:
-            raise ParameterError(parameter, len(given), f"words for each of the {rows} rows")
+            raise ParameterError(parameter, len(given), f"a text for each of the {rows} rows")
         pairs = [(row, it) for row, it in enumerate(given) if it is not None]
     else:
-        raise ParameterTypeError(parameter, given, "a mapping of rows to words, or words for each row")
+        raise ParameterTypeError(parameter, given, "a mapping of rows to texts, or a text for each row")
     for row, _ in pairs:
         if isinstance(row, bool) or not isinstance(row, int | np.integer):
             raise ParameterTypeError(parameter, row, "a row of the trace")
@@ -166,7 +166,7 @@ def _words(parameter: str, given: Any, rows: int) -> dict[str, Any]:
             raise ParameterError(parameter, int(row), f"a row below {rows}")
     pairs.sort(key=lambda it: int(it[0]))
     table: dict[str, int] = {}
-    words = [table.setdefault(_short(str(it)), len(table)) for _, it in pairs]
+    words = [table.setdefault(_truncate(str(it)), len(table)) for _, it in pairs]
     return {
         "rows": column(np.asarray([int(row) for row, _ in pairs], np.int64)),
         "words": column(np.asarray(words, np.int64)),
@@ -175,6 +175,6 @@ def _words(parameter: str, given: Any, rows: int) -> dict[str, Any]:
     }
 
 
-def _short(text: str) -> str:
+def _truncate(text: str) -> str:
     over = len(text) - TEXT_LIMIT
     return text if over <= 0 else f"{text[:TEXT_LIMIT]}… ({over:,} characters more)"

@@ -1,4 +1,4 @@
-"""The state of nodes after each event, for interactive pictures."""
+"""Records the state of the nodes after each event, for the space-time diagram."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Lasting(dict[int, str]):
-    """Texts by row, each of which holds until the same node's next one: a row without a text has the node's last one.
+    """Texts by trace row. A row without a text inherits the latest earlier text of the same node.
 
     Examples
     --------
@@ -36,8 +36,8 @@ def watched(cluster: Cluster, until: units.Duration, show: str | Callable[[Clust
     until : float, str or timedelta
         The simulated time at which to stop.
     show : {"status", "state"} or callable
-        What to record: :meth:`Cluster.status`, :meth:`Cluster.state`, or what a function returns for the cluster and
-        the name of a node.
+        The value to record: :meth:`Cluster.status`, :meth:`Cluster.state`, or the result of a function of the cluster
+        and a node's name.
 
     Returns
     -------
@@ -51,7 +51,7 @@ def watched(cluster: Cluster, until: units.Duration, show: str | Callable[[Clust
 
     Notes
     -----
-    Takes O(events x nodes + changes x rows), so use it for runs of at most some thousands of events.
+    Takes O(events x nodes + changes x rows), so use it for runs of up to a few thousand events.
 
     Examples
     --------
@@ -68,30 +68,34 @@ def watched(cluster: Cluster, until: units.Duration, show: str | Callable[[Clust
     now = cluster._world.now
     if end < now:
         raise ParameterError("until", until, f"a time not before now, {units.seconds(now):g} s")
-    ask = show if callable(show) else _asked(units.choice(show, "show", ("status", "state")))
-    found, known, seen = Lasting(), {name: _words(ask(cluster, name)) for name in cluster.nodes}, len(cluster.trace)
+    read = show if callable(show) else _getter(units.choice(show, "show", ("status", "state")))
+    found, known, seen = (
+        Lasting(),
+        {name: _format_state(read(cluster, name)) for name in cluster.nodes},
+        len(cluster.trace),
+    )
 
-    def look() -> bool:
+    def record_changes() -> bool:
         nonlocal seen
         changed = {}
         for name in cluster.nodes:
-            if (words := _words(ask(cluster, name))) != known.get(name):
+            if (words := _format_state(read(cluster, name))) != known.get(name):
                 changed[name] = known[name] = words
         if changed:
             columns = cluster.trace.columns
             for name, words in changed.items():
-                found.update(dict.fromkeys(_last_handling(columns, name, seen), words))
+                found.update(dict.fromkeys(_rows_of_last_input(columns, name, seen), words))
             seen = len(columns["node"])
         return False
 
-    cluster.run_until(look, units.seconds(end - now))
-    look()
+    cluster.run_until(record_changes, units.seconds(end - now))
+    record_changes()
     cluster.run(until)
     return found
 
 
-def _last_handling(columns: Mapping[str, Any], name: str, seen: int) -> list[int]:
-    """The rows that the latest input of a node has caused, of those from row ``seen`` on."""
+def _rows_of_last_input(columns: Mapping[str, Any], name: str, seen: int) -> list[int]:
+    """Return the rows, from row ``seen`` on, that the node's latest input caused."""
     rows = np.flatnonzero(columns["node"][seen:] == columns["names"].index(name)) + seen
     if not len(rows):
         return []
@@ -100,11 +104,11 @@ def _last_handling(columns: Mapping[str, Any], name: str, seen: int) -> list[int
     return found
 
 
-def _asked(what: str) -> Callable[[Cluster, str], Any]:
+def _getter(what: str) -> Callable[[Cluster, str], Any]:
     return lambda cluster, name: getattr(cluster, what)(name)
 
 
-def _words(value: Any) -> str:
+def _format_state(value: Any) -> str:
     if isinstance(value, Mapping):
         return ", ".join(f"{name}={it}" for name, it in value.items())
     return str(value)

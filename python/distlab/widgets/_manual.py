@@ -1,7 +1,7 @@
-"""Recording of a cluster in manual mode, where each event happens only when it is asked for.
+"""Recording of a cluster in manual mode, where the caller chooses each event.
 
-There is no time to go by. Position p is reached half a beat before p beats are over, and what it left under way has
-come to rest when they are.
+Manual mode has no simulated time, so the recording makes up a time axis with one ``BEAT`` per event. Position p is
+reached at p - 1/2 beats, and the messages that it sends finish their animation at p beats.
 """
 
 from __future__ import annotations
@@ -17,31 +17,31 @@ if TYPE_CHECKING:
     from ..cluster import Cluster
 
 BEAT = units.SECOND
-"""What stands for the time of an event, in nanoseconds."""
+"""The duration of one event on that axis, in nanoseconds."""
 
 Action = Callable[[Any], object]
 Script = Action | Sequence[Action | tuple[str, Action]]
 
 KINDS = ("step", "edit")
-"""The kinds of rows that only such a recording has: a part of the script begins; a node is given another state."""
+"""The row kinds that only manual recordings have: the start of a script step, and an edit of a node's state."""
 
 
 class ManualRecording(Recording):
-    """A recording of a cluster in manual mode; every event that somebody lets happen to it is a position.
+    """A recording of a cluster in manual mode. Every event that the caller triggers is one position.
 
     Parameters
     ----------
     cluster : Cluster
-        A fork that nobody else uses.
+        A fork for the exclusive use of the recording.
     tables : Tables
-        Where words go.
+        The string tables.
     start : int
-        At which position of the whole course it begins.
+        The position in the parent branch at which the recording starts.
     most : int
-        How many positions it may have.
+        The maximum number of positions.
     """
 
-    looks_at_all = True
+    reads_all_nodes = True
 
     def __init__(self, cluster: Cluster, tables: Tables, start: int, most: int) -> None:
         self._most = most
@@ -59,61 +59,61 @@ class ManualRecording(Recording):
         return self.start_ns + self.position * BEAT
 
     def perform(self, script: Script) -> None:
-        """Do what a script says, until an invariant is broken."""
-        for words, act in steps_of(script):
+        """Execute the steps of a script, stopping at the first invariant violation."""
+        for caption, act in steps_of(script):
             if self.stopped:
                 return
-            self._perform(words, act)
+            self._perform(caption, act)
 
-    def _perform(self, words: str, act: Action) -> None:
-        before, self._caption = self.position, words
+    def _perform(self, caption: str, act: Action) -> None:
+        before, self._caption = self.position, caption
         try:
             with self.cluster._explained():
                 act(self.cluster)
         except InvariantViolation as violation:
             self.stopped = str(violation).splitlines()[0]
-            self._look()
+            self._poll()
         finally:
             if self.position == before:
-                self._look(force=True)
+                self._poll(force=True)
             self._caption = ""
-        if words:
-            self.captions.append((words, self.position))
+        if caption:
+            self.captions.append((caption, self.position))
 
-    def _done(self, what: str, arguments: Sequence[Any]) -> None:
-        super()._done(what, arguments)
+    def _on_mutation(self, what: str, arguments: Sequence[Any]) -> None:
+        super()._on_mutation(what, arguments)
         if what == "edit":
             self._edits.append(self._number(next(iter(self._edited))))
-        self._look(force=what == "edit")
+        self._poll(force=what == "edit")
 
-    def seen(self, columns: Any, unseen: bool) -> None:
+    def on_change(self, columns: Any, unseen: bool) -> None:
         if self.position > self._most:
-            raise ParameterError("events", self._most, "as many as the script lets happen")
+            raise ParameterError("events", self._most, "at least the number of events that the script causes")
         if self._caption:
             self._rows.append((self.position, self._codes["step"], -1, self.tables.labels.number(self._caption), 0))
             self._caption = ""
         label = self.tables.labels.number("")
         self._rows += [(self.position, self._codes["edit"], node, label, 0) for node in self._edits]
         self._edits.clear()
-        super().seen(columns, unseen)
+        super().on_change(columns, unseen)
 
     def _read_timers(self, waiting: Sequence[Any], nodes: Collection[int] | None = None) -> None:
         super()._read_timers(waiting, nodes)
-        mine = [row for row in waiting if row["kind"] == "message" and row["id"] not in self._flying]
-        for row in mine:  # what a node says to itself leaves no row when it is sent
+        mine = [row for row in waiting if row["kind"] == "message" and row["id"] not in self._in_flight]
+        for row in mine:  # a message from a node to itself has no send row
             self._send(row["id"], self.now_ns, self._number(row["src"]), self._number(row["dst"]), row["label"])
         if mine:
             self._read_messages(self._world.pending(True))
 
-    def keep(self) -> None:
-        """A fork of every position is kept: nobody could run one on to the next."""
+    def checkpoint(self) -> None:
+        """Keep a fork of every position, since a manual run cannot be replayed from an earlier checkpoint."""
         self.checkpoints.append((self.position, self.cluster.fork()))
 
     def moment(self, position: int, time_ns: int) -> tuple[Cluster, dict[int, int]]:
         return self.checkpoints[position][1].fork(), {}
 
-    def waits(self, row: Any) -> bool:
-        """All that waits at a node may be let happen, not only its timers."""
+    def is_shown(self, row: Any) -> bool:
+        """Return whether to show a pending event at its node. In manual mode this includes more than timers."""
         return row["kind"] not in ("message", "fault", "load")
 
     def _message_row(self, it: Message) -> list[int]:
@@ -121,16 +121,16 @@ class ManualRecording(Recording):
 
 
 def steps_of(script: Script) -> list[tuple[str, Action]]:
-    """The parts of a script, each with its words."""
+    """Return the steps of a script as (caption, action) pairs."""
     if callable(script):
         return [("", script)]
-    allowed = "a callable, or a sequence of callables and (words, callable)"
+    allowed = "a callable, or a sequence of callables and (caption, callable)"
     if isinstance(script, str) or not isinstance(script, Sequence):
         raise ParameterTypeError("script", script, allowed)
     found: list[tuple[str, Action]] = []
     for place, it in enumerate(script):
-        words, act = it if isinstance(it, tuple) and len(it) == 2 else ("", it)
-        if not isinstance(words, str) or not callable(act):
-            raise ParameterTypeError(f"script[{place}]", it, "a callable, or (words, callable)")
-        found.append((words, act))
+        caption, act = it if isinstance(it, tuple) and len(it) == 2 else ("", it)
+        if not isinstance(caption, str) or not callable(act):
+            raise ParameterTypeError(f"script[{place}]", it, "a callable, or (caption, callable)")
+        found.append((caption, act))
     return found

@@ -1,9 +1,9 @@
-"""How interactive pictures are displayed and saved in notebooks.
+"""Displays interactive views in notebooks, with a static fallback for saved notebooks.
 
 A widget needs a running kernel; in a saved notebook JupyterLab reports that its model was not found. A notebook
-therefore gets three outputs: a style, a still picture, and the widget. While the widget runs, the style hides the still
-picture; without a kernel it hides JupyterLab's report. Viewers without widgets, such as code forges and nbconvert, show
-the still picture.
+therefore gets three outputs: a style sheet, a static image, and the widget. While the widget runs, the style sheet
+hides the image; without a kernel it hides JupyterLab's error. Viewers without widgets, such as GitHub and nbconvert,
+show the image.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ STYLE = f"""<style class="distlab-still">
 
 
 def takes_parts() -> bool:
-    """Whether what runs is the cell of a notebook whose outputs stand below each other in one page, as in JupyterLab.
+    """Return whether this is a notebook cell whose outputs share one HTML document, as in JupyterLab.
 
-    VS Code and Colab, which let no output see another, choose from one output themselves.
+    VS Code and Colab isolate each output, so they get a single MIME bundle and choose a representation from it.
     """
     ipython = sys.modules.get("IPython")
     shell: Any = None if ipython is None else ipython.get_ipython()
@@ -38,9 +38,9 @@ def takes_parts() -> bool:
 
 
 def show(still: Mapping[str, Any], widget: Mapping[str, Any]) -> None:
-    """Put a still picture and the widget that stands for it into the output of a cell."""
+    """Display the style sheet, a static image and the widget as three outputs of the current cell."""
     from IPython import display
 
-    # The empty text is for viewers that know no widgets: VS Code would say that it lacks a renderer.
+    # The empty HTML is for viewers without widget support. Without it, VS Code reports a missing renderer.
     for data in ({"text/html": STYLE}, still, {WIDGET: widget[WIDGET], "text/html": ""}):
         display.display(data, raw=True)  # type: ignore[no-untyped-call]

@@ -1,4 +1,4 @@
-"""HTML pages that contain the JavaScript module and the data, and load nothing else."""
+"""Builds self-contained HTML pages that embed a JavaScript module and its data."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _PAGE = """<!DOCTYPE html>
 </head>
 <body>
 <div id="picture"></div>
-<noscript>This picture is drawn by a script, which is not allowed to run here.</noscript>
+<noscript>This view needs JavaScript, which is disabled.</noscript>
 <script type="application/json" id="payload">{payload}</script>
 <script type="module">{script}</script>
 </body>
@@ -41,10 +41,10 @@ _PAGE = """<!DOCTYPE html>
 
 
 def page(module: str, payload: dict[str, Any], title: str) -> str:
-    """The text of the page. Its policy allows this one script, styles, and no connection to anywhere."""
+    """Return the HTML of a page. Its content security policy allows one script and inline styles, but no requests."""
     script = module + _START
     digest = base64.b64encode(hashlib.sha256(script.encode("utf-8")).digest()).decode("ascii")
     policy = f"default-src 'none'; script-src 'sha256-{digest}'; style-src 'unsafe-inline'"
-    # In a script element only "<" could end it or change how it is read.
-    words = json.dumps(payload, separators=(",", ":")).replace("<", "\\u003c")
-    return _PAGE.format(policy=policy, title=escape(title), payload=words, script=script)
+    # Inside a script element, only "<" can close the element or change how it is parsed.
+    data = json.dumps(payload, separators=(",", ":")).replace("<", "\\u003c")
+    return _PAGE.format(policy=policy, title=escape(title), payload=data, script=script)

@@ -1,4 +1,4 @@
-"""The base of interactive pictures: HTML pages, widgets, and output in notebooks."""
+"""The base class of interactive views, which provides HTML pages, widgets and notebook output."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from . import _notebook
 from ._page import page
 
 INLINE_BYTES = 8 << 20
-"""Up to how many bytes a page is put into the output of a notebook where anywidget is not installed."""
+"""The largest page, in bytes, that is embedded in a notebook's output if anywidget is not installed."""
 
 PARTS: Mapping[str, tuple[str, ...]] = MappingProxyType(
     {
@@ -30,11 +30,11 @@ PARTS: Mapping[str, tuple[str, ...]] = MappingProxyType(
         "player.js": ("shared.js", "recording.js", "ring.js", "strip.js", "player.js"),
     }
 )
-"""The files that make up each module; a file knows only those before it."""
+"""The source files that are concatenated into each module. A file may use only those before it."""
 
 
 class Picture:
-    """An interactive picture, drawn by the browser.
+    """An interactive view, rendered by the browser.
 
     Attributes
     ----------
@@ -44,9 +44,9 @@ class Picture:
         The height in CSS pixels.
     """
 
-    _module: ClassVar[str]  # the file of the module
-    _kind: ClassVar[str]  # what it is, in words
-    _traits: ClassVar[Mapping[str, tuple[str, Any]]]  # what else the module shares: kind of traitlet, default
+    _module: ClassVar[str]  # key in PARTS
+    _kind: ClassVar[str]  # name of the view, for titles
+    _traits: ClassVar[Mapping[str, tuple[str, Any]]]  # other synchronized traits: traitlet class, default
 
     payload: dict[str, Any]
     height: int
@@ -55,7 +55,7 @@ class Picture:
         self._widget: Any = None
 
     def _values(self) -> dict[str, Any]:
-        """What the module is given beside payload and height."""
+        """Return the values that the module receives in addition to the payload and the height."""
         return {}
 
     def widget(self) -> Any:
@@ -94,11 +94,11 @@ class Picture:
         return written(text, path)
 
     def _sketch(self) -> Any:
-        """The axes of a still picture that stands for this one."""
+        """Draw the static version of the view, and return its axes."""
         raise NotImplementedError
 
     def _still(self) -> dict[str, Any]:
-        """A still picture as PNG, if matplotlib is there: for where nothing moves."""
+        """Return the static version as a PNG in a MIME bundle, which is empty if matplotlib is not installed."""
         try:
             figure = figure_of(self._sketch())
         except MissingExtra:
@@ -111,9 +111,9 @@ class Picture:
         return {"image/png": base64.b64encode(data.getvalue()).decode("ascii")}
 
     def _ipython_display_(self) -> None:
-        """In a notebook: a still picture, and the widget in its place while there is a kernel."""
+        """Display the widget in a notebook, with a static image that replaces it when no kernel is running."""
         if not _notebook.takes_parts():
-            raise NotImplementedError  # then IPython asks for the data by MIME type
+            raise NotImplementedError  # IPython falls back to _repr_mimebundle_
         try:
             widget = self._widget_data()[0]
         except MissingExtra:
@@ -121,7 +121,7 @@ class Picture:
         _notebook.show({"text/plain": repr(self)} | self._still(), widget)
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
-        """As a widget if anywidget is there, otherwise as a page in a frame; and as a still picture."""
+        """Return a static image and the widget, or an HTML page in an iframe if anywidget is not installed."""
         try:
             data, *rest = self._widget_data()
         except MissingExtra:
@@ -130,7 +130,7 @@ class Picture:
         return (data, *rest) if rest else data
 
     def _widget_data(self) -> tuple[Any, ...]:
-        """What shows the widget, by MIME type, and perhaps what is said about that."""
+        """Return the widget's MIME bundle, followed by its metadata if it has any."""
         bundle = self.widget()._repr_mimebundle_()
         return bundle if isinstance(bundle, tuple) else (bundle,)
 
@@ -145,16 +145,16 @@ class Picture:
 
 
 def source(module: str) -> str:
-    """An ES module that draws: the parts of :data:`PARTS`, one after the other."""
+    """Return the source of an ES module: its files in :data:`PARTS`, concatenated."""
     folder = resources.files(__package__)
     return "\n".join(folder.joinpath(it).read_text(encoding="utf-8") for it in PARTS[module])
 
 
 def _widget_class(picture: type[Picture]) -> Any:
-    """The class of a picture's widget, made when anywidget is there."""
+    """Create the anywidget class for a view. This is done on first use, since anywidget is optional."""
     anywidget, traitlets = optional("anywidget", "widgets"), optional("traitlets", "widgets")
     members = {
-        "__doc__": f"The {picture._kind}, and what is shared with it.",
+        "__doc__": f"The {picture._kind} as a widget.",
         "_esm": source(picture._module),
         "payload": traitlets.Dict().tag(sync=True),
         "height": traitlets.Int(480).tag(sync=True),

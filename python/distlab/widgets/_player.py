@@ -1,4 +1,4 @@
-"""The player: a cluster to play forwards and backwards, with branches for what else might have happened."""
+"""The player: an interactive view that plays a run forwards and backwards, and branches off alternative runs."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from ._picture import Picture, height_of
 from ._recording import Recording, Tables
 
 EVENT_LIMIT = 200_000
-"""How many events one recording holds at most."""
+"""The maximum number of events in one recording."""
 
 CHUNK = 2_000
-"""How many events are recorded more when a player runs past the end."""
+"""The number of additional events to record when playback reaches the end of a recording."""
 
 
 def player(
@@ -39,11 +39,11 @@ def player(
 ) -> Player:
     """Show a cluster as an interactive player: play, step forwards and backwards, and inject faults.
 
-    The player runs a copy; ``cluster`` itself does not change. The picture shows the nodes in a ring, with their roles,
-    timers and logs, and the messages that move between them. In a notebook with a running kernel, click a node to crash
-    it, isolate it and so on; click another one while holding Shift to cut the link between them; click a message to
-    deliver, drop or duplicate it. What follows is recorded as a new branch beside the original run.
-    :meth:`Player.to_html` writes a page with everything that was recorded, which opens without a server or a network.
+    The player runs a copy; ``cluster`` itself does not change. It shows the nodes in a ring, with their roles, timers
+    and logs, and the messages that move between them. In a notebook with a running kernel, click a node to crash it,
+    isolate it and so on; Shift-click a second node to cut the link between the two; click a message to deliver, drop or
+    duplicate it. The run that follows is recorded as a new branch. :meth:`Player.to_html` writes a page with everything
+    that was recorded, which opens without a server or a network.
 
     A cluster in manual mode is played step by step: first the steps of ``script``, then whatever you click. Messages
     wait until you deliver them.
@@ -55,21 +55,22 @@ def player(
     Parameters
     ----------
     cluster : Cluster
-        The cluster to play, from its present state on.
+        The cluster to play, starting from its current state.
     until : duration, optional
         The simulated time up to which to record; by default until there are ``events`` events. Must be None in manual
         mode.
-    script : callable, or sequence of callables and (words, callable)
-        What to do to a cluster in manual mode: ``lambda c: c.campaign("n0").settle()``. Each event that it causes is a
-        step, shown below the given text.
+    script : callable, or sequence of callables and (caption, callable)
+        The actions to apply to a cluster in manual mode: ``lambda c: c.campaign("n0").settle()``. Each event that an
+        action causes is one step, shown below the action's caption.
     events : int
-        How many events to record at first, at most. The player says so if the recording ends before ``until``.
+        The maximum number of events to record at first. The player shows a notice if the recording ends before
+        ``until``.
     branches : mapping of str to callable, or to (duration, callable)
-        Alternative runs by name: on ``{"no leader": ("0.5s", lambda c: c.crash(c.leader))}`` the leader crashes then.
-        Without a time, the change happens at the start of the recording. In manual mode the action is a script, and
-        the time is the number of a step, or the text of a part of the script, after which to branch off.
+        Alternative runs by name: ``{"no leader": ("0.5s", lambda c: c.crash(c.leader))}`` crashes the leader at 0.5 s.
+        Without a time, the action is applied at the start of the recording. In manual mode the action is a script, and
+        the time is the number of a step or the caption of an action, after which the branch starts.
     title : str
-        Written above the picture.
+        The title above the view.
     height : int
         The height in CSS pixels.
 
@@ -113,9 +114,9 @@ def player(
         raise ParameterError("events", events, f"at most {EVENT_LIMIT:,}")
     end_ns = None
     if cluster.manual and until is not None:
-        raise ParameterError("until", until, "None for a cluster in manual mode, which goes by its script")
+        raise ParameterError("until", until, "None for a cluster in manual mode, which follows its script")
     if not cluster.manual and steps_of(script):
-        raise ParameterError("script", script, "a cluster in manual mode to go with it")
+        raise ParameterError("script", script, "no script, unless the cluster is in manual mode")
     if until is not None:
         end_ns = nanoseconds(until, "until")
         if end_ns <= cluster._world.now:
@@ -133,19 +134,19 @@ def player(
 
 @dataclass
 class Branch:
-    """One course of events; it shares what came before with its parent."""
+    """One run in the player. It shares all positions up to ``at`` with its parent."""
 
     name: str
-    parent: int  # -1: none
-    at: int  # the last position of the parent's course that it shares
+    parent: int  # index of the parent branch, or -1
+    at: int  # the last position that is shared with the parent
     recording: Recording
-    most: int  # how far it may be recorded
+    max_events: int  # the maximum number of events to record
     wanted_ns: int | None
     _encoded: tuple[Any, dict[str, Any]] | None = field(default=None, repr=False)
 
     @property
     def notice(self) -> str:
-        """Why the recording ends where it does, if there is something to say."""
+        """The reason why the recording ended early, or an empty string."""
         recording = self.recording
         if recording.stopped:
             return recording.stopped
@@ -154,7 +155,7 @@ class Branch:
         return ""
 
     def encode(self) -> dict[str, Any]:
-        """For the browser; the columns are packed once."""
+        """Encode the branch for the browser. The columns are cached until the recording grows."""
         key = (self.recording.position, self.recording.end_ns)
         if self._encoded is None or self._encoded[0] != key:
             self._encoded = (key, self.recording.encode())
@@ -187,14 +188,14 @@ class Player(Picture):
         self.height = height
         self._title = title
         self._tables = Tables()
-        self._by_hand = cluster.manual
+        self._manual = cluster.manual
         recording: Recording
-        if self._by_hand:
+        if self._manual:
             recording = ManualRecording(cluster.fork(), self._tables, 0, events)
         else:
             recording = Recording(cluster.fork(), self._tables, _sent_ns(cluster))
         recording.begin(False)
-        if not self._by_hand:
+        if not self._manual:
             recording.run(end_ns, events)
         self._branches = [Branch("as it was", -1, 0, recording, events, end_ns)]
 
@@ -206,17 +207,18 @@ class Player(Picture):
         return [it.name for it in self._branches]
 
     def branch(self, name: str, act: Script, at: units.Duration | None = None, of: str | None = None) -> Self:
-        """Add a branch: the run that follows if something is done at a certain time. Returns the player.
+        """Add a branch: the run that follows if an action is applied at a given time. Returns the player.
 
         Parameters
         ----------
         name : str
             The name of the new branch.
         act : callable
-            What to do to a copy of the cluster: ``lambda cluster: cluster.crash("n0")``. In manual mode a script.
+            The action to apply to a copy of the cluster: ``lambda cluster: cluster.crash("n0")``. In manual mode, a
+            script.
         at : duration, optional
-            When to do it; by default at the start of the recording. In manual mode the number of a step, or the text of
-            a part of the script, after which to branch off.
+            The time of the action; by default the start of the recording. In manual mode, the number of a step or the
+            caption of an action, after which the branch starts.
         of : str, optional
             The branch to start from; the first by default.
 
@@ -235,23 +237,22 @@ class Player(Picture):
         units.name(name, "branches", "the name of a branch")
         if name in self.branches:
             raise ParameterError("branches", name, "a name that no other branch has")
-        if not (callable(act) or self._by_hand):
+        if not (callable(act) or self._manual):
             raise ParameterTypeError(f"branches[{name!r}]", act, "a callable, or (time, callable)")
         with units.called("of", "branch"):
             index = self._index(of)
-        time_ns = self._start_ns if at is None else self._within(at, index)
+        time_ns = self._start_ns if at is None else self._recorded_time(at, index)
         self._fork(name, act, index, self._position(index, time_ns), time_ns)
         self._publish()
         return self
 
     def cluster(self, at: units.Duration, branch: str | None = None) -> Cluster:
-        """Return a copy of the cluster as it was at a certain time. Its trace begins there.
+        """Return a copy of the cluster as it was at a given time. The copy's trace starts at that time.
 
         Parameters
         ----------
         at : duration
-            A time within the recording. In manual mode the number of a step, or the text of a part of the script, after
-            which to copy.
+            A time within the recording. In manual mode, the number of a step or the caption of an action.
         branch : str, optional
             The branch; the first by default.
 
@@ -262,7 +263,7 @@ class Player(Picture):
         0.25
         """
         index = self._index(branch)
-        time_ns = self._within(at, index)
+        time_ns = self._recorded_time(at, index)
         return self._moment(index, self._position(index, time_ns), time_ns)[0]
 
     def perform(self, script: Script, branch: str | None = None) -> Self:
@@ -270,7 +271,7 @@ class Player(Picture):
 
         Parameters
         ----------
-        script : callable, or sequence of callables and (words, callable)
+        script : callable, or sequence of callables and (caption, callable)
             As for :func:`player`.
         branch : str, optional
             The branch to continue; the first by default.
@@ -289,13 +290,13 @@ class Player(Picture):
         """
         found = self._branches[self._index(branch)]
         if not isinstance(found.recording, ManualRecording):
-            raise ParameterError("script", script, "a cluster in manual mode to go with it")
+            raise ParameterError("script", script, "no script, unless the cluster is in manual mode")
         found.recording.perform(script)
         self._publish()
         return self
 
     def extend(self, duration: units.Duration, branch: str | None = None) -> Self:
-        """Record more of a branch, by default of the first. Returns the player.
+        """Continue recording a branch, by default the first, for ``duration``. Returns the player.
 
         Raises
         ------
@@ -309,9 +310,9 @@ class Player(Picture):
         True
         """
         found = self._branches[self._index(branch)]
-        if self._by_hand:
+        if self._manual:
             raise ParameterError("duration", duration, "a cluster that is not in manual mode")
-        self._run_on(found, units.positive(duration, "duration"), EVENT_LIMIT)
+        self._extend(found, units.positive(duration, "duration"), EVENT_LIMIT)
         self._publish()
         return self
 
@@ -326,29 +327,29 @@ class Player(Picture):
             raise ParameterError("branch", name, f"one of {', '.join(map(repr, self.branches))}")
         return self.branches.index(name)
 
-    def _within(self, at: units.Duration, index: int) -> int:
-        if self._by_hand:
+    def _recorded_time(self, at: units.Duration, index: int) -> int:
+        if self._manual:
             return self._step(at, index) * BEAT
         time_ns = nanoseconds(at, "at")
         end_ns = self._branches[index].recording.end_ns
         if not self._start_ns <= time_ns <= end_ns:
             bounds = f"from {units.seconds(self._start_ns):g} s to {units.seconds(end_ns):g} s"
-            raise ParameterError("at", at, f"a time that is recorded, {bounds}")
+            raise ParameterError("at", at, f"a time within the recording, {bounds}")
         return time_ns
 
     def _step(self, at: Any, index: int) -> int:
-        """The position of a branch's course that a number, or the words of a part of its script, stand for."""
+        """Return the position in a branch that a step number or the caption of an action refers to."""
         branch = self._branches[index]
         if isinstance(at, str):
             known: dict[str, int] = {}
-            last, most = index, self._last(index)
+            last, max_events = index, self._last(index)
             while last >= 0:
                 found = self._branches[last]
                 ends = ((words, found.at + place) for words, place in found.recording.captions)
-                known = {words: place for words, place in ends if place <= most} | known
-                last, most = found.parent, min(most, found.at)
+                known = {words: place for words, place in ends if place <= max_events} | known
+                last, max_events = found.parent, min(max_events, found.at)
             if at not in known:
-                raise ParameterError("at", at, f"the words of a part of the script: {', '.join(map(repr, known))}")
+                raise ParameterError("at", at, f"the caption of an action in the script: {', '.join(map(repr, known))}")
             return known[at]
         step = units.count(int(at) if isinstance(at, np.integer) else at, "at", least=0)
         if step > self._last(index):
@@ -356,11 +357,11 @@ class Player(Picture):
         return step
 
     def _last(self, index: int) -> int:
-        """The last position of a branch's course."""
+        """Return the last position of a branch, counted from the start of the original run."""
         return self._branches[index].at + self._branches[index].recording.position
 
     def _position(self, index: int, time_ns: int) -> int:
-        """The last position of a branch's course that was reached by a time."""
+        """Return the last position of a branch that was reached at or before ``time_ns``."""
         branch = self._branches[index]
         if branch.parent >= 0 and time_ns < branch.recording.start_ns:
             return self._position(branch.parent, time_ns)
@@ -371,7 +372,7 @@ class Player(Picture):
         return branch.recording.moment(position - branch.at, time_ns)
 
     def _owner(self, index: int, position: int, time_ns: int) -> int:
-        """The branch that holds a moment of a branch's course: itself, or the one it has it from."""
+        """Return the index of the branch whose recording contains the position: this branch or an ancestor."""
         branch = self._branches[index]
         own = position - branch.at
         if branch.parent >= 0 and (time_ns < branch.recording.start_ns or own < branch.recording.checkpoints[0][0]):
@@ -381,11 +382,13 @@ class Player(Picture):
     def _fork(self, name: str, act: Script, index: int, position: int, time_ns: int) -> None:
         cluster, sent_ns = self._moment(index, position, time_ns)
         root = self._branches[0]
-        if self._by_hand:
-            steps = ManualRecording(cluster, self._tables, position, root.most)
+        if self._manual:
+            steps = ManualRecording(cluster, self._tables, position, root.max_events)
             steps.begin(False)
             steps.perform(act)
-            self._branches.append(Branch(name, self._owner(index, position, time_ns), position, steps, root.most, None))
+            self._branches.append(
+                Branch(name, self._owner(index, position, time_ns), position, steps, root.max_events, None)
+            )
             return
         recording = Recording(cluster, self._tables, sent_ns)
         assert callable(act)
@@ -394,24 +397,24 @@ class Player(Picture):
         recording.begin(True)
         span = root.recording.end_ns - self._start_ns
         until_ns = max(root.recording.end_ns, recording.start_ns + span // 4)
-        recording.run(until_ns, root.most)
+        recording.run(until_ns, root.max_events)
         parent = self._owner(index, position, time_ns)
-        self._branches.append(Branch(name, parent, position, recording, root.most, until_ns))
+        self._branches.append(Branch(name, parent, position, recording, root.max_events, until_ns))
 
     @staticmethod
-    def _run_on(branch: Branch, duration_ns: int, most: int) -> None:
+    def _extend(branch: Branch, duration_ns: int, max_events: int) -> None:
         recording = branch.recording
         if recording.stopped:
-            raise ParameterError("branch", branch.name, "a branch that can go on", recording.stopped)
+            raise ParameterError("branch", branch.name, "a branch that has not stopped", recording.stopped)
         if recording.position >= EVENT_LIMIT:
             raise ParameterError(
                 "branch", branch.name, f"a branch with fewer than {EVENT_LIMIT:,} events", branch.notice
             )
         until_ns = recording.end_ns + duration_ns
-        limited = recording.run(until_ns, min(most, EVENT_LIMIT))
-        branch.wanted_ns = until_ns if limited and most == EVENT_LIMIT else None
+        limited = recording.run(until_ns, min(max_events, EVENT_LIMIT))
+        branch.wanted_ns = until_ns if limited and max_events == EVENT_LIMIT else None
 
-    # -- for the browser ------------------------------------------------------------------------------
+    # -- encoding -------------------------------------------------------------------------------------
 
     @property
     def payload(self) -> dict[str, Any]:  # type: ignore[override]
@@ -419,7 +422,7 @@ class Player(Picture):
         return {
             "version": 1,
             "title": self._title,
-            "byHand": self._by_hand,
+            "byHand": self._manual,
             "kinds": [*self._branches[0].recording.cluster._world.trace()["kinds"], *KINDS],
             "messageVerbs": list(MESSAGE_VERBS),
             "verbs": [{"name": name, "when": it.when, "own": name not in FAULT_VERBS} for name, it in verbs.items()],
@@ -429,7 +432,7 @@ class Player(Picture):
         }
 
     def _colours(self) -> list[str]:
-        """The colour of each label, as the space-time diagram has them."""
+        """Return the colour of each label, matching the space-time diagram."""
         labels = np.asarray(list(self._tables.labels), np.str_)
         sent = [it.label for branch in self._branches for it in branch.recording._messages]
         named = colours_of(labels[np.asarray(sent, np.int64)])
@@ -440,48 +443,48 @@ class Player(Picture):
         found = super().widget()
         if new:
             found.live = True
-            found.observe(self._asked, names="asked")
+            found.observe(self._on_request, names="asked")
         return found
 
     def _publish(self) -> None:
         if self._widget is not None:
             self._widget.payload = self.payload
 
-    def _asked(self, change: Any) -> None:
-        """The widget wants a branch to go on, or something to happen to a node."""
-        asked = change["new"]
-        index, problem = int(asked.get("branch", 0)), ""
+    def _on_request(self, change: Any) -> None:
+        """Handle a request from the widget: extend a branch, or apply an action."""
+        request = change["new"]
+        index, problem = int(request.get("branch", 0)), ""
         try:
-            if asked.get("do") == "extend":
+            if request.get("do") == "extend":
                 branch = self._branches[index]
                 end_ns = branch.recording.end_ns
                 next_ns = branch.recording.next_ns or end_ns
                 span = max((end_ns - self._start_ns) // 2, next_ns - end_ns, 1_000_000)
-                self._run_on(branch, span, branch.recording.position + CHUNK)
+                self._extend(branch, span, branch.recording.position + CHUNK)
             else:
-                index = self._act(asked, index)
-        except Exception as error:  # whatever it is, the picture waits for an answer
+                index = self._act(request, index)
+        except Exception as error:  # the widget waits for a response, so every error is reported to it
             problem = str(error) or type(error).__name__
         self._publish()
-        self._widget.answer = {"id": asked.get("id"), "branch": index, "problem": problem}
+        self._widget.answer = {"id": request.get("id"), "branch": index, "problem": problem}
 
-    def _act(self, asked: Mapping[str, Any], index: int) -> int:
-        """Do what is asked: by hand where a branch ends, and otherwise on a branch of its own."""
+    def _act(self, request: Mapping[str, Any], index: int) -> int:
+        """Apply the requested action and return its branch: a new one, except at the end of a branch in manual mode."""
         recordings = [it.recording for it in self._branches]
-        name, act = asked_action(asked, recordings)
-        position, recording = int(asked["position"]), recordings[index]
+        name, act = asked_action(request, recordings)
+        position, recording = int(request["position"]), recordings[index]
         if isinstance(recording, ManualRecording) and position == self._last(index):
             recording.perform(act)
             return index
-        time_ns = position * BEAT if self._by_hand else round(float(asked["time"]) * units.SECOND)
+        time_ns = position * BEAT if self._manual else round(float(request["time"]) * units.SECOND)
         number = 1 + sum(it == name or it.startswith(f"{name} (") for it in self.branches)
         self._fork(name if number == 1 else f"{name} ({number})", act, index, position, time_ns)
         return len(self._branches) - 1
 
-    # -- as a still picture ---------------------------------------------------------------------------
+    # -- static figure --------------------------------------------------------------------------------
 
     def plot(self, at: units.Duration | None = None, branch: str | None = None, ax: Any = None, **options: Any) -> Any:
-        """Plot one moment as a still picture: see :func:`distlab.plot.cluster_ring`.
+        """Plot one moment as a static figure: see :func:`distlab.plot.cluster_ring`.
 
         Parameters
         ----------
@@ -502,7 +505,7 @@ class Player(Picture):
         from ..plot import cluster_ring
 
         index = self._index(branch)
-        time_ns = self._branches[index].recording.end_ns if at is None else self._within(at, index)
+        time_ns = self._branches[index].recording.end_ns if at is None else self._recorded_time(at, index)
         cluster, sent_ns = self._moment(index, self._position(index, time_ns), time_ns)
         return cluster_ring(cluster, ax, sent={id: units.seconds(it) for id, it in sent_ns.items()}, **options)
 
@@ -518,7 +521,7 @@ class Player(Picture):
 
 
 def _sent_ns(cluster: Cluster) -> dict[int, int]:
-    """When messages that are under way were sent, as far as the cluster's own trace tells."""
+    """Return the send times of the messages in flight, by id, for those that are in the cluster's trace."""
     columns = cluster._world.trace()
     waiting = [row["id"] for row in cluster._world.pending(False) if row["src"] is not None]
     codes = [columns["kinds"].index(it) for it in ("send", "duplicate")]

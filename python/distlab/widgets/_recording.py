@@ -1,4 +1,4 @@
-"""Recording of a run: what changed at each event, so that any moment can be restored.
+"""Records the changes that each event of a run causes, so that the player can restore any moment.
 
 A *position* counts the events after which something visible changed; position 0 is the start of the recording.
 """
@@ -17,29 +17,29 @@ from ..cluster.portrait import LogPortrait, Portrait
 from ..errors import InvariantViolation
 from ..plot._records import NOBODY
 from . import _encode
-from ._watched_world import Watched
+from ._observed_world import ObservedWorld
 
 if TYPE_CHECKING:
     from ..cluster import Cluster
 
 CHECKPOINT = 256
-"""After so many events a fork is kept, from which moments are reached again."""
+"""A fork is kept every this many events. Other moments are restored by running the nearest earlier fork forward."""
 
 FOREVER = 2**62
-"""A time that never comes, in nanoseconds."""
+"""A time later than every event, in nanoseconds."""
 
 TEXT_LIMIT = 300
-"""How many characters of a message are kept; what is cut off is counted at its end."""
+"""The maximum length of a message's text. A longer one is truncated, and ends with the number of omitted characters."""
 
 DELIVERED, LOST, PENDING = 0, 1, 2
 
 STORAGE = ("write", "start", "crash", "pause", "resume", "fault")
-"""The kinds of rows after which what a node has written, or whether it runs, may be different."""
+"""The row kinds that can change a node's disk contents, or whether it is running."""
 
 
 @dataclass(slots=True)
 class Message:
-    """A message: when it was sent, at which positions it left and ended, and what it says."""
+    """A recorded message. ``begin`` is the position of its send; ``label`` and ``text`` index the string tables."""
 
     id: int
     sent_ns: int
@@ -47,23 +47,23 @@ class Message:
     source: int
     target: int
     label: int
-    fate: int = -1  # the position at which it ended
+    fate: int = -1  # the position of its delivery or drop, or -1 while it is in flight
     state: int = PENDING
     text: int = 0
-    due_ns: int = 0  # when it was to arrive, if that was ever known
+    due_ns: int = 0  # the scheduled arrival time, or 0 if it is unknown
 
 
 class Words(dict[str, int]):
-    """A table of words: each is written down once, and has a number."""
+    """A string table that assigns consecutive numbers to distinct strings."""
 
     def number(self, word: str) -> int:
-        """The number of a word, a new one if it is new."""
+        """Return the number of a string, adding the string if it is new."""
         return self.setdefault(word, len(self))
 
 
 @dataclass(frozen=True)
 class Tables:
-    """The words of all recordings of a player."""
+    """The string tables that all recordings of a player share."""
 
     labels: Words = field(default_factory=Words)
     texts: Words = field(default_factory=lambda: Words({"": 0}))
@@ -72,83 +72,83 @@ class Tables:
     cuts: Words = field(default_factory=Words)
 
     def encode(self) -> dict[str, Any]:
-        """All tables, for the browser."""
+        """Encode all tables for the browser."""
         return {name: _encode.words(list(getattr(self, name))) for name in self.__dataclass_fields__}
 
 
 class Runner:
-    """Runs a cluster event by event, and looks after each."""
+    """Runs a cluster one event at a time, and calls :meth:`on_change` after each."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.position = 0
-        self.stopped = ""  # why it cannot go on, if it cannot
+        self.stopped = ""  # the invariant violation that ended the run, if any
         self._world = cluster._world
         self._world.set_trace("full")
         self._world.clear_trace()
         self._handled, self._planned = self._world.events, len(cluster._agenda)
 
     def run(self, until_ns: int | None, most: int) -> bool:
-        """Run up to a time (None: for ever) or up to position ``most``; whether it came to that."""
+        """Run until ``until_ns`` (None for no limit) or position ``most``. Return whether that position was reached."""
         end_ns = FOREVER if until_ns is None else until_ns
         try:
             return self.cluster._through_agenda(end_ns, lambda it: self._steps(it, most))
         except InvariantViolation as violation:
             self.stopped = str(violation).splitlines()[0]
-            self._look()
+            self._poll()
             return False
 
     def _steps(self, until_ns: int, most: int) -> bool:
-        self._look()  # what planned code has done since
+        self._poll()  # record the effects of scheduled callbacks
         while self.position < most:
-            if not (self._step(until_ns) | self._look()):
+            if not (self._step(until_ns) | self._poll()):
                 return False
         return True
 
     def _step(self, until_ns: int) -> bool:
-        """Let one thing happen, if it happens by then; whether there may be more."""
+        """Execute the next event if it is due by ``until_ns``. Return whether more events may follow."""
         world = self._world
         if until_ns == FOREVER:
             return world.step()
-        if world.now == until_ns:  # there may be more at this very time
+        if world.now == until_ns:  # other events may be due at the same time
             return any(row["at_ns"] <= until_ns for row in world.pending(False)) and world.step()
         turns = iter((True, False))
         world.run_while(lambda: next(turns, False), until_ns)
         return True
 
-    def _look(self, force: bool = False) -> bool:
-        """Whether something has happened since the last look; ``force``: yes."""
+    def _poll(self, force: bool = False) -> bool:
+        """Advance the position if anything has happened or ``force`` is set. Return whether it advanced."""
         columns, handled, planned = self._world.trace(), self._world.events, len(self.cluster._agenda)
-        # Planned code may do anything; and who handles what has waited for its processor may leave no row.
+        # A scheduled callback can change anything, and an input that was queued for a busy CPU may add no trace row.
         unseen = force or planned != self._planned or not len(columns["kind"])
         if unseen and not force and (handled, planned) == (self._handled, self._planned):
             return False
         self._handled, self._planned = handled, planned
         self._world.clear_trace()
         self.position += 1
-        self.seen(columns, unseen)
+        self.on_change(columns, unseen)
         return True
 
-    def seen(self, columns: Any, unseen: bool) -> None:
-        """Something has happened, perhaps more than rows tell: what a recording is made of."""
+    def on_change(self, columns: Any, unseen: bool) -> None:
+        """Handle the trace rows of a new position. ``unseen`` means that state may have changed without a row."""
 
 
 class Recording(Runner):
-    """A run of a cluster as columns; the cluster runs with it.
+    """A run of a cluster, stored as columns. Recording advances the cluster.
 
     Parameters
     ----------
     cluster : Cluster
-        A fork that nobody else uses.
+        A fork for the exclusive use of the recording.
     tables : Tables
-        Where words go.
+        The string tables.
     sent_ns : mapping of int to int
-        When messages that are under way were sent, by id, as far as it is known.
+        The known send times of the messages in flight, by id.
     start_ns : int, optional
-        When it begins; at the cluster's own time otherwise.
+        The start time of the recording; by default the cluster's current time.
     """
 
-    looks_at_all = False  # whether what happens at a node may change what waits at others
+    reads_all_nodes = False  # whether an event at one node can change the pending events of other nodes
 
     def __init__(
         self, cluster: Cluster, tables: Tables, sent_ns: Mapping[int, int], start_ns: int | None = None
@@ -157,67 +157,67 @@ class Recording(Runner):
         self.tables = tables
         self.start_ns = self._world.now if start_ns is None else start_ns
         self.times_ns: list[int] = []
-        self.captions: list[tuple[str, int]] = []  # parts of a script, and the last position of each
+        self.captions: list[tuple[str, int]] = []  # the caption and last position of each script action
         self.checkpoints: list[tuple[int, Cluster]] = []
         self._rows: list[tuple[int, int, int, int, int]] = []  # position, kind, node, label, number
         self._messages: list[Message] = []
         self._states: list[tuple[int, int, int]] = []  # position, node, state
-        self._timers: list[tuple[int, int, int, int]] = []  # position, node, label, how long from now + 1; 0: not armed
-        self._logs: list[tuple[int, int, int, int, int]] = []  # position, node, first, kept up to, how many new
+        self._timers: list[tuple[int, int, int, int]] = []  # position, node, label, time left + 1 or 0 if unset
+        self._logs: list[tuple[int, int, int, int, int]] = []  # position, node, first, first new, number of new
         self._entries: list[int] = []
         self._cuts: list[tuple[int, int]] = []
-        self._flying: dict[int, Message] = {}
-        self._armed: dict[int, dict[int, int]] = {}  # by node and label, when it goes off
+        self._in_flight: dict[int, Message] = {}
+        self._armed: dict[int, dict[int, int]] = {}  # expiry time by node and label
         self._known_logs: dict[int, LogPortrait] = {}
         self._sketches: dict[int, Any] = {}
         self._numbers: dict[str, int] = {}
         self._edited: set[str] = set()
-        cluster._world = cast("Any", Watched(self._world, self._done))
+        cluster._world = cast("Any", ObservedWorld(self._world, self._on_mutation))
         self._read_all(sent_ns)
 
-    def _done(self, what: str, arguments: Sequence[Any]) -> None:
-        """Somebody has done something to the world from outside, such as planned code."""
+    def _on_mutation(self, what: str, arguments: Sequence[Any]) -> None:
+        """Note a change that was made to the world from outside, for example by a scheduled callback."""
         if what == "edit":
             node = arguments[0]
             self._edited.add(node if isinstance(node, str) else self._world.names[node])
 
     @property
     def now_ns(self) -> int:
-        """When the latest position was reached."""
+        """The time of the latest position."""
         return self._world.now
 
     @property
     def end_ns(self) -> int:
-        """Up to when it is recorded."""
+        """The time up to which the run is recorded."""
         return self._world.now
 
     @property
     def next_ns(self) -> int | None:
-        """When the next thing is to happen; None: nothing waits."""
+        """The time of the next pending event, or None if there is none."""
         waiting = [row["at_ns"] for row in self._world.pending(False)[:1]]
         return min(waiting + [at_ns for at_ns, *_ in self.cluster._agenda[:1]], default=None)
 
     def begin(self, done: bool) -> None:
-        """Whether something was done to the cluster before it runs: it is part of all moments of the recording."""
+        """Take the first checkpoint. If ``done`` is set, an action was just applied, and is recorded first."""
         if done:
-            self._look(force=True)
+            self._poll(force=True)
         self.checkpoints.append((self.position, self.cluster.fork()))
 
-    def keep(self) -> None:
-        """Keep a fork now and then."""
+    def checkpoint(self) -> None:
+        """Keep a fork as a checkpoint every ``CHECKPOINT`` positions."""
         if self.position % CHECKPOINT == 0:
             self.checkpoints.append((self.position, self.cluster.fork()))
 
     def time_ns(self, position: int) -> int:
-        """When a position was reached."""
+        """Return the time at which a position was reached."""
         return self.times_ns[position - 1] if position else self.start_ns
 
     def at(self, time_ns: int) -> int:
-        """The last position that was reached by a time."""
+        """Return the last position that was reached at or before ``time_ns``."""
         return bisect_right(self.times_ns, time_ns)
 
     def moment(self, position: int, time_ns: int) -> tuple[Cluster, dict[int, int]]:
-        """A fork as things stood at a time after a position, and when what was under way had been sent."""
+        """Return a fork at ``position``, advanced to ``time_ns``, and the send times of its messages in flight."""
         at, kept = max((it for it in self.checkpoints if it[0] <= position), key=lambda it: it[0])
         runner = Runner(kept.fork())
         runner.position = at
@@ -233,7 +233,7 @@ class Recording(Runner):
         over = (it for it in self._messages if it.begin <= position and (it.fate < 0 or it.fate > position))
         return {it.id: it.sent_ns for it in over}
 
-    # -- looking --------------------------------------------------------------------------------------
+    # -- reading state --------------------------------------------------------------------------------
 
     def _read_all(self, sent_ns: Mapping[int, int]) -> None:
         waiting = self._world.pending(True)
@@ -244,10 +244,10 @@ class Recording(Runner):
         self._read_messages(waiting)
         self._read_timers(waiting)
         self._read_cuts()
-        everybody = range(len(self._world.names))
-        self._read_nodes(everybody, everybody)
+        all_nodes = range(len(self._world.names))
+        self._read_nodes(all_nodes, all_nodes)
 
-    def seen(self, columns: Any, unseen: bool) -> None:
+    def on_change(self, columns: Any, unseen: bool) -> None:
         kinds, labels, now = columns["kinds"], columns["labels"], self.now_ns
         self.times_ns.append(now)
         touched, rewritten, new, everything = set(), set(), False, unseen
@@ -261,16 +261,16 @@ class Recording(Runner):
                 new = True
                 self._send(id, now, node, peer, labels[label])
             elif kind in ("deliver", "drop"):
-                if id not in self._flying and kind == "deliver":
-                    self._send(id, now, peer, node, labels[label])  # it was put in front of the node
+                if id not in self._in_flight and kind == "deliver":
+                    self._send(id, now, peer, node, labels[label])  # it was injected, so it has no send row
                 self._arrive(id, LOST if kind == "drop" else DELIVERED)
             elif kind != "write":
                 everything |= kind == "fault"
                 number = id if kind in ("note", "call", "reply") else 0
                 self._rows.append((self.position, code, node, self.tables.labels.number(labels[label]), number))
         names = self._world.names
-        # In a large cluster hardly any of what waits has changed.
-        some = None if everything or self.looks_at_all else {it for it in touched if 0 <= it < len(names)}
+        # Read only the pending events of the affected nodes; in a large cluster, most others are unchanged.
+        some = None if everything or self.reads_all_nodes else {it for it in touched if 0 <= it < len(names)}
         waiting = self._world.pending(new, some)
         if new:
             self._read_messages(waiting)
@@ -279,7 +279,7 @@ class Recording(Runner):
             self._read_cuts()
             touched = rewritten = set(range(len(names)))
         self._read_nodes(sorted(it for it in touched if 0 <= it < len(names)), rewritten)
-        self.keep()
+        self.checkpoint()
 
     def _number(self, name: str | None) -> int:
         assert name is not None
@@ -289,27 +289,27 @@ class Recording(Runner):
 
     def _send(self, id: int, sent_ns: int, source: int, target: int, label: str) -> None:
         message = Message(id, sent_ns, self.position, source, target, self.tables.labels.number(label))
-        self._flying[id] = message
+        self._in_flight[id] = message
         self._messages.append(message)
 
     def _arrive(self, id: int, state: int) -> None:
-        message = self._flying.pop(id, None)
+        message = self._in_flight.pop(id, None)
         if message is not None:
             message.fate, message.state = self.position, state
 
     def _read_messages(self, waiting: Sequence[Any]) -> None:
-        """What new messages say, and when they are to arrive."""
+        """Record the text and the scheduled arrival time of each new message."""
         for row in waiting:
-            message = self._flying.get(row["id"])
+            message = self._in_flight.get(row["id"])
             if message is not None and not message.due_ns:
                 message.text = self.tables.texts.number(message_words(row["payload"], row["label"]))
                 message.due_ns = row["at_ns"]
 
     def _read_timers(self, waiting: Sequence[Any], nodes: Collection[int] | None = None) -> None:
-        """What some nodes wait for, or all."""
+        """Record the timers that were set or cleared at ``nodes``, or at all nodes if it is None."""
         due: dict[int, dict[int, int]] = {}
         for row in waiting:
-            if self.waits(row):
+            if self.is_shown(row):
                 timers = due.setdefault(self._number(row["dst"]), {})
                 label = self.tables.labels.number(row["label"])
                 timers[label] = min(row["at_ns"], timers.get(label, row["at_ns"]))
@@ -321,8 +321,8 @@ class Recording(Runner):
             self._timers += [(self.position, node, label, 0) for label in sorted(before.keys() - timers.keys())]
             self._armed[node] = timers
 
-    def waits(self, row: Any) -> bool:
-        """Whether something that waits is shown at its node."""
+    def is_shown(self, row: Any) -> bool:
+        """Return whether to show a pending event at its node."""
         return bool(row["kind"] == "timer")
 
     def _read_cuts(self) -> None:
@@ -330,9 +330,9 @@ class Recording(Runner):
         self._cuts.append((self.position, self.tables.cuts.number(json.dumps(cuts, separators=(",", ":")))))
 
     def _read_nodes(self, nodes: Iterable[int], rewritten: Container[int]) -> None:
-        """What some nodes look like; asked again only where what a sketch shows, or what is on disk, has changed.
+        """Record the portraits of ``nodes``, skipping those whose summary and disk contents are unchanged.
 
-        Of logs only what is new is read, unless somebody has changed them by hand.
+        Only the new entries of a log are read, unless the node's state was edited.
         """
         names = self._world.names
         for node in nodes:
@@ -341,30 +341,30 @@ class Recording(Runner):
                 continue
             self._sketches[node] = sketch
             if known is None or names[node] in self._edited:
-                face = self.cluster.portrait(names[node])
+                portrait = self.cluster.portrait(names[node])
             else:
-                face = self.cluster._portrait_since(names[node], known)
-            self._states.append((self.position, node, self.tables.states.number(self._state(names[node], face))))
-            if face.log is not None:
-                self._read_log(node, face.log)
+                portrait = self.cluster._portrait_since(names[node], known)
+            self._states.append((self.position, node, self.tables.states.number(self._state(names[node], portrait))))
+            if portrait.log is not None:
+                self._read_log(node, portrait.log)
         self._edited.clear()
 
-    def _state(self, name: str, face: Portrait) -> str:
-        """What there is to say about a node but for its log, as JSON."""
+    def _state(self, name: str, portrait: Portrait) -> str:
+        """Return the displayed state of a node, without its log entries, as JSON."""
         state: dict[str, Any] = {
             "up": self._world.is_up(name),
             "paused": self._world.is_paused(name),
-            "role": face.role,
-            "tone": face.tone,
-            "badge": face.badge,
-            "below": face.below,
-            "facts": [[key, fact_words(it)] for key, it in face.facts.items()],
-            "timer": face.timer,
-            "votes": [[self._number(it), said] for it, said in face.votes.items()],
-            "reached": [[self._number(it), index] for it, index in face.reached.items()],
+            "role": portrait.role,
+            "tone": portrait.tone,
+            "badge": portrait.badge,
+            "below": portrait.below,
+            "facts": [[key, fact_words(it)] for key, it in portrait.facts.items()],
+            "timer": portrait.timer,
+            "votes": [[self._number(it), said] for it, said in portrait.votes.items()],
+            "reached": [[self._number(it), index] for it, index in portrait.reached.items()],
         }
-        if face.log is not None:
-            state |= {"committed": face.log.committed, "applied": face.log.applied, "unit": face.log.unit}
+        if portrait.log is not None:
+            state |= {"committed": portrait.log.committed, "applied": portrait.log.applied, "unit": portrait.log.unit}
         return json.dumps(state, separators=(",", ":"))
 
     def _read_log(self, node: int, log: LogPortrait) -> None:
@@ -373,24 +373,24 @@ class Recording(Runner):
         if known is not None and known.first <= log.first <= known.last + 1:
             entries = cast("list[Any]", known.entries)
             del entries[: log.first - known.first]
-        before, same = len(entries), log.kept + _common(entries[log.kept :], log.entries)
+        before, same = len(entries), log.kept + _common_prefix(entries[log.kept :], log.entries)
         new = log.entries[same - log.kept :]
         entries[same:] = new
         self._known_logs[node] = replace(log, entries=entries, kept=0)
         if known is not None and known.first == log.first and same == before and not new:
             return
         self._logs.append((self.position, node, log.first, log.first + same, len(new)))
-        self._entries += [self.tables.entries.number(f"{group}\t{_short(log.words(it))}") for group, it in new]
+        self._entries += [self.tables.entries.number(f"{group}\t{_truncate(log.words(it))}") for group, it in new]
 
     def message(self, place: int) -> tuple[int, str]:
-        """The id of a message, and what it is in a few words."""
+        """Return the id of a recorded message, and a short description of it."""
         it, names = self._messages[place], self._world.names
         return it.id, f"{list(self.tables.labels)[it.label]} {names[it.source]} - {names[it.target]}"
 
-    # -- for the browser ------------------------------------------------------------------------------
+    # -- encoding -------------------------------------------------------------------------------------
 
     def encode(self) -> dict[str, Any]:
-        """The recording: times, columns, and who is in it."""
+        """Encode the recording for the browser: its time range, node names and columns."""
         ring = [self._number(it) for it in self.cluster.nodes]
         names = self._world.names
         groups: dict[str, tuple[Sequence[Sequence[int]], str]] = {
@@ -422,17 +422,17 @@ class Recording(Runner):
         }
 
     def _message_row(self, it: Message) -> list[int]:
-        """Its sending as time before its first position here, its end counted from 1 (0: none), how long it takes."""
+        """Return a message's columns: its age at ``begin``, its fate counted from 1 (0 for none), and its latency."""
         ago, took = self.time_ns(it.begin) - it.sent_ns, max(it.due_ns - it.sent_ns, 0)
         return [ago, it.begin, it.fate + 1, it.state, it.source, it.target, it.label, it.text, took]
 
     def counts(self) -> tuple[int, int]:
-        """How many events there are, and how many messages."""
+        """Return the numbers of events and of messages."""
         return self.position, len(self._messages)
 
 
-def _common(a: Sequence[Any], b: Sequence[Any]) -> int:
-    """How long two sequences are the same."""
+def _common_prefix(a: Sequence[Any], b: Sequence[Any]) -> int:
+    """Return the length of the common prefix of two sequences."""
     most = min(len(a), len(b))
     if a[:most] == b[:most]:
         return most
@@ -440,7 +440,7 @@ def _common(a: Sequence[Any], b: Sequence[Any]) -> int:
 
 
 def fact_words(value: Any) -> str:
-    """A fact in a few words.
+    """Format one value of a node's status as short text.
 
     Examples
     --------
@@ -451,11 +451,11 @@ def fact_words(value: Any) -> str:
         return "-"
     if isinstance(value, bool):
         return "yes" if value else "no"
-    return _short(f"{value:.4g}" if isinstance(value, float) else _compact(value))
+    return _truncate(f"{value:.4g}" if isinstance(value, float) else _compact(value))
 
 
 def message_words(payload: Any, label: str) -> str:
-    """What a message says, a line for each of its fields.
+    """Format a message's payload with one line per field.
 
     Examples
     --------
@@ -472,8 +472,8 @@ def message_words(payload: Any, label: str) -> str:
     if payload is None or payload == label or (isinstance(payload, str) and payload.endswith(label)):
         return ""
     if isinstance(payload, Mapping):
-        return _short("\n".join(f"{key}: {_compact(value)}" for key, value in payload.items()))
-    return _short(_compact(payload))
+        return _truncate("\n".join(f"{key}: {_compact(value)}" for key, value in payload.items()))
+    return _truncate(_compact(payload))
 
 
 def _compact(value: Any) -> str:
@@ -494,6 +494,6 @@ def _compact(value: Any) -> str:
     return str(value)
 
 
-def _short(text: str) -> str:
+def _truncate(text: str) -> str:
     over = len(text) - TEXT_LIMIT
     return text if over <= 0 else f"{text[:TEXT_LIMIT]}… ({over:,} characters more)"

@@ -18,9 +18,9 @@ from . import _encode
 from ._picture import Picture, height_of
 
 STILL_LIMIT = 1_000
-"""How many messages a still picture has at most."""
+"""The maximum number of messages in the static image."""
 
-#: Which events are marked at first; the others can be ticked in the picture.
+#: The event kinds that are marked by default. The view has a checkbox for each of the others.
 MARKED = ("timer", "call", "reply", "sync", "note", "crash", "pause", "resume", "fault")
 
 
@@ -41,10 +41,10 @@ def spacetime(
     """Show the messages of a run as an interactive space-time diagram, with zoom and filters.
 
     In a notebook the result is displayed; :meth:`SpaceTime.to_html` writes a page that opens without a server or a
-    network. Drag to move. Turn the wheel to zoom, holding Ctrl or after a click. Point at an event or a message for
-    details, and click it to shade its causal past and future. Keys: + and - zoom, arrows move, Home shows everything,
-    Escape clears the selection, n and p select the next and previous event. With more than 5,000 messages in view their
-    density is drawn instead.
+    network. Drag to pan. To zoom, scroll while holding Ctrl or after clicking the diagram. Hover over an event or a
+    message for details, and click it to shade its causal past and future. Keys: + and - zoom, arrows pan, Home shows
+    everything, Escape clears the selection, n and p select the next and previous event. With more than 5,000 messages
+    in view, their density is drawn instead.
 
     Parameters
     ----------
@@ -65,12 +65,12 @@ def spacetime(
         The row of the event whose causal past and future are shaded at first.
     chain : True, int or sequence of int, optional
         The critical path to highlight, as in :func:`distlab.plot.spacetime`.
-    details : mapping of str to words by row, optional
+    details : mapping of str to texts by row, optional
         More details about events: for each heading, such as ``"message"`` or ``"state after"``, a mapping of rows to
         texts, or a list with a text (or None) for every row. Other values are converted by ``str``. Texts are cut off
         after 2,000 characters. See :func:`distlab.widgets.watched`.
     title : str
-        Written above the picture.
+        The title above the view.
     height : int
         The height in CSS pixels.
 
@@ -154,7 +154,7 @@ class SpaceTime(Picture):
     _module = "spacetime.js"
     _kind = "space-time diagram"
     _traits = MappingProxyType({"selected": ("Int", -1), "live": ("Bool", False), "again": ("Int", 0)})
-    _again: Callable[[], SpaceTime] | None = None  # the same of a run that is recorded in full
+    _again: Callable[[], SpaceTime] | None = None  # repeats the run with a full trace, and returns its view
 
     def __init__(
         self, trace: Any, payload: dict[str, Any], selected: int, height: int, shown: Mapping[str, Any]
@@ -178,24 +178,24 @@ class SpaceTime(Picture):
         return found
 
     def _record(self) -> None:
-        """Runs the cluster again, because somebody has asked for its messages, and shows them."""
+        """Repeat the run with a full trace, at the user's request, and show the result."""
         assert self._again is not None
         try:
             found = self._again()
             self.trace, self.payload = found.trace, found.payload
-        except Exception as error:  # whatever it is, the picture waits for an answer
-            self.payload = {**self.payload, "notice": f"The run cannot be had again: {error}"}
+        except Exception as error:  # the widget waits for a response, so every error is reported to it
+            self.payload = {**self.payload, "notice": f"The run cannot be repeated: {error}"}
         self._widget.live = False
         self._widget.payload = self.payload
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot the diagram as a still picture, with the options of :func:`distlab.plot.spacetime`."""
+        """Plot the diagram as a static figure, with the options of :func:`distlab.plot.spacetime`."""
         from ..plot import spacetime as still
 
         return still(self.trace, ax=ax, **(self._shown | options))
 
     def _sketch(self) -> Any:
-        """All that is shown at first, or as much of its beginning as can be told apart."""
+        """Plot the initial window, limited to its first ``STILL_LIMIT`` messages."""
         time, kind = (np.asarray(self.trace.columns[it]) for it in ("time", "kind"))
         begin, end = self.payload["window"] or (-np.inf, np.inf)
         sent = time[(kind == list(self.trace.columns["kinds"]).index("send")) & (time >= begin) & (time <= end)]
@@ -213,7 +213,7 @@ class SpaceTime(Picture):
 
 
 def _trace_of(source: Any) -> Any:
-    """The trace of a cluster, or what is one already."""
+    """Return the trace of a cluster, or ``source`` itself if it is a trace or a mapping of columns."""
     found = getattr(source, "trace", source)
     if not isinstance(found, Mapping) and not isinstance(getattr(found, "columns", None), Mapping):
         raise ParameterTypeError("source", source, "a cluster, a trace, or a mapping of columns")

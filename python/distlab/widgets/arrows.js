@@ -1,19 +1,19 @@
 /**
- * Messages as arrows between lanes, or, where there are too many, their density.
+ * Draws messages as arrows between lanes, or as a density map if there are too many.
  *
- * The cost of a frame depends on what is in view, not on the length of the trace: messages are sorted by when they
- * leave, with the latest arrival of each block, and above `ARROW_LIMIT` in view their density is drawn instead.
+ * The cost of a frame depends on the messages in view, not on the length of the trace: messages are sorted by send
+ * time, and each block of them stores its latest arrival time.
  */
 
-/** So many arrows are drawn one by one; more than that are drawn as density. */
+/** Above this number of messages in view, their density is drawn instead of arrows. */
 export const ARROW_LIMIT = 5000;
-/** Up to so many arrows have heads and dashes; up to so many, their kind is written beside them. */
+/** Arrows have heads and dashes up to `HEAD_LIMIT` messages in view, and labels up to `WORD_LIMIT`. */
 export const HEAD_LIMIT = 700;
 export const WORD_LIMIT = 24;
-/** How wide a column of the density is, in CSS pixels. */
+/** The width of one column of the density map, in CSS pixels. */
 const COLUMN = 2;
 
-/** Whether two words, each written along a line, come too close to each other to be read. */
+/** Returns whether two labels, each written along a line, overlap. */
 function collide(a, b) {
   return [-1, -0.5, 0, 0.5, 1].some((share) => {
     const x = a.x + share * a.half * a.along[0] - b.x,
@@ -23,7 +23,7 @@ function collide(a, b) {
   });
 }
 
-/** Draws what nodes sent each other. */
+/** The layer of the diagram that draws messages. */
 class Arrows extends View {
   drawMessages() {
     const { view } = this,
@@ -34,8 +34,8 @@ class Arrows extends View {
     else this.drawArrows(count);
   }
 
-  /** 1: what belongs to the cone of the chosen event, or all if there is none; 0: the rest. */
-  matters(message) {
+  /** Returns 1 if the message is in the causal cone of the selected event, or if none is selected, and 0 otherwise. */
+  inCone(message) {
     const { role, sent, data } = this;
     if (!role) return 1;
     const fate = sent.fate[message],
@@ -44,7 +44,7 @@ class Arrows extends View {
     return arrived === PAST || arrived === CHOSEN || (send >= 0 && role[send] >= CHOSEN) ? 1 : 0;
   }
 
-  /** How many messages cross each gap between lanes in each column, in the mean colour of their kinds. */
+  /** Draws the number of messages that cross each gap between lanes in each column, in their mean colour. */
   drawDensity(count) {
     const { g, placed, found, lanes, role } = this,
       { a: first, b: second, begin: begins, end: ends, colour } = placed;
@@ -66,7 +66,7 @@ class Arrows extends View {
       if (placed.lost[i] && end >= 0 && end < columns) lost[(end | 0) * lanes.length + a] = 1;
       if (a > b) [a, b, begin, end] = [b, a, end, begin];
       const slope = (end - begin) / (b - a),
-        weight = role && !this.matters(placed.order[i]) ? 0.06 : 1;
+        weight = role && !this.inCone(placed.order[i]) ? 0.06 : 1;
       for (let gap = a, at = begin + 0.5 * slope; gap < b; gap++, at += slope) {
         if (at >= 0 && at < columns) sums[(gap * columns + (at | 0)) * kinds + colour[i]] += weight;
       }
@@ -123,7 +123,7 @@ class Arrows extends View {
     }
   }
 
-  /** The ends of a message in pixels, cut off where it leaves the window. */
+  /** Returns the end points of a message in pixels, clipped to slightly more than the window. */
   ends(place) {
     const message = this.placed.order[place],
       { sent } = this;
@@ -146,7 +146,7 @@ class Arrows extends View {
     const groups = new Map();
     for (let k = 0; k < count; k++) {
       const message = placed.order[found[k]],
-        matters = this.matters(message);
+        matters = this.inCone(message);
       const dashes = !detailed ? 0 : sent.copy[message] ? 2 : sent.state[message] !== DELIVERED ? 1 : 0;
       const key = matters * 1e6 + 3 * data.colour_of[sent.label[message]] + dashes;
       if (!groups.has(key)) groups.set(key, []);
@@ -172,17 +172,17 @@ class Arrows extends View {
 
   strokeAll(places) {
     const g = this.g;
-    // Without a graphics card, hairlines are fast together and wide lines are fast one by one.
+    // With software rendering, hairlines are fastest in one path, and wide lines are fastest in separate paths.
     const together = g.lineWidth * this.ratio > 1 ? 1 : 500;
     for (let start = 0; start < places.length; start += together) {
       g.beginPath();
-      for (let k = start; k < Math.min(start + together, places.length); k++) this.trace(places[k]);
+      for (let k = start; k < Math.min(start + together, places.length); k++) this.addToPath(places[k]);
       g.stroke();
     }
   }
 
-  /** Adds one message to the path: a line, or an arc if it is to its sender. */
-  trace(place) {
+  /** Adds one message to the current path: a line, or an arc for a message from a node to itself. */
+  addToPath(place) {
     const [x0, y0, x1, y1] = this.ends(place),
       g = this.g,
       message = this.placed.order[place];
@@ -250,7 +250,7 @@ class Arrows extends View {
       g.rotate(Math.abs(angle) > Math.PI / 2 ? angle + Math.PI : angle);
       g.strokeStyle = this.look.back;
       g.lineWidth = 3;
-      g.globalAlpha = this.matters(message) ? 1 : 0.3;
+      g.globalAlpha = this.inCone(message) ? 1 : 0.3;
       g.strokeText(text, 0, -2);
       g.fillStyle = this.colours[data.colour_of[sent.label[message]]];
       g.fillText(text, 0, -2);

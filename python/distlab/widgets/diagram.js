@@ -1,11 +1,9 @@
-/**
- * The space-time diagram: what is drawn above what, what is emphasised, and what is at a point.
- */
+/** The space-time diagram: drawing order, highlighting and hit testing. */
 
-/** How high the strip is that shows the whole trace. */
+/** The height of the overview strip, in CSS pixels. */
 const OVERVIEW = 24;
 
-/** A picture on a canvas. Knows no other element. */
+/** Draws the whole diagram on a canvas. It uses no other DOM element. */
 class Diagram extends Lanes {
   draw() {
     const g = this.g,
@@ -64,7 +62,7 @@ class Diagram extends Lanes {
     this.writeCuts(words, this.y(0) - reach + 11);
   }
 
-  /** The names of cuts at their upper ends, below each other where they would overlap. */
+  /** Writes the name of each cut at its upper end, stacking names that would overlap. */
   writeCuts(words, y) {
     const { g, look } = this,
       taken = [];
@@ -84,14 +82,14 @@ class Diagram extends Lanes {
     }
   }
 
-  /** Messages that break a cut, the critical path, the chosen event, and what the pointer is at, above all others. */
+  /** Highlights the messages that violate a cut, the critical path, the selected event and the hovered item. */
   drawEmphasis() {
     const { g, sent, placed, data, look } = this;
     const line = (place, colour, width) => {
       g.strokeStyle = g.fillStyle = colour;
       g.lineWidth = width;
       g.beginPath();
-      this.trace(place);
+      this.addToPath(place);
       g.stroke();
       this.fillHeads([place]);
     };
@@ -142,7 +140,7 @@ class Diagram extends Lanes {
     g.stroke();
   }
 
-  /** The whole trace in one strip: how many messages leave when, and which part of it is in view. */
+  /** Draws the overview strip: a histogram of send times over the whole trace, with the current window marked. */
   drawOverview() {
     const { g, look, extent, view } = this,
       y = this.height - OVERVIEW - 8,
@@ -175,7 +173,7 @@ class Diagram extends Lanes {
     g.strokeRect(Math.round(a) + 0.5, y + 0.5, Math.max(Math.round(b - a) - 1, 2), OVERVIEW - 1);
   }
 
-  /** What is at a point: `{ row }` of an event, `{ place }` of a message, or null. */
+  /** Returns the item at a point: an event (`row`), a message (`place`), or null. The unused index is -1. */
   hit(px, py) {
     if (px < this.left - 4 || py > this.height - BOTTOM || !this.lanes.length) return null;
     const { data, x, sent, placed } = this,
@@ -186,8 +184,8 @@ class Diagram extends Lanes {
       let best = -1,
         least = 8;
       for (let i = first; i < last; i++) {
-        if (!this.wants(rows[i])) continue;
-        // Of several at one place the one with a mark is meant, then what arrived.
+        if (!this.isSelectable(rows[i])) continue;
+        // Among events at the same point, prefer one with a marker, then a delivery, then a send.
         const kind = data.kind[rows[i]],
           behind = kind === data.code.send ? 0.6 : kind === data.code.deliver ? 0.5 : 0;
         const far = Math.abs(this.px(x[rows[i]]) - px) + behind;
@@ -210,24 +208,24 @@ class Diagram extends Lanes {
     return best < 0 ? null : { row: -1, place: best };
   }
 
-  /** Whether an event can be pointed at: its kind is marked, or it is an end of a message that is drawn. */
-  wants(row) {
+  /** Returns whether an event can be hit: its kind has a visible marker, or it is an end of a visible message. */
+  isSelectable(row) {
     const { data, marks, labels } = this,
       kind = data.kind[row];
     return kind === data.code.send || kind === data.code.deliver ? labels[data.label[row]] : marks[kind];
   }
 
-  /** A title and pairs of words about what was hit. */
+  /** Returns the tooltip of an item as a title and a list of (name, value) pairs. */
   describe(hit) {
     const { data, sent, placed } = this,
-      name = (node) => data.names[node] ?? "nobody";
+      name = (node) => data.names[node] ?? "none";
     if (hit.row < 0) {
       const message = placed.order[hit.place],
         row = sent.row[message],
         fate = sent.fate[message];
       const end =
         sent.state[message] === PENDING
-          ? "under way when the trace ends"
+          ? "in flight when the trace ends"
           : sent.state[message] === LOST
             ? `lost (${data.labels[data.label[fate]]}) at ${moment(data.time[fate])}`
             : `${moment(data.time[fate])}, after ${duration(data.time[fate] - data.time[row])}`;
@@ -236,12 +234,12 @@ class Diagram extends Lanes {
         ["to", name(sent.to[message])],
         ["arrived", end],
       ];
-      if (sent.copy[message]) pairs.push(["copy", "made by the network"]);
+      if (sent.copy[message]) pairs.push(["duplicate", "made by the network"]);
       return [data.labels[sent.label[message]], [...pairs, ...this.detailsOf(row)]];
     }
     const row = hit.row,
       kind = data.kinds[data.kind[row]],
-      peer = data.peer[row] === NOBODY ? null : name(data.peer[row]);
+      peer = data.peer[row] === NO_NODE ? null : name(data.peer[row]);
     const about = peer ? [[kind === "send" ? "to" : "from", peer]] : [];
     const clock = ["note", "call", "reply"].includes(kind) ? [["number", number(data.number[row])]] : [];
     const pairs = [
@@ -253,12 +251,12 @@ class Diagram extends Lanes {
       ["row", number(row)],
       ...this.detailsOf(row),
     ];
-    const beside = this.beside(row);
-    if (beside.length) pairs.push(["with it", beside.join(", ")]);
+    const beside = this.simultaneous(row);
+    if (beside.length) pairs.push(["at the same time", beside.join(", ")]);
     return [`${kind} ${data.labels[data.label[row]]}`, pairs];
   }
 
-  /** What was said about an event; what lasts, was said about the last event of its node that had words. */
+  /** Returns the user's details for an event. A lasting detail falls back to the node's latest earlier text. */
   detailsOf(row) {
     const { data, is } = this;
     return data.details.flatMap(({ name, rows, words, table, lasting }) => {
@@ -271,8 +269,8 @@ class Diagram extends Lanes {
     });
   }
 
-  /** What else happened at the same node at the same time. */
-  beside(row) {
+  /** Returns descriptions of the other events at the same node and time. */
+  simultaneous(row) {
     const { data, is } = this,
       found = [];
     for (const way of [-1, 1]) {

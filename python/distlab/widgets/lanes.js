@@ -1,11 +1,9 @@
-/**
- * Nodes as lanes: when each was up, what happened there, and what went wrong around them.
- */
+/** Draws a lane for each node, with its downtime and local events, and shades network faults. */
 
-/** So many marks are drawn one by one; more are drawn as bars along the lanes. */
+/** Above this number of event markers in view, they are merged into bars along the lanes. */
 export const MARK_LIMIT = 1500;
 
-/** Draws what messages go between. */
+/** The layer of the diagram that draws the grid, the lanes and the event markers. */
 class Lanes extends Arrows {
   drawGrid(bottom) {
     const { g, view, look, axis } = this,
@@ -38,7 +36,7 @@ class Lanes extends Arrows {
     g.stroke();
     g.textAlign = "right";
     g.fillStyle = look.ink;
-    g.fillText(axis === "time" ? `time (${unit})` : "Lamport stamp", end + 4, bottom + 4);
+    g.fillText(axis === "time" ? `time (${unit})` : "Lamport timestamp", end + 4, bottom + 4);
   }
 
   drawFaults(bottom) {
@@ -68,7 +66,7 @@ class Lanes extends Arrows {
     }
   }
 
-  /** A region to one side of a line through all lanes. */
+  /** Fills the area to the left (`side` < 0) or right of a line that crosses each node's lane at `edges[node]`. */
   region(edges, side) {
     const { g } = this,
       away = side < 0 ? this.left - 30 : this.left + this.plot + 30;
@@ -113,8 +111,8 @@ class Lanes extends Arrows {
         g.lineTo(to, y);
         g.stroke();
       };
-      for (const [whose, begun, ended, state] of data.spans) {
-        if (whose !== node) continue;
+      for (const [spanNode, begun, ended, state] of data.spans) {
+        if (spanNode !== node) continue;
         const a = clamp(this.px(x[begun]), this.left, end),
           b = ended < 0 ? end : clamp(this.px(x[ended]), this.left, end);
         line(a, []);
@@ -147,12 +145,12 @@ class Lanes extends Arrows {
 
   drawMarks() {
     const ranges = this.lanes.map((node) => this.rowsInView(this.marked[node]));
-    if (ranges.reduce((sum, [a, b]) => sum + b - a, 0) > MARK_LIMIT) this.drawCrowd(ranges);
+    if (ranges.reduce((sum, [a, b]) => sum + b - a, 0) > MARK_LIMIT) this.drawMergedMarks(ranges);
     else this.drawShapes(ranges);
   }
 
-  /** The marks of each kind on a lane as bars, one for all that are close to each other. */
-  drawCrowd(ranges) {
+  /** Draws the markers of each kind as bars, merging those that are within three pixels of each other. */
+  drawMergedMarks(ranges) {
     const { g, data, x, look } = this,
       kinds = data.kinds.length;
     const bars = data.kinds.map(() => []),

@@ -1,11 +1,9 @@
-/**
- * What stands for what in a space-time diagram: shapes, colours and dashes, on the canvas and in the legend.
- */
+/** The shapes, colours and dash patterns of a space-time diagram, for the canvas and for the legend. */
 
-/** How lines are interrupted: not, because they do not arrive, because they are copies. */
+/** Dash patterns of delivered messages, undelivered messages and duplicates. */
 const DASHES = [[], [6, 4], [2, 3]];
 
-/** What happens at one node and is marked on its lane: a shape and a colour. */
+/** The marker shape and colour of each kind of local event. */
 const MARKS = {
   start: ["tick", "line"],
   timer: ["down", "black"],
@@ -71,7 +69,7 @@ function shape(g, name, x, y, r) {
   }
 }
 
-/** A small picture for the legend: the words of `draw` become a path. */
+/** Returns an SVG icon for the legend. `draw` makes canvas path calls, and returns the attributes of the path. */
 function sample(draw) {
   const template = document.createElement("template");
   template.innerHTML = '<svg width="22" height="12" aria-hidden="true"><path></path></svg>';

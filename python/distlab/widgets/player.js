@@ -1,13 +1,13 @@
 /**
- * The player: what a run was like, forwards and backwards in time, and how it goes on where something breaks.
+ * The player: plays a recorded run forwards and backwards, and sends the user's actions to the Python kernel.
  *
- * Plain JavaScript without dependencies; Python puts `shared.js`, `recording.js`, `ring.js` and `strip.js`, of which each
- * knows only those before it, in front of this part, so that it is one ES module. `render({ model, el })` is what
- * anywidget calls; a stand-alone page calls it with a model of its own.
+ * Plain JavaScript without dependencies. Python prepends `shared.js`, `recording.js`, `ring.js` and `strip.js` to this
+ * file to form one ES module; each file may use only those before it. anywidget calls `render({ model, el })`, and a
+ * stand-alone page calls it with a model of its own.
  */
 
-/** While nothing moves, the time up to what comes next passes by half in about so many seconds. */
-const HURRY = 0.06;
+/** While no message is in flight, playback halves the simulated time to the next event every this many real seconds. */
+const IDLE_HALF_LIFE = 0.06;
 const PLAYER_CSS = `
 .dlpl{outline:none}
 .dlpl .dlst-panel{width:236px}
@@ -37,7 +37,7 @@ const PLAYER_CSS = `
 @media (max-width:620px){.dlpl-wide{display:none}}
 `;
 
-/** Icons of the buttons, as paths in a square of 16. */
+/** Button icons, as SVG paths in a 16 x 16 box. */
 const ICONS = {
   begin: "M3 3h2v10H3zM13 3v10L6 8z",
   back: "M11 3v10L4 8z",
@@ -55,10 +55,10 @@ function icon(name) {
   return svg;
 }
 
-/** How long an answer of the kernel is waited for, in milliseconds. */
-const PATIENCE = 15000;
+/** The time to wait for a response from the kernel, in milliseconds. */
+const RESPONSE_TIMEOUT = 15000;
 
-/** One player on a page: canvases, panel, pointer and keys, and what is asked of the kernel. */
+/** One player on a page: its canvases and side panel, input handling, and requests to the kernel. */
 class Player {
   constructor(data, model, el) {
     Object.assign(this, {
@@ -74,8 +74,8 @@ class Player {
       asked: 0,
       problem: "",
     });
-    this.head = new Head(data);
-    this.speed = data.byHand ? 2 : usualSpeed(data.recordings[0].usual);
+    this.head = new Playhead(data);
+    this.speed = data.byHand ? 2 : initialSpeed(data.recordings[0].usual);
     this.live = Boolean(model.get("live"));
     this.build();
     this.listen();
@@ -85,7 +85,7 @@ class Player {
     this.undo.push(() => observer.disconnect());
     this.panel.hidden = el.clientWidth > 0 && el.clientWidth < 900;
     this.resize();
-    if (typeof model.get("height") === "string") this.root.focus({ preventScroll: true }); // a page of its own
+    if (typeof model.get("height") === "string") this.root.focus({ preventScroll: true }); // stand-alone page
   }
 
   // -- elements ------------------------------------------------------------------------------------
@@ -97,7 +97,7 @@ class Player {
     this.ring = new Ring(data, this.canvas);
     this.strip = new Strip(data, this.stripCanvas);
     this.tip = make("div", { class: "dlst-tip", role: "tooltip", hidden: true });
-    this.panel = make("div", { class: "dlst-panel", "aria-label": "the chosen node, and the legend" });
+    this.panel = make("div", { class: "dlst-panel", "aria-label": "selected node and legend" });
     this.caption = make("div", { class: "dlpl-caption", hidden: true });
     this.stage = make("div", { class: "dlst-stage" }, this.canvas, this.caption, this.tip);
     this.told = make("div", { class: "dlpl-told", role: "status" });
@@ -132,7 +132,7 @@ class Player {
       { class: "dlst-bar" },
       ...title,
       this.branchLabel,
-      this.button("Details", "Show or hide the panel with the chosen node and the legend (d)", () =>
+      this.button("Details", "Show or hide the panel with the selected node and the legend (d)", () =>
         this.togglePanel(),
       ),
       this.status,
@@ -142,31 +142,31 @@ class Player {
   transport() {
     this.playButton = this.button(icon("play"), "Play (space)", () => this.toggle(), { class: "dlpl-play" });
     this.time = make("span", { class: "dlpl-time" });
-    this.speedWord = make("span", { class: "dlpl-speed", title: "Simulated time that passes in a second" });
-    this.hurryButton = this.button("skip quiet", "Pass quickly over the time in which no message is under way", () => this.toggleHurry(), {
+    this.speedWord = make("span", { class: "dlpl-speed", title: "Simulated time per second of playback" });
+    this.skipIdleButton = this.button("skip idle", "Fast-forward while no message is in flight", () => this.toggleSkipIdle(), {
       "aria-pressed": "true",
     });
     return make(
       "div",
-      { class: "dlpl-bar", role: "toolbar", "aria-label": "playing" },
+      { class: "dlpl-bar", role: "toolbar", "aria-label": "playback" },
       this.button(icon("begin"), "To the beginning (Home)", () => this.key("Home")),
       this.button(icon("back"), "One event back (left arrow)", () => this.key("ArrowLeft")),
       this.playButton,
-      this.button(icon("forth"), "One event on (right arrow)", () => this.key("ArrowRight")),
+      this.button(icon("forth"), "One event forward (right arrow)", () => this.key("ArrowRight")),
       this.button(icon("end"), "To the end (End)", () => this.key("End")),
       this.time,
       this.button("−", "Slower (-)", () => this.key("-")),
       this.speedWord,
       this.button("+", "Faster (+)", () => this.key("+")),
-      ...(this.data.byHand ? this.handButtons() : [this.hurryButton]),
+      ...(this.data.byHand ? this.manualButtons() : [this.skipIdleButton]),
       make("small", { class: "dlpl-wide" }, "space plays, arrows step, n and p jump"),
     );
   }
 
-  /** What may be done by hand to the whole cluster. */
-  handButtons() {
+  /** Returns the manual-mode buttons that act on the whole cluster. */
+  manualButtons() {
     if (!this.live) return [];
-    const title = "Deliver all messages, and those that they cause; timers wait";
+    const title = "Deliver all messages, including those that they cause; no timer fires";
     return [this.button("deliver all", title, () => this.ask({ verb: "deliver all" }), { class: "dlpl-all" })];
   }
 
@@ -188,7 +188,7 @@ class Player {
     this.undo.push(followTheme(this.el, apply));
   }
 
-  /** The panel: the chosen node and what may be done to it, then the legend. */
+  /** Fills the side panel with a box for the selection, followed by the legend. */
   fillLegend() {
     this.chosenBox = make("fieldset", { "data-group": "chosen" });
     const { ring, data } = this,
@@ -209,13 +209,13 @@ class Player {
       nodes.push([disc(tone ?? look.panel, tone ?? look.line), state.role]);
     }
     for (const [draw, words] of nodes) line(draw, words);
-    line((g) => this.small(() => ring.drawCross(11, 8, 4, look.lost), g), "down, or a message that is lost");
+    line((g) => this.small(() => ring.drawCross(11, 8, 4, look.lost), g), "node down, or message lost");
     line((g) => {
       Object.assign(g, { strokeStyle: look.soft, lineWidth: 3 });
       g.beginPath();
       g.arc(11, 8, 6, -TAU / 4, TAU / 3);
       g.stroke();
-    }, "time left to its timer");
+    }, "time until its timer fires");
     if (ring.hasLogs) this.logLegend(line, look);
     const kinds = ring.kinds.slice(0, 12).map((label) =>
       make(
@@ -273,10 +273,10 @@ class Player {
     line((g) => {
       g.fillStyle = look.past;
       g.fillRect(10, 1, 2.4, 14);
-    }, "known to agree up to here");
+    }, "matches the leader up to here");
   }
 
-  /** A small picture for the legend. */
+  /** Returns a small canvas for the legend, painted by `draw`. */
   sample(draw) {
     const canvas = make("canvas", { "aria-hidden": "true" }),
       ratio = globalThis.devicePixelRatio || 1;
@@ -288,7 +288,7 @@ class Player {
     return canvas;
   }
 
-  /** Lets the ring draw on another canvas. */
+  /** Calls `draw` with the ring's drawing context temporarily replaced by `g`. */
   small(draw, g) {
     const own = this.ring.g;
     this.ring.g = g;
@@ -307,8 +307,8 @@ class Player {
     if (shown === this.shownFacts) return;
     this.shownFacts = shown;
     const hint = this.live
-      ? "Click a node to see more of it, and to break it. With Shift, click another one to cut the link between them, or to mend it."
-      : "Click a node to see more of it. To crash, cut off or restart nodes here, show the player in a notebook with a running kernel.";
+      ? "Click a node to see its state and to inject faults. Shift-click a second node to cut or repair the link between them."
+      : "Click a node to see its state. To crash, isolate or restart nodes, open the player in a notebook with a running kernel.";
     const children = !state
       ? [make("legend", {}, "Node"), make("div", { class: "dlpl-hint" }, hint)]
       : [
@@ -323,7 +323,7 @@ class Player {
     this.showChosen(children);
   }
 
-  /** The chosen message: what it carries, and what may be done to it while it is under way. */
+  /** Shows the selected message in the panel: its contents, and the available actions if it is in flight. */
   fillPicked() {
     const { ring, data } = this,
       { recording, message } = ring.picked,
@@ -343,10 +343,10 @@ class Player {
 
   verbButton(words, question) {
     const { head } = this,
-      goesOn = this.data.byHand && head.position === head.course.last;
+      extendsBranch = this.data.byHand && head.position === head.course.last;
     return this.button(
       words,
-      goesOn ? words : `${words}: begins a branch here`,
+      extendsBranch ? words : `${words}: starts a new branch here`,
       () => this.ask(question),
       this.waiting ? { disabled: true } : {},
     );
@@ -357,12 +357,12 @@ class Player {
   }
 
   showChosen(children) {
-    if (this.waiting) children.push(make("div", { class: "dlpl-hint" }, "asking the kernel…"));
+    if (this.waiting) children.push(make("div", { class: "dlpl-hint" }, "waiting for the kernel…"));
     if (this.problem) children.push(make("div", { class: "dlpl-problem", role: "alert" }, this.problem));
     this.chosenBox.replaceChildren(...children);
   }
 
-  /** What may be done to a node as it is: words, and what is asked of the kernel. */
+  /** Returns the actions that a node's state allows, each as a label and a request to the kernel. */
   verbsOf(node, state) {
     const name = this.ring.recording.names[node],
       manual = this.data.byHand && state.up && !state.paused;
@@ -404,7 +404,7 @@ class Player {
     this.frame ||= requestAnimationFrame((now) => this.tick(now));
   }
 
-  /** One frame: moves on if it plays, draws, and asks for the next one while there is something to come. */
+  /** Renders one frame. During playback it also advances the time and requests the next frame. */
   tick(now) {
     this.frame = 0;
     if (this.playing) this.advance(Math.min(now - (this.last ?? now), 100) / 1000);
@@ -413,7 +413,7 @@ class Player {
       if (this.ring.ratio !== (globalThis.devicePixelRatio || 1)) this.measure();
       this.ring.draw(this.head);
       this.strip.draw(this.head);
-      this.tell();
+      this.updateStatus();
       this.fillChosen();
     }
     if (this.playing) this.invalidate();
@@ -425,7 +425,7 @@ class Player {
       quiet = this.hurry && !this.data.byHand && !this.ring.flying?.length;
     if (this.goal !== null) return this.approach(seconds);
     let on = seconds * this.speed;
-    if (quiet) on = Math.max(on, (head.course.stirs(head.time) - head.time) * (1 - 0.5 ** (seconds / HURRY)));
+    if (quiet) on = Math.max(on, (head.course.nextActivity(head.time) - head.time) * (1 - 0.5 ** (seconds / IDLE_HALF_LIFE)));
     if (!head.advance(on)) return;
     const { stopped, idle } = this.data.branches[head.branch];
     if (this.live && !this.data.byHand && !this.waiting && !stopped && !idle)
@@ -433,7 +433,7 @@ class Player {
     else if (!this.waiting) this.pause();
   }
 
-  /** By hand: on to the place that was asked for, and not further. */
+  /** In manual mode, advances playback towards the position `goal`, and pauses there. */
   approach(seconds) {
     const { head, goal } = this,
       end = head.course.restOf(goal);
@@ -443,7 +443,7 @@ class Player {
     this.pause();
   }
 
-  /** By hand: lets the next events be seen to happen. */
+  /** In manual mode, animates the next `count` events. */
   glide(count) {
     const { head } = this,
       from = this.goal ?? head.position;
@@ -456,17 +456,17 @@ class Player {
     this.invalidate();
   }
 
-  tell() {
+  updateStatus() {
     const { head, data } = this,
       { course, position, time } = head,
       { recording, at } = course.locate(position);
     const told = recording.told(at),
       { idle } = data.branches[head.branch],
-      notice = time < course.end ? "" : recording.notice || (idle && !data.byHand ? "nothing is left to happen" : "");
+      notice = time < course.end ? "" : recording.notice || (idle && !data.byHand ? "no pending events" : "");
     const key = `${head.branch} ${position} ${notice}`;
     if (key !== this.toldKey) {
       this.toldKey = key;
-      const [first, ...rest] = told.length ? told : [position === 0 ? "the recording begins" : ""];
+      const [first, ...rest] = told.length ? told : [position === 0 ? "start of the recording" : ""];
       this.told.replaceChildren(
         make("b", {}, first),
         ...(rest.length ? [`; ${rest.join("; ")}`] : []),
@@ -511,9 +511,9 @@ class Player {
     this.told.setAttribute("aria-live", this.playing ? "off" : "polite");
   }
 
-  toggleHurry() {
+  toggleSkipIdle() {
     this.hurry = !this.hurry;
-    this.hurryButton.setAttribute("aria-pressed", String(this.hurry));
+    this.skipIdleButton.setAttribute("aria-pressed", String(this.hurry));
   }
 
   togglePanel() {
@@ -653,12 +653,12 @@ class Player {
 
   // -- the kernel ----------------------------------------------------------------------------------
 
-  /** Something is to be done to a node, a link or a message, here and now. */
+  /** Asks the kernel to apply an action to a node, link or message at the current position. */
   ask(question) {
     const { branch, position, time } = this.head;
     if (this.waiting) return;
     this.pause();
-    this.canvas.focus({ preventScroll: true }); // the button goes away, and keys are to be heard still
+    this.canvas.focus({ preventScroll: true }); // keep the keyboard focus when the button is removed
     this.send({ do: "act", branch, position, time, ...question });
   }
 
@@ -668,15 +668,15 @@ class Player {
     this.waiting = { id, ...question };
     clearTimeout(this.timeout);
     this.timeout = setTimeout(
-      () => this.answered({ id, problem: "The kernel does not answer: is it running?" }),
-      PATIENCE,
+      () => this.answered({ id, problem: "The kernel does not respond. Is it running?" }),
+      RESPONSE_TIMEOUT,
     );
     this.model.set("asked", this.waiting);
     this.model.save_changes();
     this.invalidate();
   }
 
-  /** Other data, with what was recorded since. */
+  /** Switches to an updated payload, which has longer recordings or more branches. */
   adopt(data) {
     const { picked } = this.ring;
     if (picked) picked.recording = data.recordings[this.data.recordings.indexOf(picked.recording)];
@@ -717,11 +717,10 @@ class Player {
 }
 
 /**
- * Draws the data of a model into an element, and goes on with what the model gets later.
+ * Renders a model into an element, and updates it when the model changes.
  *
  * The model has `get(name)`, `set(name, value)`, `save_changes()`, `on(name, act)` and `off(name, act)`, and the values
- * `payload`, `height`, `live`, `asked` and `answer`. Returns what takes everything away again; `el.player` is the page,
- * for tests.
+ * `payload`, `height`, `live`, `asked` and `answer`. Returns a cleanup function. `el.player` is set for tests.
  */
 async function render({ model, el }) {
   const known = new Map();
@@ -740,7 +739,7 @@ async function render({ model, el }) {
       el.replaceChildren(make("p", { role: "alert" }, `The player cannot be shown: ${error.message}`));
     }
   };
-  // One after the other: an answer is about the data that came before it.
+  // Handle changes in order, since a response refers to the payload that preceded it.
   const change = () => (queue = queue.then(show));
   const answer = () => (queue = queue.then(() => page?.answered(model.get("answer") ?? {})));
   model.on("change:payload", change);

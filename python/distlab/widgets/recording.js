@@ -1,27 +1,27 @@
 /**
- * A run that was recorded, its branches, and a place in them: data that can be asked about any moment.
+ * Decodes a recorded run and its branches, and answers queries about any moment in them.
  *
- * A recording holds what changed at each event. A *position* counts events; the course of a branch counts on from the
- * position of its parent at which it leaves. Everything about a moment is found by bisection.
+ * A recording holds the changes of each event. A *position* counts events. The positions of a branch continue from the
+ * position at which it leaves its parent. All queries use binary search.
  */
 
-/** How far a message goes that is lost on leaving, as a share of the way. */
+/** A message that is dropped when it is sent travels this fraction of the distance to the receiver. */
 const LOST_AT = 0.5;
 const DELIVERED = 0,
   LOST = 1,
   PENDING = 2;
-/** Kinds of rows that are worth going to. */
+/** The row kinds that the keys n and p jump to. */
 const NOTABLE = ["note", "crash", "pause", "resume", "fault", "step", "edit"];
-/** By hand a position is reached so much before its beat is over: then what it left under way has come to rest. */
+/** In manual mode, a position is reached this fraction of a beat before its messages finish their animation. */
 const HALF = 0.5;
 
-/** A deflated table of words. */
+/** Decodes a compressed string table. */
 async function words(packed) {
   const stream = new Blob([bytes(packed.data)]).stream().pipeThrough(new DecompressionStream("deflate"));
   return JSON.parse(await new Response(stream).text());
 }
 
-/** What `distlab.player` has packed; recordings that are known already, by their data, are taken from `known`. */
+/** Decodes the payload of `distlab.player`. `known` caches the decoded columns of unchanged recordings. */
 export async function decode(payload, known = new Map()) {
   if (payload.version !== 1) throw new Error(`data of version ${payload.version}, expected 1`);
   const names = Object.keys(payload.tables);
@@ -43,7 +43,7 @@ export async function decode(payload, known = new Map()) {
     }),
   );
   data.courses = [];
-  payload.branches.forEach((_, i) => data.courses.push(new Course(data, i)));
+  payload.branches.forEach((_, i) => data.courses.push(new Timeline(data, i)));
   return data;
 }
 
@@ -53,7 +53,9 @@ async function unpack(branch) {
   return Object.fromEntries(names.map((it, i) => [it, values[i]]));
 }
 
-/** What has been the case since which position: for each key the positions, and the rows that say it. */
+/**
+ * Groups rows by key into tracks: for each key, the positions at which its value changes, and the rows that hold it.
+ */
 function tracks(positions, keyOf) {
   const found = new Map();
   for (let row = 0; row < positions.length; row++) {
@@ -69,19 +71,19 @@ function tracks(positions, keyOf) {
   return found;
 }
 
-/** The row of a track that holds at a position; -1: none does yet. */
+/** Returns the row of a track that is in effect at a position, or -1 if there is none yet. */
 function rowAt(track, at) {
   const index = track ? bisect(track.positions, at, true) - 1 : -1;
   return index < 0 ? -1 : track.rows[index];
 }
 
-/** Where on its way each of `count` messages waits that are on the same way, the oldest in front. */
+/** Returns the positions along a link, from 0 to 1, of `count` waiting messages. The oldest is nearest the receiver. */
 function places(count) {
   const apart = Math.min(0.14, 0.6 / count);
   return Array.from({ length: count }, (_, i) => 0.5 + ((count - 1) / 2 - i) * apart);
 }
 
-/** One run as it was recorded. */
+/** The recording of one branch. */
 export class Recording {
   constructor(data, branch, columns) {
     const { start, end, names, ring, notice } = branch;
@@ -100,23 +102,23 @@ export class Recording {
     this.stops = this.notable.map((row) => this.timeOf(columns.row_position[row]));
   }
 
-  /** When a position was reached. */
+  /** Returns the time at which a position was reached. */
   timeOf(at) {
     return at > 0 ? this.columns.time[at - 1] : this.start;
   }
 
-  /** The last position that was reached by a time. */
+  /** Returns the last position that was reached at or before `time`. */
   at(time) {
     return bisect(this.columns.time, time, true);
   }
 
-  /** The next time at which a message leaves, or something notable happens; Infinity: there is none. */
-  stirs(time) {
+  /** Returns the next time at which a message is sent or a notable event occurs, or Infinity if there is none. */
+  nextActivity(time) {
     const next = (times) => times[bisect(times, time, true)] ?? Infinity;
     return Math.min(next(this.placed.begin), next(this.stops));
   }
 
-  /** Versions of logs: those that only grow share one array, and differ in how much of it is theirs. */
+  /** Decodes the versions of each log. Versions that only append share one array, and differ in their last index. */
   readLogs() {
     const { log_position, log_node, log_first, log_from, log_count, entry } = this.columns,
       latest = new Map();
@@ -142,8 +144,8 @@ export class Recording {
     const it = this.columns,
       n = it.message_begin.length;
     this.sent = new Float64Array(n);
-    this.arrived = new Float64Array(n); // when it ended, or is to arrive
-    this.over = new Float64Array(n); // when there is nothing more to see of it
+    this.arrived = new Float64Array(n); // time of the delivery or loss, or the scheduled arrival
+    this.over = new Float64Array(n); // time at which it is no longer drawn
     this.arrivalAt = new Int32Array(this.count + 1).fill(-1);
     this.lossAt = new Int32Array(this.count + 1).fill(-1);
     const took = [];
@@ -171,26 +173,26 @@ export class Recording {
     this.found = new Uint32Array(n);
   }
 
-  /** What there is to say about a node; null before it is there. */
+  /** Returns the state of a node at a position, or null if the node does not exist yet. */
   stateOf(node, at) {
     const row = rowAt(this.states.get(node), at);
     return row < 0 ? null : this.data.states[this.columns.state_state[row]];
   }
 
-  /** The timers that are armed at a node: what they are called, when they were set, when they are due. */
+  /** Returns the timers that are set at a node, earliest first: their labels, start times and due times. */
   timersAt(node, at) {
     const { timer_position, timer_label, timer_left } = this.columns,
       found = [];
     for (const key of this.timersOf[node]) {
       const row = rowAt(this.timers.get(key), at);
       if (row < 0 || timer_left[row] === 0) continue;
-      const set = this.data.byHand ? 0 : this.timeOf(timer_position[row]); // no time passes by hand
+      const set = this.data.byHand ? 0 : this.timeOf(timer_position[row]); // no time passes in manual mode
       found.push({ label: this.data.labels[timer_label[row]], set, due: set + (timer_left[row] - 1) / 1e9 });
     }
     return found.sort((a, b) => a.due - b.due);
   }
 
-  /** The log of a node: the index of its first entry, and its entries; null if it has none. */
+  /** Returns a node's log as its first and last index and an accessor for entries, or null if it has no log. */
   logAt(node, at) {
     const row = rowAt(this.logs.get(node), at);
     if (row < 0) return null;
@@ -198,13 +200,13 @@ export class Recording {
     return { first, last, entry: (index) => this.data.entries[backing[index - base]] };
   }
 
-  /** The links that are cut, as pairs of nodes. */
+  /** Returns the cut links, as pairs of nodes. */
   cutsAt(at) {
     const row = rowAt(this.cutting.get(0), at);
     return row < 0 ? [] : this.data.cuts[this.columns.cut_cuts[row]];
   }
 
-  /** By hand: where on its way each message waits once `at` events have happened. */
+  /** In manual mode, returns the position along its link of each message that is in flight after `at` events. */
   waitingAt(at) {
     const { columns: it, placed, found } = this,
       onWay = new Map(),
@@ -225,7 +227,9 @@ export class Recording {
     return waiting;
   }
 
-  /** By hand: messages wait on their way, and move while an event happens that makes them leave or arrive. */
+  /**
+   * In manual mode, returns the visible messages. They wait on their link, and move while they are sent or delivered.
+   */
   movingAt(at, time) {
     const { columns: it, placed, found } = this,
       flying = [],
@@ -252,7 +256,10 @@ export class Recording {
     return flying;
   }
 
-  /** The messages to be seen: how far each has come, from 0 to 1; whether it gets lost, its fate is over, it is gone. */
+  /**
+   * Returns the visible messages. `share` is the progress from 0 to 1, `lost` marks one that will be dropped, `over`
+   * one whose delivery or drop has occurred, and `gone` a lost one that has stopped moving.
+   */
   flyingAt(at, time) {
     if (this.data.byHand) return this.movingAt(at, time);
     const { columns: it, placed, found } = this,
@@ -276,7 +283,7 @@ export class Recording {
     return flying;
   }
 
-  /** The part of a script that a position belongs to, in its words; empty where there is none. */
+  /** Returns the caption of the script action that a position belongs to, or an empty string. */
   captionAt(at) {
     const { row_position, row_kind, row_label } = this.columns;
     for (let row = bisect(row_position, at, true) - 1; row >= 0; row--)
@@ -284,7 +291,7 @@ export class Recording {
     return "";
   }
 
-  /** What has happened at a position, in words; the first is the event itself. */
+  /** Returns descriptions of what happened at a position. The first describes the event itself. */
   told(at) {
     const { columns: it, data, names } = this,
       told = [],
@@ -296,17 +303,17 @@ export class Recording {
       told.push(`${name(it.message_to[message])} receives ${label} from ${name(it.message_from[message])}`);
     }
     const say = {
-      start: (who) => `${who} comes up`,
-      timer: (who, what) => `${who}: ${what} timer goes off`,
-      call: (who, what) => `${who} is asked: ${what}`,
-      reply: (who, what) => `${who} answers: ${what}`,
-      sync: (who) => `what ${who} wrote is durable`,
+      start: (who) => `${who} starts`,
+      timer: (who, what) => `${who}: ${what} timer fires`,
+      call: (who, what) => `${who} gets a request: ${what}`,
+      reply: (who, what) => `${who} responds: ${what}`,
+      sync: (who) => `${who} has synced its writes`,
       note: (who, what, number) => `${who}: ${what}${number ? ` ${number}` : ""}`,
       crash: (who) => `${who} crashes`,
       pause: (who) => `${who} is paused`,
-      resume: (who) => `${who} goes on`,
+      resume: (who) => `${who} resumes`,
       fault: (_, what) => what,
-      edit: (who) => `${who} is given another state`,
+      edit: (who) => `the state of ${who} is edited`,
     };
     for (let row = bisect(it.row_position, at); it.row_position[row] === at; row++) {
       const tell = say[data.kinds[it.row_kind[row]]];
@@ -317,19 +324,19 @@ export class Recording {
       const way = `from ${name(it.message_from[lost])} to ${name(it.message_to[lost])}`;
       told.push(`${data.labels[it.message_label[lost]]} ${way} is lost`);
     }
-    if (!told.length) told.push("something happens that leaves no trace");
+    if (!told.length) told.push("an event without a trace row");
     return told;
   }
 }
 
-/** The course of events on a branch: what it shares with its parents, and its own recording. */
-export class Course {
+/** The full timeline of a branch: the parts that it shares with its ancestors, followed by its own recording. */
+export class Timeline {
   constructor(data, index) {
     const { parent, at } = data.branches[index],
       recording = data.recordings[index];
     Object.assign(this, { recording, byHand: data.byHand });
     this.from = parent < 0 ? 0 : at;
-    // Of each part: its recording, the position in the course of its own position 0, and its last one in the course.
+    // Each part has a recording, and the timeline positions of the recording's start (`offset`) and end (`last`).
     const shared = parent < 0 ? [] : data.courses[parent].parts.filter((it, i) => i === 0 || it.offset < at);
     this.parts = shared.map((it) => ({ ...it, last: Math.min(it.last, at) }));
     this.parts.push({ recording, offset: this.from, last: this.from + recording.count });
@@ -338,7 +345,7 @@ export class Course {
     this.end = recording.end;
   }
 
-  /** The part that a position is in, and the position in its recording. */
+  /** Returns the recording that contains a position, and the position within that recording. */
   locate(position) {
     let i = this.parts.length - 1;
     while (i > 0 && position <= this.parts[i].offset) i--;
@@ -350,12 +357,14 @@ export class Course {
     return recording.timeOf(at);
   }
 
-  /** The time at which everything has come to rest that a position left under way: by hand later than its own. */
+  /**
+   * Returns the time at which a position's animation ends. In manual mode this is later than the position's own time.
+   */
   restOf(position) {
     return this.timeOf(position) + (this.byHand && position > 0 ? HALF : 0);
   }
 
-  /** The words of the script at a position. */
+  /** Returns the caption of the script action at a position. */
   captionAt(position) {
     let i = this.parts.length - 1;
     while (i > 0 && position <= this.parts[i].offset) i--;
@@ -367,7 +376,7 @@ export class Course {
     return "";
   }
 
-  /** The last position that was reached by a time. */
+  /** Returns the last position that was reached at or before `time`. */
   at(time) {
     let i = this.parts.length - 1;
     while (i > 0 && time < this.parts[i].recording.start) i--;
@@ -375,18 +384,18 @@ export class Course {
     return Math.min(offset + recording.at(time), last);
   }
 
-  /** The next time at which there is something to see; the end, if nothing comes. */
-  stirs(time) {
+  /** Returns the time of the next visible activity, or the end time if there is none. */
+  nextActivity(time) {
     for (let i = 0; i < this.parts.length; i++) {
       const until = this.parts[i + 1]?.recording.start ?? this.end;
       if (time >= until) continue;
-      const found = this.parts[i].recording.stirs(time);
+      const found = this.parts[i].recording.nextActivity(time);
       if (found < until) return found;
     }
     return this.end;
   }
 
-  /** The next (1) or previous (-1) position at which something notable happens; where there is none, the end. */
+  /** Returns the next (`way` = 1) or previous (-1) notable position, or that end of the timeline if there is none. */
   notable(position, way) {
     const stops = this.parts.flatMap(({ recording, offset, last }) =>
       recording.notable.map((row) => offset + recording.columns.row_position[row]).filter((it) => it <= last),
@@ -396,8 +405,8 @@ export class Course {
   }
 }
 
-/** Where playing is: on which branch, at which position, at what time; stepping and playing move it. */
-export class Head {
+/** The playhead: the current branch, position and time. */
+export class Playhead {
   constructor(data) {
     Object.assign(this, { data, branch: 0, position: 0, time: data.courses[0].start });
   }
@@ -406,7 +415,7 @@ export class Head {
     return this.data.courses[this.branch];
   }
 
-  /** The same place in other data. */
+  /** Switches to an updated payload, keeping the branch and position if they exist in it. */
   adopt(data) {
     this.data = data;
     this.branch = Math.min(this.branch, data.courses.length - 1);
@@ -427,13 +436,13 @@ export class Head {
     this.position = this.course.at(this.time);
   }
 
-  /** Moves on by a time; whether the end is reached. */
+  /** Advances by simulated `seconds`. Returns whether the end was reached. */
   advance(seconds) {
     this.seek(this.time + seconds);
     return this.time >= this.course.end;
   }
 
-  /** Goes over to another branch, at the same time if it is recorded there. */
+  /** Switches to another branch, at the same time or the nearest recorded one. */
   choose(branch) {
     this.branch = clamp(branch, 0, this.data.courses.length - 1);
     this.seek(this.time);
@@ -444,7 +453,9 @@ export class Head {
   }
 }
 
-/** The groups into which cuts in both directions divide nodes; one group if they do not. */
+/**
+ * Returns the partitions of `nodes`: the connected components after removing the links that are cut in both directions.
+ */
 export function groupsOf(nodes, cuts) {
   const cut = new Set(cuts.map(([a, b]) => a * 65536 + b)),
     reached = new Set(),
@@ -465,7 +476,9 @@ export function groupsOf(nodes, cuts) {
   return groups;
 }
 
-/** How much time passes in a second: a few times what a message takes, in steps of 1, 2 and 5. */
-export function usualSpeed(usual) {
-  return step(usual * 1.2, 1);
+/**
+ * Returns the initial speed in simulated seconds per second: `latency` times 1.2, rounded up to a step of 1, 2 or 5.
+ */
+export function initialSpeed(latency) {
+  return step(latency * 1.2, 1);
 }

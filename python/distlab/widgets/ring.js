@@ -1,30 +1,27 @@
-/**
- * Nodes in a ring, messages on their way between them, logs beside them, at one moment. Knows a canvas and no other
- * element.
- */
+/** Draws one moment of a run on a canvas: nodes in a ring, messages in flight between them, and their logs. */
 
-/** So many messages are drawn with tails; more are drawn as dots. Up to so few, their kind is written beside them. */
+/** Messages have tails up to `TAIL_LIMIT` in flight, and labels up to `WORD_LIMIT`. */
 const TAIL_LIMIT = 400;
 const WORD_LIMIT = 7;
 const TAU = 2 * Math.PI;
 const TONES = { leading: "#0072B2", running: "#E69F00" };
 const ROLE_COLOURS = ["#009E73", "#CC79A7", "#56B4E9", "#B2912F", "#5B4DB2", "#8C8C8C"];
-/** Colours of groups of entries, such as terms; neighbours differ much, also to colour-blind readers. */
+/** Colours of groups of log entries, such as terms. Adjacent colours are distinct for colour-blind readers too. */
 const GROUPS = ["#8C8C8C", "#2BB389", "#CC79A7", "#56B4E9", "#D9C22E", "#5B4DB2", "#E08A5B"];
 const SHAPES = ["circle", "square", "diamond", "up", "hexagon", "down"];
-/** The side of a box of a log, at most. */
+/** The maximum size of the box of a log entry, in CSS pixels. */
 const BOX = 22;
 
-/** The first facts about a node, as lines. */
+/** Returns the first three status values of a node, as lines of text. */
 const factLines = (state) => state.facts.slice(0, 3).map(([key, value]) => `${key} ${value}`);
 
-/** Black or white: what is read on a colour. */
+/** Returns black or white, whichever is more legible on `colour`. */
 function inkOn(colour) {
   const [r, g, b] = [1, 3, 5].map((i) => parseInt(colour.slice(i, i + 2), 16));
   return 0.299 * r + 0.587 * g + 0.114 * b > 140 ? "#14171b" : "#ffffff";
 }
 
-/** The outline of a message: each kind has a shape of its own as well as a colour. */
+/** Makes the outline of a message the current path. Message kinds differ in shape as well as in colour. */
 function token(g, shape, x, y, r) {
   const corners = {
     square: [4, 0.125, 1.2],
@@ -45,7 +42,7 @@ function token(g, shape, x, y, r) {
   }
 }
 
-/** Nodes, messages and logs at one moment, on a canvas. */
+/** The main canvas of the player, with the nodes, messages and logs. */
 class Ring {
   constructor(data, canvas) {
     Object.assign(this, { canvas, g: canvas.getContext("2d"), width: 0, height: 0, ratio: 1 });
@@ -74,7 +71,7 @@ class Ring {
     return colour === "#000000" ? this.look.black : this.dark ? (LIGHTER[colour] ?? colour) : colour;
   }
 
-  /** What a role looks like: the colour of its node; null for a calm one. */
+  /** Returns the fill colour for a node's role, or null for the neutral fill. */
   toneOf(state) {
     if (!state.role) return null;
     if (state.tone) return TONES[state.tone] ?? null;
@@ -87,13 +84,13 @@ class Ring {
     this.canvas.height = Math.round(height * ratio);
   }
 
-  /** Where the parts are: the ring left of the logs, or above them where it is narrow. */
+  /** Lays out the canvas: the ring to the left of the logs, or above them if the canvas is narrow. */
   layOut(recording) {
     const { width, height } = this,
       n = recording.ring.length,
       wide = width >= 640;
     const rows = this.hasLogs ? recording.ring.length : 0;
-    const above = this.data.byHand ? 26 : 0; // where the words of a script stand
+    const above = this.data.byHand ? 26 : 0; // space for the script's caption
     let ring = { x: 0, y: above, w: width, h: height - above };
     this.logArea = null;
     if (rows && wide) {
@@ -108,7 +105,7 @@ class Ring {
     const beside = recording.others.length ? Math.min(78, ring.w * 0.18) : 0;
     const fitting = (words, lines) => Math.min((ring.w - beside) / 2 - words - 26, ring.h / 2 - lines - 30);
     let radius = fitting(Math.min(this.widest(recording) + 28, ring.w / 4), this.hasLogs ? 46 : 26);
-    // Where there is little room, names alone stand beside the nodes.
+    // If space is tight, label the nodes with their names only.
     this.compact = radius < 16 * n ** 0.7 || n > 16;
     if (this.compact) radius = Math.max(fitting(24, 22), 30);
     this.factCount = clamp(Math.floor((TAU * radius) / n / 14) - 2, 0, 3);
@@ -138,7 +135,7 @@ class Ring {
     });
   }
 
-  /** How wide the widest of the words beside the nodes is. */
+  /** Returns the width of the widest node label, in pixels. */
   widest(recording) {
     if (this.measured !== recording) {
       const { g, data } = this;
@@ -154,7 +151,7 @@ class Ring {
     return this.widestWords;
   }
 
-  /** Draws a moment. */
+  /** Draws the moment at the playhead. */
   draw(head) {
     const { g, look, ratio, width, height } = this,
       started = performance.now();
@@ -178,7 +175,7 @@ class Ring {
     this.stats.frames++;
   }
 
-  /** Writes a word; with a halo, so that it can be read on lines. */
+  /** Writes text, with an optional halo that keeps it legible on top of lines. */
   write(text, x, y, colour, align = "center", font = FONT, halo = null) {
     const { g } = this;
     Object.assign(g, { font, textAlign: align, textBaseline: "middle", fillStyle: colour });
@@ -189,7 +186,7 @@ class Ring {
     g.fillText(text, x, y);
   }
 
-  /** Text that fits into a width. */
+  /** Returns `text`, truncated with an ellipsis if it is wider than `width`. */
   fit(text, width, font) {
     const { g } = this;
     g.font = font;
@@ -199,7 +196,7 @@ class Ring {
     return `${text.slice(0, end)}…`;
   }
 
-  /** A band along the ring behind each group, if cuts divide it. */
+  /** Draws a band behind the nodes of each partition, if the cluster is partitioned. */
   drawGroups() {
     const { g, look, recording } = this;
     this.groups = groupsOf(recording.ring, this.cuts);
@@ -215,7 +212,7 @@ class Ring {
     }
   }
 
-  /** The way through a group: along the ring from neighbour to neighbour, through its middle from part to part. */
+  /** Makes a path through a partition: along the ring between adjacent nodes, and through the centre across gaps. */
   traceGroup(places) {
     const { g, center, recording } = this,
       n = recording.ring.length;
@@ -234,7 +231,7 @@ class Ring {
     });
   }
 
-  /** Links that are cut, but for those between groups, which the gap between the groups shows. */
+  /** Draws the cut links, except those between partitions, which the bands already show. */
   drawCuts() {
     const { g, look, cuts, groups } = this,
       groupOf = new Map(groups.flatMap((group, i) => group.map((node) => [node, i]))),
@@ -267,7 +264,10 @@ class Ring {
     }
   }
 
-  /** A point of the way from one node to another: a slight bend keeps the two directions apart. */
+  /**
+   * Returns the point at fraction `share` of the path between two nodes. The path curves to separate the two
+   * directions.
+   */
   way(from, to, share) {
     const length = Math.hypot(to.x - from.x, to.y - from.y);
     if (length < 1) {
@@ -313,7 +313,7 @@ class Ring {
     if (this.picked?.recording === recording) this.ringToken(this.picked.message, look.past);
   }
 
-  /** A ring around a message, if it is to be seen. */
+  /** Circles a message, if it is visible. */
   ringToken(message, colour) {
     const { g } = this,
       found = this.tokens.find((it) => it.message === message);
@@ -427,13 +427,13 @@ class Ring {
     if (below) this.write(this.fit(below, 1.6 * r, small), x, y + r * 0.44, ink, "center", small);
   }
 
-  /** Whether a node has nothing else to show inside than its name, and room for that. */
+  /** Returns whether to write a node's name inside it: the node is up, has no badge, and the name fits. */
   nameInside(name, state, r) {
     this.g.font = `600 ${FONT}`;
     return state.up && !state.badge && this.g.measureText(name).width < 1.7 * r;
   }
 
-  /** The share of its time that is left to a timer, as an arc that shrinks. */
+  /** Draws the remaining fraction of a node's timer as an arc around the node. */
   drawTimer(node, state, { x, y, r }) {
     const { g, look, recording, at, time } = this,
       timers = recording.timersAt(node, at),
@@ -450,7 +450,7 @@ class Ring {
     g.stroke();
   }
 
-  /** Two bars in a disc at the edge of the node. */
+  /** Draws a pause icon at the edge of a node. */
   drawPause({ x, y, r }) {
     const { g, look } = this,
       [px, py] = [x + 0.75 * r, y + 0.75 * r];
@@ -463,7 +463,9 @@ class Ring {
     for (const side of [-4, 1]) g.fillRect(px + side, py - 4.5, 3, 9);
   }
 
-  /** What each voter has said, towards where it stands: a full dot is a yes, a cross a no, a ring nothing yet. */
+  /**
+   * Draws a node's votes in a row above it: a dot for a granted vote, a cross for a refusal, and a ring for no reply.
+   */
   drawVotes(state, { x, y, r }) {
     const { g, look } = this,
       gap = Math.min(9, (2 * r + 16) / state.votes.length);
@@ -483,7 +485,7 @@ class Ring {
     });
   }
 
-  /** Its name, its role, and where there are no logs a few of its facts. */
+  /** Labels a node with its name and role, and with a few status values if there are no logs. */
   writeBeside(name, state, { x, y, r, dx, dy, ring }) {
     const { look } = this,
       bold = `600 ${FONT}`;
@@ -497,7 +499,7 @@ class Ring {
     const shown = ring && !this.compact ? lines : [[this.fit(name, this.compact ? 44 : 70, bold), bold, look.ink]];
     if (this.compact && ring)
       return this.write(shown[0][0], x + dx * (r + 18), y + dy * (r + 16), look.ink, "center", bold, look.back);
-    // Beside the node, above or below it; many lines always beside it.
+    // The label goes beside, above or below the node. Labels with status values always go beside it.
     const side = !this.hasLogs ? (dx > -0.01 ? 1 : -1) : Math.abs(dx) > 0.35 ? Math.sign(dx) : 0,
       height = 14 * shown.length;
     const px = x + (ring ? side * (r + 19) : 0);
@@ -519,7 +521,7 @@ class Ring {
 
   // -- logs ----------------------------------------------------------------------------------------
 
-  /** A row of boxes for each log, its end in view: full boxes are committed, dashed ones are not yet. */
+  /** Draws the end of each log as a row of boxes: filled for committed entries, and dashed for uncommitted ones. */
   drawLogs() {
     const { g, look, recording, at, logArea } = this,
       { x, y, w, h } = logArea;
@@ -610,7 +612,7 @@ class Ring {
     g.globalAlpha = 1;
   }
 
-  /** The part of a log that is in a snapshot. */
+  /** Draws the part of a log that a snapshot has replaced. */
   drawFolded(log, left, middle, count, box) {
     const { g, look } = this,
       w = count * (box + 3) - 3;
@@ -632,11 +634,11 @@ class Ring {
     this.write(this.fit(`≤ ${log.first - 1}`, w - 2, TINY), left + w / 2, middle + 0.5, look.ink, "center", TINY);
   }
 
-  /** Up to where a node knows each log to be as its own: a tick at the end of that box. */
+  /** Marks the index up to which a leader knows that each log matches its own (Raft's match index). */
   drawReached({ left, top, pitch, from, columns, box }) {
     const { g, look, recording } = this;
-    recording.ring.forEach((knower) => {
-      const state = this.states[knower];
+    recording.ring.forEach((owner) => {
+      const state = this.states[owner];
       if (!state?.up || !state.reached.length) return;
       for (const [node, index] of state.reached) {
         const row = recording.ring.indexOf(node);
@@ -652,9 +654,9 @@ class Ring {
     });
   }
 
-  // -- pointing ------------------------------------------------------------------------------------
+  // -- hit testing ---------------------------------------------------------------------------------
 
-  /** What is at a place: a message before a node, and a box of a log. */
+  /** Returns the message, node or log entry at a point, or null. A message very close to the point takes precedence. */
   hit(px, py) {
     if (!this.nodes) return null;
     let best = null,
@@ -673,7 +675,7 @@ class Ring {
     return box ? { box } : null;
   }
 
-  /** A title, and pairs of words. */
+  /** Returns the tooltip of an item as a title and a list of (name, value) pairs. */
   describe(hit) {
     const { recording } = this,
       name = (node) => recording.names[node];
@@ -682,7 +684,7 @@ class Ring {
       return [
         `entry ${index} of ${name(node)}`,
         [
-          ["holds", words],
+          ["entry", words],
           [this.states[node].unit, String(group)],
           ["", committed ? "committed" : "not known to be committed"],
         ],
@@ -697,33 +699,33 @@ class Ring {
       it = recording.columns,
       from = recording.names[it.message_from[message]],
       to = recording.names[it.message_to[message]];
-    const pairs = [["way", `${from} → ${to}`]],
+    const pairs = [["route", `${from} → ${to}`]],
       took = duration(recording.arrived[message] - recording.sent[message]);
     if (!data.byHand) pairs.push(["sent", moment(recording.sent[message])]);
-    if (it.message_state[message] === LOST) pairs.push(["fate", "lost"]);
+    if (it.message_state[message] === LOST) pairs.push(["outcome", "lost"]);
     else if (!data.byHand && recording.arrived[message] > recording.sent[message])
       pairs.push(["arrives", `${moment(recording.arrived[message])} (${took})`]);
     for (const line of (data.texts[it.message_text[message]] || "").split("\n").filter(Boolean)) {
       const colon = line.indexOf(": ");
-      pairs.push(colon > 0 ? [line.slice(0, colon), line.slice(colon + 2)] : ["says", line]);
+      pairs.push(colon > 0 ? [line.slice(0, colon), line.slice(colon + 2)] : ["payload", line]);
     }
     return [data.labels[it.message_label[message]], pairs];
   }
 
-  /** Everything about a node in pairs of words. */
+  /** Returns the full status of a node as (name, value) pairs. */
   factsOf(node) {
     const state = this.states[node],
       { recording, at, time } = this;
     if (!state) return [];
-    const pairs = [["is", !state.up ? "down" : state.paused ? "paused" : state.role || "up"], ...state.facts];
+    const pairs = [["state", !state.up ? "down" : state.paused ? "paused" : state.role || "up"], ...state.facts];
     if (state.votes.length) {
       const said = (value) => (value === true ? "yes" : value === false ? "no" : "-");
       pairs.push(["votes", state.votes.map(([it, value]) => `${recording.names[it]} ${said(value)}`).join(", ")]);
     }
     if (state.reached.length)
-      pairs.push(["known to agree", state.reached.map(([it, index]) => `${recording.names[it]} ${index}`).join(", ")]);
+      pairs.push(["match index", state.reached.map(([it, index]) => `${recording.names[it]} ${index}`).join(", ")]);
     for (const it of recording.timersAt(node, at).slice(0, 4))
-      if (this.data.byHand) pairs.push([it.label, "waits"]);
+      if (this.data.byHand) pairs.push([it.label, "pending"]);
       else pairs.push([`${it.label} timer`, `in ${duration(Math.max(it.due - time, 0))}`]);
     return pairs;
   }

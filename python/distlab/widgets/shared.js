@@ -1,14 +1,14 @@
 /**
- * What the moving pictures share: columns, searching, words for numbers, looks, elements.
+ * Code that the interactive views share: column decoding, binary search, number formatting, themes and DOM helpers.
  *
- * Python puts it in front of the other parts of a picture, so that each picture is one plain ES module.
+ * Python prepends this file to the other files of a view, so that each view is one plain ES module.
  */
 
-/** How many messages share one entry of the index of arrivals. */
+/** The number of messages in one block of the index of arrival times. */
 const BLOCK = 256;
 const ARRAYS = { u1: Uint8Array, u2: Uint16Array, u4: Uint32Array, f8: Float64Array };
 
-/** The bytes of a base64 text. */
+/** Decodes base64 text into bytes. */
 function bytes(text) {
   const raw = atob(text),
     found = new Uint8Array(raw.length);
@@ -16,18 +16,18 @@ function bytes(text) {
   return found;
 }
 
-/** One column: deflated, in base64, and for ever growing numbers as differences. */
+/** Decodes a compressed base64 column, and sums up its values if they are stored as deltas. */
 async function column(packed) {
   const stream = new Blob([bytes(packed.data)]).stream().pipeThrough(new DecompressionStream("deflate"));
   const values = new ARRAYS[packed.type](await new Response(stream).arrayBuffer());
-  if (values.length !== packed.count) throw new Error(`a column of ${values.length}, not ${packed.count} values`);
+  if (values.length !== packed.count) throw new Error(`a column has ${values.length} values, expected ${packed.count}`);
   if (!packed.delta) return values;
   const sums = new Float64Array(values.length);
   for (let i = 0, sum = packed.first; i < values.length; i++) sums[i] = (sum += values[i]) / packed.scale;
   return sums;
 }
 
-/** The first index whose value is not below `value` (or, with `after`, above it), in ascending values. */
+/** Returns the first index in sorted `values` whose value is at least `value`, or greater than it if `after` is set. */
 export function bisect(values, value, after = false) {
   let low = 0,
     high = values.length;
@@ -39,7 +39,7 @@ export function bisect(values, value, after = false) {
   return low;
 }
 
-/** For every block of messages the latest end in it, and the latest up to it: what `visible` skips by. */
+/** Builds the index that `visible` uses to skip blocks: the latest end time in each block, and its running maximum. */
 export function indexed(end) {
   const blocks = Math.ceil(end.length / BLOCK),
     latest = new Float64Array(blocks).fill(-Infinity);
@@ -49,7 +49,7 @@ export function indexed(end) {
   return { latest, latestSoFar };
 }
 
-/** Writes which messages touch a window into `found`, as places in the order; returns how many. */
+/** Writes the indices into `placed` of the shown messages that overlap a window to `found`. Returns their number. */
 export function visible(placed, from, to, shown, found) {
   const { order, begin, end, latest, latestSoFar } = placed,
     last = bisect(begin, to, true);
@@ -62,14 +62,14 @@ export function visible(placed, from, to, shown, found) {
   return count;
 }
 
-/** A step of 1, 2 or 5 times a power of ten that divides `span` into at most `most` parts. */
+/** Returns a step of 1, 2 or 5 times a power of ten that divides `span` into at most `most` parts. */
 export function step(span, most) {
   const raw = span / Math.max(most, 1),
     power = 10 ** Math.floor(Math.log10(raw));
   return power * [1, 2, 5, 10].find((it) => it * power >= raw * (1 - 1e-9));
 }
 
-/** A duration in the unit a person would use. */
+/** Formats a duration with four significant digits, in s, ms, µs or ns. */
 export function duration(seconds) {
   const size = Math.abs(seconds);
   const [unit, scale] = [
@@ -80,13 +80,13 @@ export function duration(seconds) {
   return size === 0 ? "0 s" : `${+(seconds / scale).toPrecision(4)} ${unit}`;
 }
 
-/** A moment to the nanosecond, without zeros at the end. */
+/** Formats a time in seconds with nanosecond precision and without trailing zeros. */
 const moment = (seconds) => `${+seconds.toFixed(9)} s`;
 const number = (value) => value.toLocaleString("en");
 
 const clamp = (value, low, high) => Math.min(Math.max(value, low), high);
 
-// --- looks ---------------------------------------------------------------------------------------------------------
+// --- themes --------------------------------------------------------------------------------------------------------
 
 const LIGHT = {
   back: "#ffffff",
@@ -121,7 +121,7 @@ const DARK = {
   edge: "#323a44",
 };
 
-/** How light a colour is, however CSS writes it, from 0 to 1; null if one sees through it. */
+/** Returns the lightness of any CSS colour, from 0 to 1, or null if the colour is mostly transparent. */
 function lightness(colour) {
   const g = make("canvas", { width: 1, height: 1 }).getContext("2d");
   g.fillStyle = colour;
@@ -131,8 +131,8 @@ function lightness(colour) {
 }
 
 /**
- * Whether it is dark around an element, whatever the system prefers. JupyterLab and VS Code say it by an attribute of the
- * page's body; elsewhere, as in Marimo, one sees it by what lies behind the element.
+ * Returns whether an element is in a dark theme, which may differ from the system's preference. JupyterLab and VS Code
+ * set an attribute on the page's body; elsewhere, as in Marimo, the background behind the element decides.
  */
 function isDark(el, preferred) {
   const { jpThemeLight, vscodeThemeKind } = document.body.dataset;
@@ -145,7 +145,7 @@ function isDark(el, preferred) {
   return preferred;
 }
 
-/** Calls `apply` with whether a picture is to be dark, now and whenever that changes; returns what ends that. */
+/** Calls `apply(dark)` now and whenever the theme changes. Returns a function that stops the observation. */
 function followTheme(el, apply) {
   const query = matchMedia("(prefers-color-scheme: dark)"),
     { body, documentElement } = document;
@@ -156,9 +156,9 @@ function followTheme(el, apply) {
   };
   const observer = new MutationObserver(change);
   for (const it of [documentElement, body]) observer.observe(it, { attributes: true });
-  body.addEventListener("transitionend", change); // a background may take its time
+  body.addEventListener("transitionend", change); // the background may change by a CSS transition
   query.addEventListener("change", change);
-  if (!el.isConnected) requestAnimationFrame(change); // it is not seen yet what is around it
+  if (!el.isConnected) requestAnimationFrame(change); // its background is unknown until it is attached
   change();
   return () => {
     observer.disconnect();
@@ -167,7 +167,7 @@ function followTheme(el, apply) {
   };
 }
 
-/** Colours of messages that are too dark on a dark ground, and what is taken there. */
+/** Lighter replacements for the message colours that are hard to see in a dark theme. */
 const LIGHTER = {
   "#0072B2": "#3D9FE0",
   "#009E73": "#1DBF92",
@@ -226,7 +226,7 @@ const CSS = `
 .dlst-tip dd{margin:0}
 `;
 
-/** An element with attributes and children; text is never read as markup. */
+/** Creates an element with attributes and children. Text is never parsed as HTML. */
 function make(tag, attributes = {}, ...children) {
   const found = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
@@ -238,15 +238,15 @@ function make(tag, attributes = {}, ...children) {
   return found;
 }
 
-/** VS Code puts widgets on white, also where it is dark: a white frame would remain. */
+/** Removes the white background that VS Code puts behind widgets even in a dark theme. */
 const GROUND = ".cell-output-ipywidget-background:has(.distlab-picture){background:none!important}";
 
 /**
- * Puts a picture into an element, where the styles of the page do not reach it, nor its own the page: JupyterLab, for one,
- * has ideas of its own about lists and buttons. A height is in pixels, or as CSS has it.
+ * Mounts a view in a shadow DOM inside `el`, which isolates it from the page's styles, such as JupyterLab's rules for
+ * lists and buttons. `height` is a number of pixels or a CSS length.
  */
 function enclose(el, picture, css, height) {
-  // JupyterLab would take keys for its own.
+  // The attribute keeps JupyterLab from handling the view's keys as its own shortcuts.
   const host = make("div", { class: "distlab-picture", "data-lm-suppress-shortcuts": "true" }),
     tall = typeof height === "number" ? `${height}px` : height;
   host.style.cssText = `all:initial;direction:ltr;display:block;visibility:inherit;height:${tall}`;

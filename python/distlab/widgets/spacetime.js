@@ -1,17 +1,17 @@
 /**
- * The space-time diagram with all that is around it: panel, legend, pointer and keys.
+ * The user interface of the space-time diagram: toolbar, filter panel, legend, and pointer and keyboard input.
  *
- * Plain JavaScript without dependencies; Python puts the files that `_picture.py` names in front of this one, of which
- * each knows only those before it, so that it is one ES module. `render({ model, el })` is what anywidget calls; a
- * stand-alone page calls it with a model of its own.
+ * Plain JavaScript without dependencies. Python prepends the files that `_picture.py` lists to this one to form one ES
+ * module; each file may use only those before it. anywidget calls `render({ model, el })`, and a stand-alone page calls
+ * it with a model of its own.
  */
 
-/** For how many milliseconds it is said how to zoom. */
+/** The time for which the zoom hint is shown, in milliseconds. */
 const HINT = 1800;
-/** The key that is held to zoom. */
+/** The name of the modifier key for zooming. */
 const COMMAND = /Mac|iP/.test(globalThis.navigator?.platform ?? "") ? "⌘" : "Ctrl";
 
-/** One diagram on a page: canvas, panel, pointer and keys. */
+/** One diagram on a page: its canvas, its panel and its input handling. */
 class Page {
   constructor(data, model, el) {
     Object.assign(this, { data, model, el, undo: [], pointers: new Map(), pending: 0 });
@@ -19,13 +19,13 @@ class Page {
     this.diagram = new Diagram(data, this.canvas);
     this.status = make("span", { class: "dlst-status", role: "status", "aria-live": "polite" });
     this.tip = make("div", { class: "dlst-tip", role: "tooltip", hidden: true });
-    this.panel = make("div", { class: "dlst-panel", "aria-label": "what is drawn" });
-    // Where there is nothing but the picture, the wheel is its own; elsewhere the page scrolls with it.
+    this.panel = make("div", { class: "dlst-panel", "aria-label": "filters and legend" });
+    // On a stand-alone page the wheel always zooms. When the diagram is embedded, it scrolls the page by default.
     this.alone = typeof model.get("height") === "string" && window === window.top;
     this.hint = make("div", { class: "dlst-hint", "aria-hidden": "true" }, `${COMMAND} + wheel to zoom, or click first`);
     this.stage = make("div", { class: `dlst-stage${this.alone ? " alone" : ""}` }, this.canvas, this.hint, this.tip);
     const notice = data.notice
-      ? [make("div", { class: "dlst-notice", role: "status" }, data.notice, ...this.offer())]
+      ? [make("div", { class: "dlst-notice", role: "status" }, data.notice, ...this.rerunButton())]
       : [];
     const body = make("div", { class: "dlst-body" }, this.stage, this.panel);
     this.root = make("div", { class: "dlst" }, this.bar(), ...notice, body);
@@ -46,7 +46,7 @@ class Page {
       make("button", { type: "button", title, "aria-label": title, onclick: act, ...more }, text);
     this.axisButton = button(
       "Lamport order",
-      "Lamport stamps instead of true time on the axis",
+      "Lamport timestamps instead of true time on the axis",
       () => this.toggleAxis(),
       { "aria-pressed": "false" },
     );
@@ -67,8 +67,8 @@ class Page {
     );
   }
 
-  /** A button that has the kernel run the cluster again, where there is one that can. */
-  offer() {
+  /** Returns a button that asks the kernel to repeat the run with a full trace, or nothing if that is not possible. */
+  rerunButton() {
     if (!this.model.get("live")) return [];
     const ask = () => {
       button.disabled = true;
@@ -91,7 +91,7 @@ class Page {
     this.undo.push(followTheme(this.el, apply));
   }
 
-  /** Check boxes with counts, which are the legend too. */
+  /** Fills the panel with filter checkboxes and counts. They also serve as the legend. */
   fillPanel() {
     const { data, diagram } = this,
       { sent } = diagram,
@@ -177,10 +177,10 @@ class Page {
       lines = [];
     const line = (picture, word) => lines.push(make("div", { class: "dlst-key" }, picture, word));
     if (sent.state.includes(LOST)) line(crossSample(look.lost), "lost");
-    if (sent.state.includes(PENDING)) line(arrowSample(look.soft, 1), "under way at the end");
-    if (sent.copy.includes(1)) line(arrowSample(look.soft, 2), "copy by the network");
+    if (sent.state.includes(PENDING)) line(arrowSample(look.soft, 1), "in flight at the end");
+    if (sent.copy.includes(1)) line(arrowSample(look.soft, 2), "duplicate");
     if (data.cuts.length) line(arrowSample(look.cut, 1), "cut");
-    if (data.cuts.some((it) => it.violations.length)) line(arrowSample(look.lost), "contradicts a cut");
+    if (data.cuts.some((it) => it.violations.length)) line(arrowSample(look.lost), "sent after a cut, received before it");
     if (data.chain?.length) line(arrowSample(look.chain), "critical path");
     line(boxSample(look.past), "causal past (click an event)");
     line(boxSample(look.future), "causal future");
@@ -202,18 +202,18 @@ class Page {
     if (width > 0 && height > 0) this.diagram.resize(width, height, globalThis.devicePixelRatio || 1);
   }
 
-  /** Draws before the next frame, once, however often it is asked to. */
+  /** Schedules a redraw for the next animation frame. Repeated calls cause only one. */
   invalidate() {
     this.pending ||= requestAnimationFrame(() => {
       this.pending = 0;
       if (!this.diagram.width) return;
       if (this.diagram.ratio !== (globalThis.devicePixelRatio || 1)) this.measure();
       this.diagram.draw();
-      this.tell();
+      this.updateStatus();
     });
   }
 
-  tell() {
+  updateStatus() {
     const { diagram, data, status } = this,
       { chosen, counts, inView } = diagram;
     const told =
@@ -222,7 +222,7 @@ class Page {
           `${number(counts.past)} before, ${number(counts.future)} after, ${number(counts.other)} concurrent`
         : `${number(inView)} of ${number(diagram.sent.count)} messages in view${diagram.stats.mode === "density" ? " (density)" : ""}`;
     if (status.textContent !== told) status.textContent = told;
-    const label = `space-time diagram of ${data.names.length} nodes, ${told}; arrow keys move, + and - zoom, n and p choose an event`;
+    const label = `space-time diagram of ${data.names.length} nodes, ${told}; arrow keys move, + and - zoom, n and p select an event`;
     if (this.canvas.getAttribute("aria-label") !== label) this.canvas.setAttribute("aria-label", label);
   }
 
@@ -287,12 +287,12 @@ class Page {
     return true;
   }
 
-  /** Chooses the next or previous event of the same node, or the first in view, and moves the window to it. */
+  /** Selects the next or previous event of the same node, or the first one in view, and pans to it. */
   neighbour(way) {
     const { diagram, data } = this,
       node = diagram.chosen >= 0 ? data.node[diagram.chosen] : diagram.lanes[0];
     if (node === undefined) return;
-    const rows = diagram.byNode[node].filter((row) => diagram.wants(row));
+    const rows = diagram.byNode[node].filter((row) => diagram.isSelectable(row));
     const at =
       diagram.chosen >= 0
         ? rows.indexOf(diagram.chosen) + way
@@ -329,9 +329,12 @@ class Page {
     });
   }
 
-  /** Zooms, or moves, if that is meant: with a key, or after a click, as on maps. Otherwise the page scrolls. */
+  /**
+   * Zooms or pans if a modifier key is held or the diagram was clicked, as embedded maps do. Otherwise the page
+   * scrolls.
+   */
   wheel(event) {
-    if (!(this.alone || this.clicked || event.ctrlKey || event.metaKey)) return this.sayHow();
+    if (!(this.alone || this.clicked || event.ctrlKey || event.metaKey)) return this.showZoomHint();
     event.preventDefault();
     this.hint.classList.remove("shown");
     const { diagram } = this,
@@ -343,8 +346,8 @@ class Page {
     this.invalidate();
   }
 
-  /** Says how to zoom, the first time that somebody might want to. */
-  sayHow() {
+  /** Shows the zoom hint the first time that the wheel is used without a modifier key. */
+  showZoomHint() {
     if (this.told) return;
     this.hint.classList.add("shown");
     clearTimeout(this.hinting);
@@ -406,7 +409,7 @@ class Page {
     this.invalidate();
   }
 
-  /** Two fingers: what was under each stays under it, as far as time goes. */
+  /** Handles a two-finger pinch by zooming the time axis around the finger that did not move. */
   pinch(moving, before, after) {
     const other = [...this.pointers].find(([id]) => id !== moving)[1],
       { diagram } = this;
@@ -425,7 +428,7 @@ class Page {
     this.choose(hit ? this.rowOf(hit) : -1);
   }
 
-  /** The event a hit stands for: of a message, its send. */
+  /** Returns the row to select for a hit: the event itself, or the send of a message. */
   rowOf(hit) {
     if (hit.row >= 0) return hit.row;
     const { sent, placed } = this.diagram,
@@ -441,10 +444,10 @@ class Page {
 }
 
 /**
- * Draws the data of a model into an element, and again when the model gets other data.
+ * Renders a model into an element, and again when its payload changes.
  *
  * The model has `get(name)`, `set(name, value)`, `save_changes()`, `on(name, act)` and `off(name, act)`, and the values
- * `payload`, `height` and `selected`. Returns what takes everything away again; `el.diagram` is the page, for tests.
+ * `payload`, `height` and `selected`. Returns a cleanup function. `el.diagram` is set for tests.
  */
 async function render({ model, el }) {
   let page = null,

@@ -1,13 +1,11 @@
-/**
- * Time from left to right, with a lane for each branch. Knows canvases and no other element.
- */
+/** The player's time slider: a canvas with time from left to right, and a lane for each branch. */
 
 const LANE = 22,
   AXIS = 18,
   SIDE = 12;
 const LANES = 7;
 
-/** Time from left to right, a lane for each branch: where it leaves its parent, and what is notable on it. */
+/** Draws each branch as a lane, with the point at which it leaves its parent and markers for its notable events. */
 class Strip {
   constructor(data, canvas) {
     Object.assign(this, {
@@ -30,12 +28,12 @@ class Strip {
     this.still = null;
   }
 
-  /** How high it wants to be. */
+  /** The preferred height, in CSS pixels. */
   get wanted() {
     return AXIS + 8 + LANE * Math.min(this.data.courses.length, LANES);
   }
 
-  /** The first branch that has a lane: where there are many, those around the chosen one. */
+  /** Returns the first branch that gets a lane, such that `branch` is visible when there are too many to show all. */
   first(branch) {
     return clamp(branch - LANES + 2, 0, Math.max(this.data.courses.length - LANES, 0));
   }
@@ -90,7 +88,7 @@ class Strip {
     g.stroke();
   }
 
-  /** All but the head. */
+  /** Draws the cached background: everything except the playhead. */
   drawStill(g, head) {
     const { look, ratio, width, height, data } = this;
     g.setTransform(ratio, 0, 0, ratio, 0, 0);
@@ -118,7 +116,7 @@ class Strip {
     return branch >= this.top && branch < this.top + LANES;
   }
 
-  /** A recording up to a time, with the curve by which it leaves its parent. */
+  /** Draws a recording's lane up to the time `until`, with the curve that joins it to its parent. */
   drawPart(g, recording, until = recording.end, colour, width) {
     const branch = this.data.recordings.indexOf(recording),
       parent = this.data.branches[branch].parent;

@@ -1,16 +1,16 @@
 /**
- * A trace as the space-time diagram asks it: which messages there were and what became of them, Lamport stamps, cones,
- * cuts. Knows no page and no canvas.
+ * Queries on a trace for the space-time diagram: messages and their outcomes, Lamport timestamps, causal cones and
+ * cuts. This file does not use the DOM.
  */
 
-/** How far an arrow goes that never arrives, as a share of the way. */
+/** The arrow of an undelivered message ends at this fraction of the distance to the receiver. */
 const LOST_AT = 0.6;
 const DELIVERED = 0,
   LOST = 1,
   PENDING = 2;
-const NOBODY = 0xffffffff;
+const NO_NODE = 0xffffffff;
 
-/** The trace that `distlab.spacetime` has packed: columns by row, and tables of words. */
+/** Decodes the payload of `distlab.spacetime` into columns and string tables. */
 export async function decode(payload) {
   if (payload.version !== 1) throw new Error(`data of version ${payload.version}, expected 1`);
   const names = Object.keys(payload.columns);
@@ -27,7 +27,9 @@ export async function decode(payload) {
   return data;
 }
 
-/** For each row, whether it is an event: something at a node, not in the network. */
+/**
+ * Returns a mask of the rows that are events at a node, as opposed to drops, duplications and faults in the network.
+ */
 export function events(data) {
   const { kind, node, code, names } = data,
     found = new Uint8Array(kind.length);
@@ -37,12 +39,15 @@ export function events(data) {
   return found;
 }
 
-/** The row of the send of a delivery; -1 if it is another kind of row, or the send is not in the trace any more. */
+/** Returns the row of a delivery's send, or -1 if `row` is not a delivery or the send is no longer in the trace. */
 export function sendOf(data, row) {
   return data.kind[row] === data.code.deliver && data.link[row] ? row - data.link[row] : -1;
 }
 
-/** The Lamport stamp of each row; of a copy, the stamp of what its node did last; 0 of what is nowhere. */
+/**
+ * Returns the Lamport timestamp of each row. A duplicate takes that of its node's previous event; other non-events get
+ * 0.
+ */
 export function lamport(data) {
   const { node, names } = data,
     is = events(data);
@@ -63,7 +68,10 @@ export const PAST = 1,
   CHOSEN = 2,
   FUTURE = 3;
 
-/** For each row, whether it is in the causal past or future of an event. One sweep back and one forth. */
+/**
+ * Classifies each row as `PAST`, `CHOSEN`, `FUTURE` or 0 (concurrent) for an event, in one backward and one forward
+ * pass.
+ */
 export function cone(data, event) {
   const { node, names } = data,
     is = events(data),
@@ -90,7 +98,7 @@ export function cone(data, event) {
   return role;
 }
 
-/** Every message: the row it left by and the row that tells its fate (-1: still under way), in order of rows. */
+/** Returns all messages as columns. `row` is the row of the send, and `fate` that of the delivery or drop, or -1. */
 export function messages(data) {
   const { kind, node, peer, label, link, code } = data,
     sends = [];
@@ -120,7 +128,7 @@ export function messages(data) {
   return found;
 }
 
-/** Where on the axis each message begins and ends, in order of where it begins; and the index of what is in view. */
+/** Returns the start and end of each message on the axis `x`, sorted by start, with the index that `visible` needs. */
 export function place(sent, x) {
   const n = sent.count,
     from = new Float64Array(n),
@@ -135,7 +143,7 @@ export function place(sent, x) {
   const span = x.length ? x.reduce((most, it) => Math.max(most, it), 0) : 1;
   const usual = took.length ? took[took.length >> 1] : span / 20 || 1;
   for (let i = 0; i < n; i++) {
-    // What is lost on leaving, or has not arrived, is drawn as far as one that arrives would get.
+    // A message that was dropped when it was sent, or is still in flight, has no arrival time. Use the median delay.
     const short = sent.state[i] === PENDING || (sent.state[i] === LOST && to[i] <= from[i]);
     const end = short ? from[i] + usual : to[i];
     to[i] = sent.state[i] === DELIVERED ? end : from[i] + LOST_AT * (end - from[i]);
@@ -146,7 +154,7 @@ export function place(sent, x) {
   return { order, begin, end, ...indexed(end) };
 }
 
-/** Where a cut crosses each lane: after the last event inside, before the first outside, and straight if it can be. */
+/** Returns where a cut crosses each lane: between the last event inside and the first outside, aligned if possible. */
 export function crossings(after, before, otherwise, near = 10) {
   const lowest = Math.max(...after),
     highest = Math.min(...before),

@@ -1,11 +1,9 @@
-/**
- * What of a trace is shown, and where on a canvas: a lane for each node, time to the right.
- */
+/** The view state of a space-time diagram: filters, the visible window, and the mapping to canvas coordinates. */
 
-/** Room below the lanes, for the axis and the strip that shows the whole trace. */
+/** The space below the lanes for the axis and the overview strip, in CSS pixels. */
 const BOTTOM = 62;
 
-/** Where things are: the data, what of it is wanted, and from where to where. Draws nothing. */
+/** The base layer of the diagram: the data, filters, selection and geometry. It draws nothing. */
 class View {
   constructor(data, canvas) {
     Object.assign(this, { data, canvas, g: canvas.getContext("2d"), width: 0, height: 0, ratio: 1, scroll: 0 });
@@ -50,11 +48,11 @@ class View {
     this.lanes.forEach((node, lane) => (this.laneOf[node] = lane));
     this.marked = this.byNode.map((rows) => Uint32Array.from(rows.filter((row) => this.marks[this.data.kind[row]])));
     this.overview = null;
-    if (this.placed) this.line();
+    if (this.placed) this.sortColumns();
   }
 
-  /** Lanes and colours in the order of the index, so that drawing density reads memory from front to back. */
-  line() {
+  /** Copies lanes and colours into arrays sorted by send time, so that the density map reads memory sequentially. */
+  sortColumns() {
     const { sent, placed, laneOf, data } = this,
       n = sent.count;
     Object.assign(placed, {
@@ -78,7 +76,7 @@ class View {
     this.axis = axis;
     this.x = axis === "time" ? data.time : Float64Array.from(this.stamp);
     this.placed = place(this.sent, this.x);
-    this.line();
+    this.sortColumns();
     let low = Infinity,
       high = -Infinity;
     for (let i = 0; i < this.x.length; i++) {
@@ -94,7 +92,7 @@ class View {
     this.choose(lastChosen);
   }
 
-  /** Shows a window, which stays between a few nanoseconds and a little more than the whole trace. */
+  /** Sets the visible window, clamped to between 10 ns (or two Lamport ticks) and 1.2 times the whole trace. */
   setView(from, to) {
     const { extent, axis } = this,
       whole = extent.to - extent.from,
@@ -117,7 +115,7 @@ class View {
     this.setView(from + by, to + by);
   }
 
-  /** Shades what happened before and after an event; -1: nothing. */
+  /** Selects the event at `row` and computes its causal past and future. -1 clears the selection. */
   choose(row) {
     this.role = row >= 0 && this.is[row] ? cone(this.data, row) : null;
     this.chosen = this.role ? row : -1;
@@ -170,7 +168,7 @@ class View {
     return this.first + lane * this.spacing;
   }
 
-  /** Where those of a node's rows that are in view begin and end. */
+  /** Returns the range of indices into `rows`, the rows of one node, that lie in the visible window. */
   rowsInView(rows) {
     const { x, view } = this,
       slack = (8 * (view.to - view.from)) / this.plot;

@@ -1,4 +1,4 @@
-"""Pictures of replicated logs, and of what was measured at many settings: what is on them is what is in the data."""
+"""Plots of replicated logs and of parameter sweeps match their data."""
 
 import numpy as np
 import pytest
@@ -17,7 +17,7 @@ def _close():
     plt.close("all")
 
 
-#: Figure 7 of the Raft paper: a leader of term 8 and what its followers may look like.
+#: Figure 7 of the Raft paper: the log of a leader of term 8, and possible logs of its followers.
 FIGURE_7 = {
     "leader": [1, 1, 1, 4, 4, 5, 5, 6, 6, 6],
     "(a)": [1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -30,7 +30,7 @@ FIGURE_7 = {
 
 
 def boxes(ax):
-    """The boxes of a picture of logs: row, index, and whether they are full and hatched."""
+    """Return the boxes of a plot of logs by row and index: whether each is filled, and whether it is hatched."""
     found = {}
     for it in ax.patches:
         row, index = round(-it.get_y() - 0.4), round(it.get_x() + it.get_width() / 2)
@@ -136,7 +136,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("message", BAD)
-def test_bad_arguments_say_what_would_be_right(message):
+def test_bad_arguments_name_the_allowed_values(message):
     error, act = BAD[message]
     with pytest.raises(error, match=message) as caught:
         act()

@@ -1,4 +1,4 @@
-"""The pictures, drawn from synthetic columns: what is on them is what is in the data."""
+"""Plots drawn from synthetic columns match their data."""
 
 import subprocess
 import sys
@@ -27,8 +27,8 @@ def _close():
     plt.close("all")
 
 
-def made_load(count=3_000, seed=7):
-    """Ten seconds of reads and writes; slow while a leader is missing, and some without an answer."""
+def make_load(count=3_000, seed=7):
+    """Return ten seconds of reads and writes. They are slow during a failover, and some get no response."""
     rng = np.random.default_rng(seed)
     invoked = np.sort(rng.uniform(0, 10, count))
     kind = rng.choice(["get", "put"], count, p=[0.7, 0.3])
@@ -47,7 +47,7 @@ def made_load(count=3_000, seed=7):
 
 
 class TraceMaker:
-    """Writes trace rows the way the engine does: codes, and the words they stand for."""
+    """Builds trace columns as the engine does: integer codes, with tables of their names."""
 
     def __init__(self, names):
         self.names = names
@@ -60,7 +60,7 @@ class TraceMaker:
         self.rows.append((time, KINDS.index(kind), node, peer, number, 0, self.labels.index(label)))
 
     def message(self, number, source, target, label, sent, arrives=None, lost="lost"):
-        """A message that arrives, or one that is lost on leaving."""
+        """Add a message that is delivered at ``arrives``, or dropped when it is sent."""
         self.row(sent, "send", source, target, number, label)
         if arrives is None:
             self.row(sent, "drop", target, source, number, lost)
@@ -83,8 +83,8 @@ class TraceMaker:
         return {**arrays, "kinds": KINDS, "labels": self.labels, "names": self.names}
 
 
-def made_trace():
-    """An election, a heartbeat that is lost, a crash, a partition, a second election."""
+def make_trace():
+    """Return a trace with an election, a lost heartbeat, a crash, a partition and a second election."""
     made = TraceMaker(["n0", "n1", "n2", "n3", "n4", "alice"])
     number = iter(range(1, 10_000))
     rng = np.random.default_rng(7)
@@ -134,7 +134,7 @@ def legend(ax):
 
 
 def test_cdf_marks_the_quantiles_of_the_data():
-    load = made_load()
+    load = make_load()
     ax = dl.plot.latency_cdf(load, seed=7)
     good = load["latency"][load["status"] != 2]
     marked = {float(line.get_ydata()[0]): float(line.get_xdata()[0]) for line in ax.lines if line.get_marker() == "o"}
@@ -147,7 +147,7 @@ def test_cdf_marks_the_quantiles_of_the_data():
 
 def test_cdf_reaches_one_at_the_slowest_operation_however_many_points():
     for count in (10, 50_000):
-        load = made_load(count)
+        load = make_load(count)
         curve = dl.plot.latency_cdf(load).lines[0]
         assert len(curve.get_xdata()) < 2_100
         assert curve.get_ydata()[-1] == 1.0
@@ -155,13 +155,13 @@ def test_cdf_reaches_one_at_the_slowest_operation_however_many_points():
 
 
 def test_cdf_by_kind_draws_a_curve_for_each():
-    ax = dl.plot.latency_cdf(made_load(), by="kind", scale="logit")
+    ax = dl.plot.latency_cdf(make_load(), by="kind", scale="logit")
     assert [name.split(":")[0] for name in legend(ax)] == ["get", "put"]
     assert ax.get_yscale() == "logit"
 
 
-def test_series_marks_what_has_no_success_and_shades_faults():
-    load = made_load()
+def test_series_marks_unsuccessful_operations_and_shades_faults():
+    load = make_load()
     ax = dl.plot.latency_series(load, faults=FAULTS)
     failed, unknown = (int((load["status"] == code).sum()) for code in (1, 2))
     assert failed
@@ -173,7 +173,7 @@ def test_series_marks_what_has_no_success_and_shades_faults():
 
 
 def test_many_operations_are_drawn_as_quantiles():
-    load = made_load(20_000)
+    load = make_load(20_000)
     ax = dl.plot.latency_series(load, bins=50)
     median = next(line for line in ax.lines if line.get_label() == "median")
     assert len(median.get_xdata()) == 50
@@ -183,7 +183,7 @@ def test_many_operations_are_drawn_as_quantiles():
 
 
 def test_throughput_counts_every_operation_once():
-    load = made_load()
+    load = make_load()
     ax = dl.plot.throughput(load, bin_width=0.25)
     counts = {it.get_label(): float((it.get_data().values * np.diff(it.get_data().edges)).sum()) for it in ax.patches}
     assert counts["succeeded"] == pytest.approx((load["status"] == 0).sum())
@@ -191,14 +191,14 @@ def test_throughput_counts_every_operation_once():
 
 
 def test_faults_are_paired_with_their_ends():
-    named = [(it.label, round(it.start, 3), round(it.end, 3)) for it in dl.plot.fault_intervals(made_trace(), 1.0)]
+    named = [(it.label, round(it.start, 3), round(it.end, 3)) for it in dl.plot.fault_intervals(make_trace(), 1.0)]
     assert named == [("n0 crashed", 0.3, 0.52), ("n4 paused", 0.33, 0.36), ("partition", 0.48, 0.54)]
     made = TraceMaker(["a"])
     made.row(1.0, "crash", 0)
     assert dl.plot.fault_intervals(made.columns())[0].end == float("inf")
 
 
-def test_nodes_that_break_together_are_one_fault():
+def test_simultaneous_crashes_are_one_fault():
     made = TraceMaker(["a", "b", "c", "d", "e"])
     for node in range(5):
         made.row(1.0, "crash", node, label="crash")
@@ -212,8 +212,8 @@ def test_nodes_that_break_together_are_one_fault():
     ]
 
 
-def test_timeline_shows_who_led_in_which_term_and_no_client():
-    rows = dl.plot.role_changes(made_trace())
+def test_timeline_shows_the_leader_of_each_term_and_no_client():
+    rows = dl.plot.role_changes(make_trace())
     ax = dl.plot.timeline(rows, until=0.6)
     assert [it.get_text() for it in ax.get_yticklabels()] == ["n0", "n1", "n2", "n3", "n4"]
     assert legend(ax) == ["leader", "candidate", "follower", "paused", "down"]
@@ -236,7 +236,7 @@ def test_a_server_that_returns_is_left_out_until_it_joins():
     assert set(legend(dl.plot.timeline(pair))) == {"primary", "backup", "left out"}
 
 
-def test_a_timeline_explains_only_what_can_be_seen():
+def test_the_timeline_legend_lists_only_visible_roles():
     rows = {"time": [0.0, 1.0, 1.0001, 3.0], "node": [0] * 4, "role": ["follower", "candidate", "leader", "down"]}
     assert legend(dl.plot.timeline({**rows, "term": [1] * 4}, until=2.0)) == ["leader", "follower"]
 
@@ -266,7 +266,7 @@ def test_every_delivered_message_is_one_arrow_from_sender_to_receiver():
 
 
 def test_windows_nodes_and_labels_choose_messages():
-    trace = made_trace()
+    trace = make_trace()
     assert len(arrows(dl.plot.spacetime(trace, (0.15, 0.20), labels=["vote"]))) == 4
     assert len(arrows(dl.plot.spacetime(trace, (0.44, 0.47), nodes=["n3", "n1"]))) == 2
     assert "leader" not in texts(dl.plot.spacetime(trace, notes=["candidate"]))
@@ -307,11 +307,11 @@ def test_election_figure_draws_curves_and_published_points():
 
 
 DRAWN = {
-    "latency_cdf": lambda ax: dl.plot.latency_cdf(made_load(50), ax),
-    "latency_series": lambda ax: dl.plot.latency_series(made_load(50), ax),
-    "throughput": lambda ax: dl.plot.throughput(made_load(50), ax),
-    "timeline": lambda ax: dl.plot.timeline(dl.plot.role_changes(made_trace()), ax),
-    "spacetime": lambda ax: dl.plot.spacetime(made_trace(), None, ax),
+    "latency_cdf": lambda ax: dl.plot.latency_cdf(make_load(50), ax),
+    "latency_series": lambda ax: dl.plot.latency_series(make_load(50), ax),
+    "throughput": lambda ax: dl.plot.throughput(make_load(50), ax),
+    "timeline": lambda ax: dl.plot.timeline(dl.plot.role_changes(make_trace()), ax),
+    "spacetime": lambda ax: dl.plot.spacetime(make_trace(), None, ax),
     "election_figure": lambda ax: dl.plot.election_figure({"a": [1.0, 2.0]}, ax),
 }
 
@@ -324,7 +324,7 @@ def test_each_draws_on_the_axes_it_is_given(name):
     ax.get_figure().canvas.draw()
 
 
-def test_nothing_happened_draws_an_empty_picture():
+def test_empty_data_draws_an_empty_plot():
     empty = dict.fromkeys(("invoked", "completed", "latency", "status", "kind"), np.empty(0))
     for draw in (dl.plot.latency_cdf, dl.plot.latency_series, dl.plot.throughput):
         draw(empty).get_figure().canvas.draw()
@@ -335,13 +335,13 @@ def test_nothing_happened_draws_an_empty_picture():
 
 BAD = {
     "load.latency": lambda: dl.plot.latency_cdf({"invoked": [1.0], "completed": [1.0]}),
-    "columns of one length": lambda: dl.plot.latency_cdf(made_load() | {"status": [0]}),
-    "'kind' or None": lambda: dl.plot.latency_cdf(made_load(), by="status"),
-    "at least 1": lambda: dl.plot.latency_series(made_load(), bins=0),
-    "positive number of seconds": lambda: dl.plot.throughput(made_load(), bin_width=0),
-    "from < until": lambda: dl.plot.spacetime(made_trace(), (2.0, 1.0)),
-    "some of n0": lambda: dl.plot.spacetime(made_trace(), nodes=["n9"]),
-    "some of timer": lambda: dl.plot.spacetime(made_trace(), kinds=["timers"]),
+    "columns of one length": lambda: dl.plot.latency_cdf(make_load() | {"status": [0]}),
+    "'kind' or None": lambda: dl.plot.latency_cdf(make_load(), by="status"),
+    "at least 1": lambda: dl.plot.latency_series(make_load(), bins=0),
+    "positive number of seconds": lambda: dl.plot.throughput(make_load(), bin_width=0),
+    "from < until": lambda: dl.plot.spacetime(make_trace(), (2.0, 1.0)),
+    "some of n0": lambda: dl.plot.spacetime(make_trace(), nodes=["n9"]),
+    "some of timer": lambda: dl.plot.spacetime(make_trace(), kinds=["timers"]),
     "at least one trial": lambda: dl.plot.election_figure({"a": []}),
 }
 
@@ -350,14 +350,14 @@ BAD = {
     ("plot", "parameter"),
     [("timeline", "columns"), ("spacetime", "trace"), ("throughput", "load"), ("latency_cdf", "load")],
 )
-def test_what_has_no_columns_is_refused_by_the_name_of_its_parameter(plot, parameter):
+def test_input_without_columns_is_refused_by_parameter_name(plot, parameter):
     with pytest.raises(dl.ParameterTypeError) as raised:
         getattr(dl.plot, plot)(5)
     assert raised.value.parameter == parameter
 
 
 @pytest.mark.parametrize("message", BAD)
-def test_bad_arguments_say_what_would_be_right(message):
+def test_bad_arguments_name_the_allowed_values(message):
     with pytest.raises((ValueError, dl.DistlabError), match=message.replace("load.latency", "column 'latency'")):
         BAD[message]()
 
@@ -380,15 +380,15 @@ except dl.DistlabError as error:
 
 def test_columns_may_be_those_of_an_object():
     class Recorded:
-        columns = made_trace()
+        columns = make_trace()
 
     assert len(arrows(dl.plot.spacetime(Recorded(), (0.15, 0.20), labels=["vote"]))) == 4
     with pytest.raises(TypeError, match="an object with columns"):
         dl.plot.spacetime([1, 2, 3])
 
 
-def made_exchange():
-    """Two questions and their answers, and a message between others that has nothing to do with them."""
+def make_exchange():
+    """Return a trace with two requests and their responses, and a concurrent message between other nodes."""
     made = TraceMaker(["a", "b", "c", "d"])
     for node in range(4):
         made.row(0.0, "start", node, label="start")
@@ -403,8 +403,8 @@ def collected(ax, label):
     return [it for it in [*ax.lines, *ax.patches] if it.get_label() == label]
 
 
-def test_a_cone_is_shaded_and_what_is_outside_is_faint():
-    columns = made_exchange()
+def test_a_cone_is_shaded_and_other_messages_are_faint():
+    columns = make_exchange()
     rows = list(zip(columns["time"].tolist(), columns["kind"].tolist(), strict=True))
     ax = dl.plot.spacetime(columns, cone=rows.index((4.0, KINDS.index("deliver"))))
     assert {"causal past", "causal future"} <= set(legend(ax))
@@ -416,8 +416,8 @@ def test_a_cone_is_shaded_and_what_is_outside_is_faint():
     assert {(4.0, 0.0), (6.0, 1.0)} <= set(map(tuple, future.tolist()))
 
 
-def test_cuts_are_lines_and_what_contradicts_them_is_red():
-    columns = made_exchange()
+def test_cuts_are_lines_and_violating_messages_are_red():
+    columns = make_exchange()
     ax = dl.plot.spacetime(columns, cut={"good": columns["time"] <= 2.2, "bad": {"a": 1, "b": 2}})
     assert {"good", "bad (inconsistent)", "contradicts a cut"} <= set(legend(ax))
     (good,), (bad,) = collected(ax, "good"), collected(ax, "bad (inconsistent)")
@@ -431,14 +431,14 @@ def test_cuts_are_lines_and_what_contradicts_them_is_red():
 
 
 def test_the_critical_path_goes_along_lanes_and_messages():
-    columns = made_exchange()
+    columns = make_exchange()
     (line,) = collected(dl.plot.spacetime(columns, chain=True), "critical path")
     assert line.get_xdata().tolist() == [0.0, 1.0, 2.0, 3.0, 4.0, 5.0, 6.0]
     assert line.get_ydata().tolist() == [0, 0, 1, 1, 0, 0, 1]
 
 
-def test_the_axis_may_be_the_order_of_causes():
-    columns = made_exchange()
+def test_the_axis_can_show_lamport_timestamps():
+    columns = make_exchange()
     ax = dl.plot.spacetime(columns, axis="order")
     assert sorted(map(tuple, arrows(ax))) == [(2, 0, 3, 1), (2, 2, 3, 3), (4, 1, 5, 0), (6, 0, 7, 1)]
     assert ax.get_xlabel() == "Lamport stamp"
@@ -457,7 +457,7 @@ def test_thousands_of_messages_are_a_few_artists():
 
 
 def test_a_kind_has_one_colour_in_all_windows():
-    columns = made_trace()
+    columns = make_trace()
     for window in ((0.15, 0.2), (0.44, 0.6), None):
         ax = dl.plot.spacetime(columns, window)
         line = next(it for it in ax.lines if it.get_label() == "append_entries")
@@ -482,9 +482,9 @@ BAD_DIAGRAMS = {
 
 
 @pytest.mark.parametrize("message", BAD_DIAGRAMS)
-def test_bad_arguments_of_a_diagram_say_what_would_be_right(message):
+def test_bad_diagram_arguments_name_the_allowed_values(message):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=message):
-        dl.plot.spacetime(made_trace(), **BAD_DIAGRAMS[message])
+        dl.plot.spacetime(make_trace(), **BAD_DIAGRAMS[message])
 
 
 def test_tasks_are_one_row_of_bars_a_core():

@@ -1,4 +1,4 @@
-"""Pictures within pages of others: no style reaches them, they are dark where it is dark, and the page scrolls past them."""
+"""Views embedded in other pages are isolated from their styles, follow their theme, and let them scroll."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from support.pictures import Page, embed, launched
 
 pytestmark = pytest.mark.slow
 
-#: What pages have been seen to say about the elements that pictures are made of, and worse.
+#: Style rules, from real pages and worse, that match the elements which the views use.
 FOREIGN = """<style>
   dl { display: block; margin: 3em } dt { float: left; width: 20%; clear: left; font-weight: bold } dd { margin-left: 40% }
   button { border: 3px solid red; border-radius: 0; padding: 20px; font-size: 30px } canvas { max-width: 50% }
@@ -19,7 +19,7 @@ FOREIGN = """<style>
 
 @pytest.fixture(scope="module")
 def browser():
-    """A browser with nothing but what is asked of it; its window is closed at the end."""
+    """Launch a headless browser, and close it afterwards."""
     with launched() as found:
         yield found
 
@@ -51,7 +51,7 @@ PICTURES = {
 
 
 def boxes(page):
-    """Where every element of a picture is, and how it is written."""
+    """Return the position and text style of every element of a view."""
     return page.page.evaluate(
         """() => {
           const root = document.querySelector(".distlab-picture").shadowRoot, from = root.host.getBoundingClientRect();
@@ -64,7 +64,7 @@ def boxes(page):
 
 
 @pytest.mark.parametrize("name", PICTURES)
-def test_no_style_of_the_page_reaches_them(opened, name):
+def test_page_styles_do_not_affect_a_view(opened, name):
     picture = PICTURES[name]()
     plain = opened(picture, '<div style="width: 900px">{}</div>')
     foreign = opened(picture, FOREIGN.replace("{}", '<section style="width: 914px">{}</section>'))
@@ -77,7 +77,7 @@ def test_no_style_of_the_page_reaches_them(opened, name):
 
 
 def middle(page):
-    """A place on a picture, the same of each that is as large."""
+    """Return a point on the canvas that is the same for all views of equal size."""
     box = page.page.locator(".dlst-stage canvas").bounding_box()
     return box["x"] + box["width"] / 2, box["y"] + 60
 
@@ -97,7 +97,7 @@ AROUND = {
 
 @pytest.mark.parametrize("where", AROUND)
 @pytest.mark.parametrize("name", PICTURES)
-def test_they_are_as_dark_as_what_is_around_them(opened, name, where):
+def test_a_view_takes_the_theme_of_its_page(opened, name, where):
     body, light, dark = AROUND[where]
     picture = PICTURES[name]()
     for scheme in ("light", "dark"):
@@ -107,12 +107,12 @@ def test_they_are_as_dark_as_what_is_around_them(opened, name, where):
 
 
 def brightness(page):
-    """Of the ground of a picture, from 0 to 1."""
+    """Return the brightness of a view's background, from 0 to 1."""
     found = page.page.locator(".dlst").evaluate("(it) => getComputedStyle(it).backgroundColor.match(/[0-9]+/g)")
     return sum(map(int, found[:3])) / 765
 
 
-def test_vs_code_puts_no_white_frame_around_them(opened):
+def test_a_view_has_no_white_frame_in_vs_code(opened):
     white = "<style>.cell-output-ipywidget-background { background: white !important; padding: 8px }</style>"
     around = (
         f'{white}<body data-vscode-theme-kind="vscode-dark"><div class="cell-output-ipywidget-background">{{}}</div>'
@@ -122,7 +122,7 @@ def test_vs_code_puts_no_white_frame_around_them(opened):
     assert frame.evaluate("(it) => getComputedStyle(it).backgroundColor") == "rgba(0, 0, 0, 0)"
 
 
-def test_they_follow_a_page_that_changes(opened):
+def test_a_view_follows_a_change_of_theme(opened):
     page = opened(PICTURES["spacetime"](), "<style>body { background: white } .dark { background: #101010 }</style>{}")
     assert brightness(page) > 0.9
     page.page.evaluate("document.body.classList.add('dark')")
@@ -138,7 +138,7 @@ def view(page):
 
 
 def scroll(page, by):
-    """Turn the wheel, and wait until the page has moved or the diagram has."""
+    """Turn the wheel, and wait until the page has scrolled or the diagram has zoomed."""
     before, seen = page.page.evaluate("scrollY"), view(page)
     page.page.mouse.wheel(0, by)
     page.page.wait_for_function(
@@ -169,7 +169,7 @@ def test_the_wheel_zooms_with_a_key_or_after_a_click_and_otherwise_scrolls(opene
     assert (moved > 0, zoomed) == (True, False)
 
 
-def test_how_to_zoom_is_said_once(opened):
+def test_the_zoom_hint_is_shown_once(opened):
     page = opened(PICTURES["spacetime"](), TALL)
     page.page.mouse.move(*middle(page))
     scroll(page, 20)
@@ -178,7 +178,7 @@ def test_how_to_zoom_is_said_once(opened):
     assert "shown" not in page.page.locator(".dlst-hint").get_attribute("class")
 
 
-def test_a_finger_scrolls_past_and_two_zoom(opened):
+def test_one_finger_scrolls_the_page_and_two_zoom(opened):
     page = opened(PICTURES["spacetime"](), TALL, has_touch=True)
     x, y = middle(page)
     touch = page.page.context.new_cdp_session(page.page)
@@ -225,7 +225,7 @@ def test_a_run_without_messages_is_run_again_at_a_click(browser):
     context.close()
 
 
-def test_a_run_that_cannot_be_had_again_says_why():
+def test_a_run_that_cannot_be_repeated_reports_why():
     pytest.importorskip("anywidget")
     picture = dl.spacetime(dl.load(dl.Raft(3, seed=7).run_for("0.4s").save()))
     picture.widget().again = 1

@@ -1,4 +1,4 @@
-"""Pictures in a real JupyterLab: a kernel, anywidget and Chromium, all on loopback."""
+"""Interactive views in a real JupyterLab, with a kernel, anywidget and Chromium on loopback."""
 
 import contextlib
 import json
@@ -36,7 +36,7 @@ def notebook(path):
 
 @contextlib.contextmanager
 def lab(folder):
-    """A JupyterLab in a folder, with settings of its own; its address. It and its kernels end with the test."""
+    """Start JupyterLab in a folder with its own settings, and yield its address. It is stopped with its kernels."""
     port, token = free_port(), secrets.token_hex(16)
     options = ["--no-browser", "--ip=127.0.0.1", f"--port={port}", "--ServerApp.port_retries=0", "--allow-root"]
     options += [f"--IdentityProvider.token={token}", f"--ServerApp.root_dir={folder}", "--LabApp.news_url=None"]
@@ -54,7 +54,7 @@ def lab(folder):
 
 
 class Lab:
-    """A page of JupyterLab with the notebook, all of whose cells have run."""
+    """A JupyterLab page with the notebook open and all cells executed."""
 
     def __init__(self, page, url):
         from playwright.sync_api import TimeoutError as TooLate
@@ -69,9 +69,9 @@ class Lab:
     def run(self):
         self.page.wait_for_selector(".jp-Notebook .jp-CodeCell")
         self.page.wait_for_selector("text=/\\| Idle/")
-        for _ in range(6):  # what is asked of a kernel that is about to connect may be lost
+        for _ in range(6):  # a request to a kernel that is still connecting can be lost
             self.page.get_by_role("menuitem", name="Run", exact=True).click()
-            # By its text: not every version gives the items of a menu a role.
+            # Find the item by its text, since not every version gives menu items an ARIA role.
             self.page.locator(".lm-Menu-itemLabel").get_by_text("Run All Cells", exact=True).click()
             with contextlib.suppress(self.too_late):
                 self.page.wait_for_selector(".dlpl", timeout=20_000)
@@ -82,7 +82,7 @@ class Lab:
         self.page.locator(".dlpl").first.scroll_into_view_if_needed()
 
     def ask(self, script, view=0):
-        """What an expression gives for one of the views of the player, as ``p``."""
+        """Evaluate a JavaScript expression in which ``p`` is one of the views of the player."""
         return self.page.evaluate(f"(view) => {{ const p = ({PLAYER})()[view].player; return {script}; }}", view)
 
     def until(self, script, view=0):
@@ -95,7 +95,7 @@ class Lab:
 
 @pytest.fixture(scope="module")
 def opened(tmp_path_factory):
-    """The notebook in JupyterLab, in a window; both close at the end."""
+    """Open the notebook in JupyterLab in a browser window, and close both afterwards."""
     folder = tmp_path_factory.mktemp("lab") / "root"
     folder.mkdir()
     notebook(folder / "notebook.ipynb")
@@ -122,7 +122,7 @@ def test_it_plays_steps_back_and_a_click_asks_the_kernel(opened):
     assert opened.ask("p.data.branches[1].name") == "crash n0"
     assert opened.ask("p.ring.recording.stateOf(0, 1).up") is False
     opened.until("p.data.branches.length === 2", view=1)
-    assert opened.ask("p.head.branch", view=1) == 0  # two views of one player are in two places
+    assert opened.ask("p.head.branch", view=1) == 0  # each view of a player has its own playhead
     assert opened.errors == []
 
 
@@ -147,7 +147,7 @@ def test_details_stand_beside_their_names(opened, light):
 
 
 def side_by_side(pairs):
-    """The names of details, each of which has its value on its right and the next name below it."""
+    """Return the names of the details, asserting that each value is to the right of its name, one pair per line."""
     found = pairs.evaluate(
         "(it) => [...it.children].map((each) => [each.innerText, ...Object.values(each.getBoundingClientRect().toJSON())])"
     )
@@ -173,7 +173,7 @@ def test_the_wheel_scrolls_past_a_diagram(opened):
     opened.page.locator(".dlpl").first.scroll_into_view_if_needed()
 
 
-def test_it_is_dark_where_jupyterlab_is(opened):
+def test_a_view_follows_jupyterlabs_dark_theme(opened):
     opened.page.evaluate("document.body.dataset.jpThemeLight = 'false'")
     opened.until("p.ring.dark")
     opened.page.evaluate("document.body.dataset.jpThemeLight = 'true'")
@@ -191,7 +191,7 @@ PICTURE, COMPLAINT = ".jp-OutputArea-child img", "text=/Error displaying widget|
 
 
 def seen(page, selector):
-    """How many of what is in a notebook can be seen, whatever part of it is in view."""
+    """Return the number of matching elements that are displayed, whether or not they are scrolled into view."""
     return page.locator(selector).evaluate_all("(all) => all.filter((it) => it.getClientRects().length).length")
 
 
@@ -207,12 +207,12 @@ def test_a_saved_notebook_shows_still_pictures_without_its_kernel(opened):
         (kernel,) = json.load(reply)
     order = urllib.request.Request(f"{address}/api/kernels/{kernel['id']}?token={token}", method="DELETE")
     urllib.request.urlopen(order).close()
-    # What somebody else has written is not trusted: it shows no widgets and runs no scripts.
+    # JupyterLab does not trust a notebook from another author: it shows no widgets and runs no scripts.
     other = json.loads(path.read_text())
     other["cells"][0]["source"] = "# written by a colleague"
     (opened.folder / "other.ipynb").write_text(json.dumps(other))
     for name in ("notebook", "other"):
-        page.goto(f"{address}/lab/tree/{name}.ipynb?reset&token={token}")  # in a workspace without others
+        page.goto(f"{address}/lab/tree/{name}.ipynb?reset&token={token}")  # reset closes the other notebooks
         page.wait_for_selector("text=/\\| Idle/")
         wait_until(lambda: seen(page, PICTURE) == 3 and seen(page, COMPLAINT) == 0)
         assert seen(page, ".dlst") == 0
@@ -221,6 +221,6 @@ def test_a_saved_notebook_shows_still_pictures_without_its_kernel(opened):
 
 
 def pictures(path):
-    """How many pictures a saved notebook holds."""
+    """Return the number of images in a saved notebook."""
     cells = json.loads(path.read_text())["cells"]
     return sum("image/png" in it.get("data", {}) for cell in cells for it in cell["outputs"])

@@ -1,4 +1,4 @@
-"""Pictures in a real Marimo: its server, its page and Chromium, all on loopback."""
+"""Interactive views in a real Marimo server, with Chromium on loopback."""
 
 import contextlib
 import sys
@@ -36,7 +36,7 @@ if __name__ == "__main__":
 
 @contextlib.contextmanager
 def marimo(folder):
-    """The notebook as Marimo serves it; its address. The server ends with the test."""
+    """Serve the notebook with Marimo, and yield its address. The server is stopped afterwards."""
     (folder / "notebook.py").write_text(NOTEBOOK, encoding="utf-8")
     port = free_port()
     options = ["--headless", "--host", "127.0.0.1", "--port", str(port), "--no-token"]
@@ -48,7 +48,7 @@ def marimo(folder):
 
 @pytest.fixture(scope="module")
 def page(tmp_path_factory):
-    """The notebook in a window that asks nobody but its server."""
+    """Open the notebook in a window that blocks requests to any other address."""
     with launched() as browser, marimo(tmp_path_factory.mktemp("marimo")) as address:
         context = browser.new_context(viewport={"width": 1200, "height": 1600})
         context.route("**/*", lambda it: it.continue_() if it.request.url.startswith(address) else it.abort())
@@ -79,15 +79,15 @@ def test_details_stand_beside_their_names(page):
         assert name["y"] - 1 <= value["y"] < name["bottom"]
 
 
-def ground(page):
-    """How bright each picture's ground is, from 0 to 1."""
+def backgrounds(page):
+    """Return the brightness of each view's background, from 0 to 1."""
     found = page.locator(".dlst").evaluate_all("(all) => all.map((it) => getComputedStyle(it).backgroundColor)")
     return [sum(int(it) for it in colour[4:-1].split(",")[:3]) / 765 for colour in found]
 
 
-def test_they_are_dark_where_marimo_is(page):
-    assert min(ground(page)) > 0.9
+def test_views_follow_marimos_dark_theme(page):
+    assert min(backgrounds(page)) > 0.9
     page.evaluate("document.body.classList.replace('light', 'dark') || document.body.classList.add('dark')")
     page.wait_for_function("getComputedStyle(document.body).backgroundColor !== 'rgb(255, 255, 255)'")
     page.wait_for_timeout(300)
-    assert max(ground(page)) < 0.3
+    assert max(backgrounds(page)) < 0.3

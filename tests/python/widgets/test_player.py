@@ -1,4 +1,4 @@
-"""The player: its recordings against plain runs, its module in Node.js, its page as text, and what a widget asks."""
+"""The player: its recordings compared with plain runs, its JavaScript in Node.js, its HTML, and widget requests."""
 
 import base64
 import json
@@ -21,7 +21,7 @@ def in_node(tmp_path, script, **values):
 
 
 def raft(seed=7, trace="summary"):
-    """Elections, lost and doubled messages, entries that are thrown away, crashes, pauses, cuts, and planned code."""
+    """Return a Raft run with message loss and duplication, log truncation, crashes, pauses, cuts and callbacks."""
     network = dl.Network(latency=dl.Uniform("1ms", "8ms"), loss=0.05, duplicate=0.1)
     cluster = dl.Raft(5, seed=seed, network=network, disk=dl.Disk(sync="1ms"), trace=trace)
     cluster.workload(clients=2, rate=60, until="1.5s")
@@ -32,7 +32,7 @@ def raft(seed=7, trace="summary"):
 
 
 def later(seed=3):
-    """The same from the middle, with messages under way."""
+    """Return the same cluster in the middle of its run, with messages in flight."""
     return raft(seed, "full").run(until="0.6s")
 
 
@@ -86,7 +86,7 @@ def moments(cluster, until, count, seed=0):
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_given_cluster_stays_as_it_is(name):
+def test_the_given_cluster_is_not_changed(name):
     make, until = CLUSTERS[name]
     cluster, twin = make(), make()
     show = dl.player(cluster, until=until, branches={"later": (cluster.now + 0.01, lambda it: it.crash(it.nodes[0]))})
@@ -108,7 +108,7 @@ def test_any_moment_is_that_of_a_plain_run(name):
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_to_look_where_something_happened_is_enough(name, monkeypatch):
+def test_reading_only_affected_nodes_gives_the_same_recording(name, monkeypatch):
     make, until = CLUSTERS[name]
 
     def recorded():
@@ -122,10 +122,10 @@ def test_to_look_where_something_happened_is_enough(name, monkeypatch):
 
 
 @needs_node
-def test_logs_that_planned_code_rewrites_are_shown_as_they_are(tmp_path):
+def test_logs_edited_by_a_callback_are_shown_correctly(tmp_path):
     def rewrite(it):
         _, disk = it._world.state("n1")
-        disk["raft"]["log"]["entries"][0]["term"] = 0  # before others that stay
+        disk["raft"]["log"]["entries"][0]["term"] = 0  # an entry in the middle of the log
         it.edit("n1", disk=disk)
 
     cluster = dl.Raft(3, seed=7)
@@ -140,7 +140,7 @@ def test_logs_that_planned_code_rewrites_are_shown_as_they_are(tmp_path):
     assert len(cluster.portrait("n1").log.entries) > 5
 
 
-def test_a_branch_is_a_fork_on_which_that_was_done():
+def test_a_branch_equals_a_fork_with_the_same_action():
     def break_it(it):
         it.crash(it.leader).cut("n0", "n1")
 
@@ -194,7 +194,7 @@ return v.times.map((time) => {
 
 
 def scene_matches(scene, cluster):
-    """Whether the browser knows of a moment what the cluster says."""
+    """Assert that the browser's state at a moment matches the cluster's."""
     world = cluster._world
     assert scene["time"] <= cluster.now
     assert sorted(map(tuple, scene["cuts"])) == sorted(cluster.cuts)
@@ -226,7 +226,7 @@ def scene_matches(scene, cluster):
 
 @needs_node
 @pytest.mark.parametrize("name", NAMES)
-def test_what_is_shown_at_any_time_is_what_the_core_says(tmp_path, name):
+def test_the_displayed_state_matches_the_core_at_any_time(tmp_path, name):
     make, until = CLUSTERS[name]
     plain = make()
     times = moments(plain, until, 40, seed=1)
@@ -257,7 +257,7 @@ def test_messages_arrive_when_and_where_the_core_says(tmp_path):
 
 @pytest.mark.slow
 @needs_node
-def test_branches_show_what_forks_do_and_share_what_was_before(tmp_path):
+def test_branches_match_forks_and_share_their_prefix(tmp_path):
     show = dl.player(raft(), until="1.4s", branches={"a": ("0.41s", lambda it: it.crash("n2"))})
     show.branch("b", lambda it: it.recover("n2").cut("n0", "n1"), "0.7s", of="a")
     show.branch("c", lambda it: it.pause("n0"), "0.2s", of="b")
@@ -283,7 +283,7 @@ def test_branches_show_what_forks_do_and_share_what_was_before(tmp_path):
 def test_steps_go_forward_and_back_through_every_event(tmp_path):
     show = dl.player(raft(), until="0.6s", branches={"a": ("0.3s", lambda it: it.crash("n2"))})
     script = """
-const head = new m.Head(d), seen = [], back = [];
+const head = new m.Playhead(d), seen = [], back = [];
 head.choose(1);
 const here = () => {
   const { recording, at } = head.course.locate(head.position);
@@ -292,7 +292,7 @@ const here = () => {
 head.step(-Infinity);
 for (seen.push(here()); head.position < head.course.last; seen.push(here())) head.step(1);
 for (back.push(here()); head.position > 0; back.push(here())) head.step(-1);
-const far = new m.Head(d), stops = [];
+const far = new m.Playhead(d), stops = [];
 for (far.choose(1); far.position < far.course.last; stops.push(far.position)) far.notable(1);
 return { seen, back: back.reverse(), from: head.course.from, last: head.course.last, stops };"""
     got = in_node(tmp_path, script, payload=show.payload)
@@ -308,12 +308,12 @@ return { seen, back: back.reverse(), from: head.course.from, last: head.course.l
 
 
 @needs_node
-def test_going_to_another_branch_keeps_the_time_and_more_data_the_place(tmp_path):
+def test_switching_branches_keeps_the_time_and_new_data_keeps_the_position(tmp_path):
     show = dl.player(raft(), until="0.6s", branches={"a": ("0.3s", lambda it: it.crash("n2"))})
     first = show.payload
     show.extend("0.3s")
     script = """
-const head = new m.Head(d), known = new Map(), places = [];
+const head = new m.Playhead(d), known = new Map(), places = [];
 const note = () => places.push([head.branch, head.position, head.time]);
 head.seek(0.45); note();
 head.choose(1); note();
@@ -336,7 +336,7 @@ return { places, ended, same: before === head.position };"""
 
 
 @needs_node
-def test_groups_are_what_cuts_leave_together(tmp_path):
+def test_groups_are_the_components_that_cuts_leave_connected(tmp_path):
     show = dl.player(dl.Raft(5), until="10ms")
     script = "return v.cases.map(([nodes, cuts]) => m.groupsOf(nodes, cuts));"
     both = lambda *pairs: [p for a, b in pairs for p in ([a, b], [b, a])]  # noqa: E731
@@ -352,7 +352,7 @@ def test_groups_are_what_cuts_leave_together(tmp_path):
 
 
 @needs_node
-def test_a_message_says_what_it_carries(tmp_path):
+def test_a_message_shows_its_payload(tmp_path):
     show = dl.player(dl.Raft(3, seed=7, network=dl.Network(latency="5ms")), until="0.4s")
     script = """
 const it = d.recordings[0].columns;
@@ -375,7 +375,7 @@ def test_a_recording_that_ends_early_says_so():
     assert free._branches[0].recording.position == 100
 
 
-def test_a_cluster_that_comes_to_rest_is_recorded_to_its_end():
+def test_a_cluster_that_becomes_idle_is_recorded_to_its_end():
     cluster = dl.Cluster.of({"a": {"echo": {}}, "b": {"echo": {}}}, seed=1)
     cluster.call("a", {"echo": {"ping": {"to": "b", "count": 3}}})
     show = dl.player(cluster)
@@ -383,7 +383,7 @@ def test_a_cluster_that_comes_to_rest_is_recorded_to_its_end():
     assert show._branches[0].recording.counts()[1] == cluster.fork().run().metrics["sent"] > 0
 
 
-def test_a_broken_invariant_ends_the_recording_and_is_told():
+def test_an_invariant_violation_ends_the_recording_with_a_notice():
     cluster = dl.Raft(5, seed=1, mutant="vote_twice", check_invariants=True, network=dl.Network(latency="40ms"))
     show = dl.player(cluster, until="20s", events=20_000)
     assert "VoteOnce" in repr(show)
@@ -417,7 +417,7 @@ def test_no_protocol_is_named_in_the_module():
         assert not re.search(rf"\b{word}\b", text), word
 
 
-def test_thousands_of_events_take_little_room():
+def test_a_page_with_thousands_of_events_is_small():
     show = dl.player(raft(), until="1.4s")
     events, _ = show._branches[0].recording.counts()
     assert len(json.dumps(show.payload)) < 60 * events + 20_000
@@ -451,7 +451,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("message", BAD)
-def test_bad_arguments_say_what_would_be_right(message):
+def test_bad_arguments_name_the_allowed_values(message):
     error, act = BAD[message]
     with pytest.raises(error, match=message) as caught:
         act()
@@ -461,15 +461,15 @@ def test_bad_arguments_say_what_would_be_right(message):
 # -- in a notebook --------------------------------------------------------------------------------------------------
 
 
-def asking(show, **question):
-    """What the widget answers."""
+def request(show, **question):
+    """Send a request to the widget, and return its response."""
     widget = show.widget()
     widget.asked = {"id": f"q{len(show.branches)}{question}", **question}
     assert widget.answer["id"] == widget.asked["id"]
     return widget
 
 
-def test_what_the_widget_asks_makes_branches():
+def test_widget_requests_create_branches():
     pytest.importorskip("anywidget")
     show = dl.player(raft(), until="0.6s")
     widget = show.widget()
@@ -477,14 +477,14 @@ def test_what_the_widget_asks_makes_branches():
     assert (widget.live, widget.payload, widget._esm) == (True, show.payload, source("player.js"))
     assert "application/vnd.jupyter.widget-view+json" in str(show._repr_mimebundle_())
     position = show._position(0, 300_000_000)
-    widget = asking(show, do="act", verb="crash", node="n2", branch=0, position=position, time=0.3)
+    widget = request(show, do="act", verb="crash", node="n2", branch=0, position=position, time=0.3)
     assert (widget.answer["branch"], widget.answer["problem"]) == (1, "")
     assert show.branches == ["as it was", "crash n2"]
     assert widget.payload == show.payload
     plain = raft().run(until="0.3s").crash("n2")
     assert show.cluster("0.55s", "crash n2").fingerprint == plain.run(until="0.55s").fingerprint
-    asking(show, do="act", verb="propose", node="n2", branch=0, position=position, time=0.3)
-    asking(
+    request(show, do="act", verb="propose", node="n2", branch=0, position=position, time=0.3)
+    request(
         show, do="act", verb="crash", node="n2", branch=0, position=3, time=show._branches[0].recording.time_ns(3) / 1e9
     )
     assert show.branches[2:] == ["propose n2", "crash n2 (2)"]
@@ -493,16 +493,16 @@ def test_what_the_widget_asks_makes_branches():
 def test_a_link_is_cut_and_mended():
     pytest.importorskip("anywidget")
     show = dl.player(raft(), until="0.3s")
-    asking(show, do="act", verb="link", node="n0", other="n1", branch=0, position=show._position(0, 10**8), time=0.1)
+    request(show, do="act", verb="link", node="n0", other="n1", branch=0, position=show._position(0, 10**8), time=0.1)
     assert show.branches[1:] == ["link n0 - n1"]
     assert set(show.cluster("0.1s", "link n0 - n1").cuts) == {("n0", "n1"), ("n1", "n0")}
-    asking(
+    request(
         show, do="act", verb="link", node="n1", other="n0", branch=1, position=show._position(1, 2 * 10**8), time=0.2
     )
     assert show.cluster("0.2s", "link n1 - n0").cuts == []
 
 
-def test_what_leaves_no_trace_is_seen_on_its_branch(tmp_path):
+def test_a_change_without_a_trace_row_is_shown_on_its_branch(tmp_path):
     def edit(it):
         it.set_state("n0", term=9, log=[8, 9])
 
@@ -520,19 +520,19 @@ def test_a_fault_between_two_events_of_one_time_comes_between_them():
     show = dl.player(dl.Raft(["a", "b", "c"], seed=1, network=dl.Network(latency="5ms")), until="0.5s")
     times = show._branches[0].recording.times_ns
     same = next(i for i in range(1, len(times)) if times[i] == times[i - 1])
-    asking(show, do="act", verb="crash", node="a", branch=0, position=same, time=times[same] / 1e9)
+    request(show, do="act", verb="crash", node="a", branch=0, position=same, time=times[same] / 1e9)
     assert show._branches[1].at == same
     assert show._branches[1].recording.start_ns == times[same]
-    asking(show, do="act", verb="crash", node="a", branch=0, position=same + 1, time=times[same] / 1e9)
+    request(show, do="act", verb="crash", node="a", branch=0, position=same + 1, time=times[same] / 1e9)
     assert show._branches[2].at == same + 1
 
 
-def test_the_widget_hears_what_cannot_be():
+def test_an_invalid_request_gets_an_error_response():
     pytest.importorskip("anywidget")
     show = dl.player(raft(), until="0.3s")
-    widget = asking(show, do="act", verb="explode", node="n2", branch=0, position=3, time=0.1)
+    widget = request(show, do="act", verb="explode", node="n2", branch=0, position=3, time=0.1)
     assert "verb: expected one of crash" in widget.answer["problem"]
-    widget = asking(show, do="act", verb="crash", node="n9", branch=0, position=3, time=0.1)
+    widget = request(show, do="act", verb="crash", node="n9", branch=0, position=3, time=0.1)
     assert "n9" in widget.answer["problem"]
     assert show.branches == ["as it was"]
 
@@ -540,7 +540,7 @@ def test_the_widget_hears_what_cannot_be():
 def test_playing_past_the_end_records_more():
     pytest.importorskip("anywidget")
     show = dl.player(raft(), until="0.3s")
-    widget = asking(show, do="extend", branch=0)
+    widget = request(show, do="extend", branch=0)
     assert widget.answer["problem"] == ""
     end = widget.payload["branches"][0]["end"]
     assert end > 0.3
@@ -565,7 +565,7 @@ def test_a_player_without_matplotlib_has_no_still_picture(monkeypatch):
     assert "image/png" not in dl.player(raft(), until="0.3s")._repr_mimebundle_()
 
 
-def test_still_pictures_show_who_is_what():
+def test_the_static_image_shows_roles():
     matplotlib = pytest.importorskip("matplotlib")
     matplotlib.use("Agg")
     found = dl.player(raft(), until="1.2s", branches={"a": ("0.3s", lambda it: it.crash("n2"))})
@@ -586,7 +586,7 @@ def test_still_pictures_show_who_is_what():
 # -- portraits ------------------------------------------------------------------------------------------------------
 
 
-def test_a_candidate_shows_its_votes_and_a_leader_how_far_the_others_are():
+def test_a_candidate_shows_its_votes_and_a_leader_its_match_indices():
     cluster = dl.Raft(3, manual=True)
     cluster.campaign("n0").deliver(dst="n1")
     face = cluster.portrait("n0")
@@ -604,8 +604,8 @@ def test_a_candidate_shows_its_votes_and_a_leader_how_far_the_others_are():
     assert (face.log.committed, face.log.first, face.log.last) == (2, 1, 2)
 
 
-class Speaking(Relay):
-    """Keeps what it hears as a log, and every now and then forgets the beginning of it, or its end."""
+class RelayWithLog(Relay):
+    """A node that shows its received messages as a log, and sometimes truncates its start or its end."""
 
     def portrait(self):
         last, first = self.heard - self.heard % 5 // 4, 1 + self.heard // 4 * 3
@@ -614,8 +614,8 @@ class Speaking(Relay):
         return dl.Portrait("relay", "leading", str(self.heard), log=log)
 
 
-def test_a_node_written_in_python_speaks_for_itself(tmp_path):
-    cluster = dl.Cluster.of({"a": Speaking(), "b": Relay()}, seed=1, network=dl.Network(latency="2ms"))
+def test_a_python_node_can_define_its_portrait(tmp_path):
+    cluster = dl.Cluster.of({"a": RelayWithLog(), "b": Relay()}, seed=1, network=dl.Network(latency="2ms"))
     show = dl.player(cluster, until="0.4s")
     plain = cluster.fork().run(until="50ms")
     assert plain.portrait("a").badge == str(plain.node("a").heard) != "0"
@@ -639,7 +639,7 @@ def test_a_node_written_in_python_speaks_for_itself(tmp_path):
         dl.Cluster.of({"a": Wrong()}).portrait("a")
 
 
-def test_terms_have_the_same_colours_in_moving_and_still_pictures():
+def test_terms_have_the_same_colours_in_the_player_and_in_plots():
     from distlab.plot._logs import GROUPS
 
     assert f"const GROUPS = {json.dumps(GROUPS)};" in source("player.js")

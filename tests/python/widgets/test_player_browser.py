@@ -1,4 +1,4 @@
-"""The page of the player in headless Chromium: what it draws, what pointer and keys do, and what it asks a kernel."""
+"""The player's page in headless Chromium: drawing, pointer and keyboard input, and requests to a kernel."""
 
 import sys
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(scope="module")
 def browser():
-    """A browser with nothing but what is asked of it; its window is closed at the end."""
+    """Launch a headless browser, and close it afterwards."""
     with launched() as found:
         yield found
 
@@ -34,7 +34,7 @@ def show():
 BLUE, ORANGE = (0, 114, 178), (230, 159, 0)
 
 
-def test_roles_have_colours_and_the_down_are_crossed_out(opened, show):
+def test_roles_have_colours_and_crashed_nodes_are_crossed_out(opened, show):
     driven = opened(show)
     driven.seek(0.5)
     leader = show.cluster("0.5s").leader
@@ -47,7 +47,7 @@ def test_roles_have_colours_and_the_down_are_crossed_out(opened, show):
 
 
 def test_arrows_step_event_by_event_and_back(opened, show):
-    driven = opened(show)  # whose keys need no click first
+    driven = opened(show)  # a stand-alone page has the keyboard focus from the start
     times = [it / 1e9 for it in show._branches[0].recording.times_ns]
     driven.press("ArrowRight", "ArrowRight", "ArrowRight")
     assert driven.place == [0, 3, times[2]]
@@ -63,7 +63,7 @@ def test_arrows_step_event_by_event_and_back(opened, show):
     assert driven.told == "the recording begins"
 
 
-def test_n_and_p_go_to_what_is_worth_seeing(opened, show):
+def test_n_and_p_jump_to_notable_events(opened, show):
     driven = opened(show)
     driven.page.locator(".dlst-stage canvas").focus()
     while "leader" not in driven.told:
@@ -112,7 +112,7 @@ def test_quiet_times_are_skipped_from_the_first_moment(opened, make):
           return frames;
         })()"""
     )
-    assert frames < 90  # of which sixty are a second
+    assert frames < 90  # at 60 frames per second
 
 
 def test_playing_ends_at_the_end_where_there_is_no_kernel(opened, show):
@@ -146,7 +146,7 @@ def test_the_strip_scrubs_and_changes_branches(opened, show):
     assert driven.place[0] == 2
 
 
-def test_pointing_says_what_a_node_knows_and_a_message_carries(opened, show):
+def test_hovering_shows_node_state_and_message_payload(opened, show):
     driven = opened(show)
     cluster = show.cluster("0.5s")
     driven.seek(0.5)
@@ -190,7 +190,7 @@ def test_a_click_keeps_a_node_in_the_panel(opened, show):
     assert panel.locator("legend").inner_text() == "Node"
 
 
-def test_it_is_dark_where_pages_are_dark(opened, show):
+def test_the_view_follows_a_dark_theme(opened, show):
     light = opened(show).ask("[...r.g.getImageData(2, 2, 1, 1).data]")
     dark = opened(show, color_scheme="dark").ask("[...r.g.getImageData(2, 2, 1, 1).data]")
     assert sum(light[:3]) > 700
@@ -232,7 +232,7 @@ def test_any_cluster_can_be_played(opened, make):
 
 
 def many(messages=100_000, nodes=7, seed=7):
-    """A player of many messages over ten seconds, without running a cluster that long."""
+    """Return a player with many synthetic messages over ten seconds."""
     show = dl.player(dl.Raft(nodes, seed=seed), until="0.3s")
     recording = show._branches[0].recording
     rng, start, last = np.random.default_rng(seed), 300_000_000, recording.position
@@ -334,7 +334,7 @@ def test_shift_and_a_click_cut_a_link(live):
     assert driven.page.locator("[data-group=chosen] legend").inner_text() == "n3"
 
 
-def test_playing_past_the_end_goes_on_in_the_kernel(live):
+def test_playing_past_the_end_extends_the_recording_in_the_kernel(live):
     driven = live(dl.player(raft(), until="0.4s"))
     driven.seek(0.4)
     driven.ask("(p.speed = 1, p.toggle(), 0)")
@@ -346,7 +346,7 @@ def test_playing_past_the_end_goes_on_in_the_kernel(live):
     assert driven.errors == []
 
 
-def test_what_cannot_be_is_told(live):
+def test_a_failed_action_shows_its_error(live):
     driven = live(dl.player(raft(), until="0.4s"))
     driven.seek(0.3)
     driven.page.mouse.click(*driven.node_at("n0"))

@@ -1,4 +1,4 @@
-"""Players of clusters that move by hand: what a script does step by step, what is clicked, and what the page shows of it."""
+"""The player of a cluster in manual mode: scripts, widget requests, and the displayed state of each step."""
 
 import re
 
@@ -63,7 +63,7 @@ def test_a_script_is_played_event_by_event(show):
     assert {b - a for a, b in zip(events, events[1:], strict=False)} <= {0, 1}
 
 
-def test_the_given_cluster_stays_as_it_is():
+def test_the_given_cluster_is_not_changed():
     cluster, twin = raft(), raft()
     dl.player(cluster, script=FIGURE_8)
     assert (cluster.now, cluster.fingerprint, len(cluster.trace)) == (twin.now, twin.fingerprint, len(twin.trace))
@@ -85,7 +85,7 @@ def test_a_settled_cluster_is_as_if_the_core_had_settled_it():
         dl.player(dl.Raft(3, manual=True).campaign("n0"), script=lambda c: c.settle(1))
 
 
-def test_branches_leave_where_they_are_told(show):
+def test_branches_start_at_the_given_step(show):
     branch = show._branches[1]
     assert (branch.parent, branch.at) == (0, show._step("(d) S1 crashes, S5 runs", 0))
     wanted = plain(4)
@@ -99,7 +99,7 @@ def test_branches_leave_where_they_are_told(show):
     assert [it for it in last.nodes if not last.up(it)] == ["S1"]
 
 
-def test_more_may_be_done_where_a_branch_ends():
+def test_a_branch_can_be_continued_with_a_script():
     show = dl.player(raft(), script=FIGURE_8[:1])
     show.perform(FIGURE_8[1:]).perform(lambda c: None)
     assert show._branches[0].recording.captions[-1][0] == FIGURE_8[3][0]
@@ -155,7 +155,7 @@ def test_every_step_is_shown_as_the_core_has_it(tmp_path, show):
 
 
 @needs_node
-def test_messages_on_one_way_stand_apart_in_order_and_move_without_a_jump(tmp_path):
+def test_messages_on_one_link_are_spaced_in_order_and_move_smoothly(tmp_path):
     def send(cluster):
         for number in range(5):
             cluster._world.post("a", "b", {"echo": {"ping": number}})
@@ -189,19 +189,19 @@ return { ways: [...ways], waiting: [...recording.waitingAt(5)], fates, last: cou
         assert way[-1] > 0.9 or message in lost
 
 
-def asking(show, **question):
-    """What the widget answers."""
+def request(show, **question):
+    """Send a request to the widget, and return its response."""
     widget = show.widget()
     widget.asked = {"id": f"q{len(show.branches)}{show._last(0)}{question}", "do": "act", **question}
     assert widget.answer["id"] == widget.asked["id"]
     return widget.answer
 
 
-def test_a_click_goes_on_where_the_branch_ends_and_branches_before():
+def test_an_action_extends_a_branch_at_its_end_and_forks_elsewhere():
     pytest.importorskip("anywidget")
     show = dl.player(raft(), script=FIGURE_8[:1])
     here = {"branch": 0, "position": 5, "time": 5}
-    assert asking(show, verb="campaign", node="S1", **here) == {
+    assert request(show, verb="campaign", node="S1", **here) == {
         "id": show.widget().asked["id"],
         "branch": 0,
         "problem": "",
@@ -209,37 +209,37 @@ def test_a_click_goes_on_where_the_branch_ends_and_branches_before():
     assert (show.branches, show._last(0)) == (["as it was"], 6)
     here["position"] = 6
     messages = show._branches[0].recording._messages
-    asking(show, verb="deliver", recording=0, message=0, **here)
+    request(show, verb="deliver", recording=0, message=0, **here)
     assert messages[0].fate == 7
-    assert asking(show, verb="drop", recording=0, message=1, **here)["branch"] == 1
+    assert request(show, verb="drop", recording=0, message=1, **here)["branch"] == 1
     assert show.branches[1] == "drop request_vote S1 - S3"
     assert len(show.cluster(7, show.branches[1]).messages) == 3
-    asking(show, verb="duplicate", recording=1, message=2, branch=1, position=7, time=7)
+    request(show, verb="duplicate", recording=1, message=2, branch=1, position=7, time=7)
     assert len(show.cluster(8, show.branches[1]).messages) == 4
-    asking(show, verb="deliver all", branch=1, position=8, time=8)
+    request(show, verb="deliver all", branch=1, position=8, time=8)
     assert not show.cluster(show._last(1), show.branches[1]).messages
     assert show.branches == ["as it was", "drop request_vote S1 - S3"]
 
 
-def test_what_waits_at_a_node_is_let_happen():
+def test_a_pending_event_at_a_node_can_be_triggered():
     pytest.importorskip("anywidget")
     show = dl.player(dl.Raft(3, manual=True, disk=dl.Disk(sync="5ms")))
-    asking(show, verb="let", node="n1", waiting="election", branch=0, position=0, time=0)
+    request(show, verb="let", node="n1", waiting="election", branch=0, position=0, time=0)
     assert show.cluster(1).state("n1")["role"] == "candidate"
     assert not show.cluster(1).messages
-    asking(show, verb="let", node="n1", waiting="sync", branch=0, position=1, time=1)
+    request(show, verb="let", node="n1", waiting="sync", branch=0, position=1, time=1)
     ways = [(it["src"], it["dst"]) for it in show.cluster(2).messages]
     assert sorted(ways) == [("n1", "n0"), ("n1", "n1"), ("n1", "n2")]
     own = next(i for i, it in enumerate(show._branches[0].recording._messages) if it.source == it.target)
-    asking(show, verb="deliver", recording=0, message=own, branch=0, position=2, time=2)
+    request(show, verb="deliver", recording=0, message=own, branch=0, position=2, time=2)
     assert ("n1", "n1") not in [(it["src"], it["dst"]) for it in show.cluster(3).messages]
-    answer = asking(show, verb="let", node="n1", waiting="sync", branch=0, position=3, time=3)
+    answer = request(show, verb="let", node="n1", waiting="sync", branch=0, position=3, time=3)
     assert "waiting: expected something that waits at n1" in answer["problem"]
-    asking(show, verb="tick", node="n2", branch=0, position=show._last(0), time=0)
-    assert asking(show, verb="explode", recording=0, message=0, branch=0, position=0, time=0)["problem"]
+    request(show, verb="tick", node="n2", branch=0, position=show._last(0), time=0)
+    assert request(show, verb="explode", recording=0, message=0, branch=0, position=0, time=0)["problem"]
 
 
-def test_a_message_may_be_lost_where_a_cluster_moves_by_itself():
+def test_a_message_can_be_dropped_outside_manual_mode():
     pytest.importorskip("anywidget")
     show = dl.player(dl.Raft(3, seed=7), until="0.4s")
     recording = show._branches[0].recording
@@ -247,7 +247,7 @@ def test_a_message_may_be_lost_where_a_cluster_moves_by_itself():
     time = recording.time_ns(message.begin) / 1e9
     here = {"branch": 0, "position": message.begin, "time": time, "recording": 0, "message": place}
     for verb in ("drop", "duplicate", "deliver"):
-        assert asking(show, verb=verb, **here)["problem"] == ""
+        assert request(show, verb=verb, **here)["problem"] == ""
         plain = dl.Raft(3, seed=7).run(until=time)
         getattr(plain, verb)(message.id)
         assert show.cluster("0.4s", show.branches[-1]).fingerprint == plain.run(until="0.4s").fingerprint
@@ -267,14 +267,14 @@ BAD = {
 
 
 @pytest.mark.parametrize("message", BAD)
-def test_bad_arguments_say_what_would_be_right(message):
+def test_bad_arguments_name_the_allowed_values(message):
     error, options = BAD[message]
     with pytest.raises(error, match=message) as caught:
         dl.player(dl.Raft(3, manual=True), **{"script": [STEP], **options})
     assert isinstance(caught.value, dl.DistlabError)
 
 
-def test_a_cluster_that_moves_by_itself_takes_no_script_and_one_by_hand_no_time():
+def test_a_script_needs_manual_mode_and_a_time_needs_timed_mode():
     for act in (lambda: dl.player(dl.Raft(3), script=[STEP]), lambda: dl.player(dl.Raft(3), events=9).perform(STEP[1])):
         with pytest.raises(dl.ParameterError, match=re.escape("script: expected a cluster in manual mode")):
             act()

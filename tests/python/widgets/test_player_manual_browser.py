@@ -1,4 +1,4 @@
-"""The page of a player of a cluster that moves by hand, in headless Chromium: steps, waiting messages, and clicks on them."""
+"""The player's page for a cluster in manual mode, in headless Chromium: steps, pending messages, and clicks."""
 
 import pytest
 
@@ -35,7 +35,7 @@ def election():
 
 
 def token_at(driven, source, target):
-    """Where on the page the first message on a way is."""
+    """Return the page coordinates of the first message on a link."""
     x, y = driven.ask(
         """(({ x, y }) => [x, y])(r.tokens.find(({ message, gone }) => {
           const it = r.recording.columns, name = (node) => r.recording.names[node];
@@ -53,8 +53,8 @@ def caption(driven):
 
 
 def rest(driven):
-    """Wait until what moves has come to rest."""
-    for _ in range(200):  # the page's policy lets nobody wait by a script
+    """Wait until the animation has finished."""
+    for _ in range(200):  # the content security policy forbids wait_for_function
         driven.page.wait_for_timeout(50)
         if not driven.ask("p.playing"):
             return driven.settle()
@@ -92,7 +92,7 @@ def test_a_scripted_page_goes_step_by_step(opened):
     assert driven.errors == []
 
 
-def test_playing_stops_at_the_last_step_and_begins_anew(opened):
+def test_playing_stops_at_the_last_step_and_can_restart(opened):
     driven = opened(election())
     driven.ask("(p.speed = 100, p.toggle(), 0)")
     rest(driven)
@@ -103,7 +103,7 @@ def test_playing_stops_at_the_last_step_and_begins_anew(opened):
     assert driven.errors == []
 
 
-def test_a_click_delivers_drops_and_doubles_messages(live):
+def test_a_click_delivers_drops_and_duplicates_messages(live):
     driven = live(dl.player(dl.Raft(3, manual=True)))
     driven.page.mouse.click(*driven.node_at("n0"))
     driven.settle()
@@ -170,7 +170,7 @@ def test_a_message_of_a_run_is_lost_by_a_click(live):
 
 
 @pytest.mark.parametrize("width", [480, 1180])
-def test_messages_that_wait_on_one_way_can_all_be_pointed_at(opened, width):
+def test_all_pending_messages_on_one_link_can_be_hovered(opened, width):
     def send(cluster):
         for number in range(6):
             cluster._world.post("a", "b", {"echo": {"ping": number}})

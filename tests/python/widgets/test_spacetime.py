@@ -1,4 +1,4 @@
-"""The space-time diagram that can be moved: its data, its module in Node.js, and the page in a browser."""
+"""The interactive space-time diagram: its data, its JavaScript in Node.js, and its HTML."""
 
 import json
 import re
@@ -27,7 +27,7 @@ def in_node(tmp_path, script, **values):
 
 @needs_node
 @pytest.mark.parametrize("cluster", [raft(1), commit(1)], ids=["raft", "commit"])
-def test_columns_arrive_as_they_were(tmp_path, cluster):
+def test_columns_survive_encoding(tmp_path, cluster):
     trace = cluster.trace
     words = {3: "x" * 2_500, 0: "first </script>", 7: None}
     payload = dl.spacetime(trace, details={"state": words}).payload
@@ -50,7 +50,7 @@ def test_columns_arrive_as_they_were(tmp_path, cluster):
 
 
 @needs_node
-def test_times_that_are_no_whole_nanoseconds_arrive_exactly(tmp_path):
+def test_fractional_nanoseconds_survive_encoding(tmp_path):
     columns = many(50)
     columns["time"] = np.sort(np.random.default_rng(1).random(100) * np.pi)
     payload = dl.spacetime(columns).payload
@@ -75,7 +75,7 @@ def test_cones_are_those_of_the_core(tmp_path, make, seed):
 
 
 @needs_node
-def test_what_is_no_event_has_no_cone(tmp_path):
+def test_a_row_that_is_not_an_event_has_no_cone(tmp_path):
     trace = raft().trace
     drop = int(np.flatnonzero(trace.columns["kind"] == KINDS.index("drop"))[0])
     script = "const d = await m.decode(v.payload); return v.rows.map((it) => m.cone(d, it).some((role) => role));"
@@ -100,7 +100,7 @@ def test_messages_have_the_fates_that_the_still_picture_gives_them(tmp_path):
 
 
 @needs_node
-def test_what_is_in_view_is_found_without_looking_at_all(tmp_path):
+def test_the_block_index_finds_the_visible_messages(tmp_path):
     windows = np.sort(np.random.default_rng(3).uniform(-0.5, 10.5, (60, 2)), axis=1).tolist()
     windows += [[-5, -4], [20, 30], [-1, 20], [5, 5]]
     script = """
@@ -156,7 +156,7 @@ def test_no_name_breaks_out_of_the_page():
     assert json.loads(words)["names"] == columns["names"]
 
 
-def test_a_hundred_thousand_messages_take_little_room():
+def test_a_page_with_a_hundred_thousand_messages_is_small():
     text = dl.spacetime(many()).to_html()
     assert len(text) < 13 * 200_000
 
@@ -196,7 +196,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("message", BAD)
-def test_bad_arguments_say_what_would_be_right(message):
+def test_bad_arguments_name_the_allowed_values(message):
     error, act = BAD[message]
     with pytest.raises(error, match=message) as caught:
         act()
@@ -218,7 +218,7 @@ def test_kinds_have_the_codes_of_the_core():
     assert tuple(raft().trace.columns["kinds"]) == KINDS
 
 
-def test_words_for_codes_make_the_same_picture():
+def test_names_in_place_of_codes_give_the_same_view():
     trace = raft().trace
     rows = Words.of(trace)
     words = {name: getattr(rows, name) for name in ("time", "kind", "node", "peer", "id", "label", "names")}
@@ -279,7 +279,7 @@ def test_the_widget_carries_the_same_data():
 @needs_node
 @pytest.mark.parametrize("module", ["spacetime.js", "player.js"])
 def test_modules_draw_by_their_default_export_alone(tmp_path, module):
-    """With a named ``render`` beside it, anywidget writes a warning for every widget."""
+    """anywidget logs a warning for every widget whose module also exports ``render`` by name."""
     found = pictures.in_node(
         tmp_path, module, "return [Object.keys(m), Object.keys(m.default), typeof m.default.render]"
     )
@@ -295,7 +295,7 @@ def test_the_still_picture_shows_the_same():
     ax.get_figure().clear()
 
 
-# -- what nodes know ------------------------------------------------------------------------------------------------
+# -- node states ----------------------------------------------------------------------------------------------------
 
 
 def watched_raft():
@@ -303,7 +303,7 @@ def watched_raft():
     return cluster, dl.widgets.watched(cluster, "0.4s")
 
 
-def test_what_nodes_know_is_written_down_without_changing_the_run():
+def test_recording_node_states_does_not_change_the_run():
     cluster, known = watched_raft()
     plain = dl.Raft(3, seed=7, trace="full").run(until="0.4s")
     assert (cluster.fingerprint, cluster.now, len(cluster.trace)) == (plain.fingerprint, 0.4, len(plain.trace))
@@ -315,7 +315,7 @@ def test_what_nodes_know_is_written_down_without_changing_the_run():
         assert known[last] == ", ".join(f"{key}={value}" for key, value in cluster.status(name).items())
 
 
-def test_words_are_those_after_the_event_they_stand_at():
+def test_a_recorded_state_is_the_one_after_its_event():
     def crashing():
         cluster = dl.Raft(3, seed=7, trace="full")
         cluster.at("0.25s").crash("n2").at("0.3s").recover("n2")
@@ -338,7 +338,7 @@ def test_words_are_those_after_the_event_they_stand_at():
     assert unchanged > 30
 
 
-def test_a_callable_says_what_to_write_down():
+def test_a_callable_chooses_the_recorded_value():
     cluster = dl.Raft(3, seed=7, trace="full")
     known = dl.widgets.watched(cluster, 0.4, lambda it, name: it.status(name)["term"])
     assert {"1"} <= set(known.values()) <= {"0", "1", "2"}
@@ -353,7 +353,7 @@ def test_a_callable_says_what_to_write_down():
         (TypeError, (dl.Raft(3), [])),
     ],
 )
-def test_watching_refuses_what_it_cannot_do(error, arguments):
+def test_watched_refuses_bad_arguments(error, arguments):
     with pytest.raises(error) as caught:
         dl.widgets.watched(*arguments)
     assert isinstance(caught.value, dl.DistlabError)

@@ -1,4 +1,4 @@
-"""The page of the space-time diagram in headless Chromium: what it draws, and what pointer and keys do."""
+"""The page of the space-time diagram in headless Chromium: drawing, and pointer and keyboard input."""
 
 import sys
 
@@ -17,7 +17,7 @@ ARROW_LIMIT = 5_000
 
 @pytest.fixture(scope="module")
 def browser():
-    """A browser with nothing but what is asked of it; its window is closed at the end."""
+    """Launch a headless browser, and close it afterwards."""
     with launched() as found:
         yield found
 
@@ -32,13 +32,13 @@ class Driven(Page):
         return self.ask("[d.view.from, d.view.to]")
 
     def place_of(self, row):
-        """Where on the page an event is."""
+        """Return the page coordinates of an event."""
         x, y = self.ask("[d.px(d.x[v[0]]), d.y(d.laneOf[d.data.node[v[0]]])]", row)
         box = self.page.locator("canvas").bounding_box()
         return box["x"] + x, box["y"] + y
 
     def ink(self):
-        """How many pixels of the canvas are not background."""
+        """Return the number of canvas pixels that differ from the background."""
         return self.ask(
             """(() => {
               const { width, height } = d.canvas, copy = new OffscreenCanvas(width, height);
@@ -65,7 +65,7 @@ def opened(browser, tmp_path):
         contexts.append(context)
         driven = Driven(context.new_page())
         driven.page.goto(path.as_uri())
-        driven.page.wait_for_selector(READY, state="attached")  # the page's policy lets nobody wait by a script
+        driven.page.wait_for_selector(READY, state="attached")  # the content security policy forbids wait_for_function
         driven.settle()
         return driven
 
@@ -79,7 +79,7 @@ def trace():
     return raft().trace
 
 
-def test_a_page_from_a_file_draws_and_asks_nobody(opened, trace):
+def test_a_page_from_a_file_draws_and_makes_no_requests(opened, trace):
     driven = opened(dl.spacetime(trace, title="Raft", cut={"n0": 5}, chain=True))
     assert driven.ink() > 5_000
     assert driven.errors == []
@@ -127,7 +127,7 @@ def test_dragging_moves_and_keys_do_too(opened, trace):
     assert driven.view == pytest.approx(driven.ask("[d.extent.from, d.extent.to]"))
 
 
-def test_pointing_says_what_happened(opened, trace):
+def test_hovering_over_an_event_shows_its_details(opened, trace):
     row = next(i for i, it in enumerate(trace.rows()) if it["kind"] == "note" and it["label"] == "leader")
     at = trace.rows()[row]
     picture = dl.spacetime(trace, (at["time"] - 0.002, at["time"] + 0.002), details={"state": {row: "term <1>"}})
@@ -143,7 +143,7 @@ def test_pointing_says_what_happened(opened, trace):
     assert not tip.is_visible()
 
 
-def test_what_a_node_knows_lasts_until_it_knows_something_else(opened):
+def test_a_recorded_state_is_shown_until_the_next_change(opened):
     cluster = dl.Raft(3, seed=7, trace="full")
     known = dl.widgets.watched(cluster, "0.4s")
     driven = opened(dl.spacetime(cluster, details={"status after": known}))
@@ -157,7 +157,7 @@ def test_what_a_node_knows_lasts_until_it_knows_something_else(opened):
             assert words == ([] if want is None else [["status after", want]])
 
 
-def test_pointing_at_a_message_says_where_it_went(opened, trace):
+def test_hovering_over_a_message_shows_its_route(opened, trace):
     rows, order = trace.rows(), dl.causality(trace)
     delivery = int(np.flatnonzero(order.send >= 0)[40])
     send = int(order.send[delivery])
@@ -171,7 +171,7 @@ def test_pointing_at_a_message_says_where_it_went(opened, trace):
     assert rows[send]["peer"] in said
 
 
-def test_a_click_shades_the_cone_that_the_core_works_out(opened, trace):
+def test_a_click_shades_the_cone_that_the_core_computes(opened, trace):
     order = dl.causality(trace)
     row = next(i for i, it in enumerate(trace.rows()) if it["kind"] == "note" and it["label"] == "leader")
     time = trace.columns["time"][row]
@@ -231,14 +231,14 @@ def test_filters_hide_kinds_and_nodes(opened, trace):
     assert driven.errors == []
 
 
-def test_lanes_stand_in_the_order_they_are_named_in(opened, trace):
+def test_lanes_follow_the_given_order(opened, trace):
     driven = opened(dl.spacetime(trace, nodes=["c1", "n0"], height=np.int64(400)))
     assert driven.ask("d.lanes.map((it) => d.data.names[it])") == ["c1", "n0"]
     driven.page.locator("[data-group=nodes] label", has_text="n1").locator("input").click()
     assert driven.ask("d.lanes.map((it) => d.data.names[it])") == ["c1", "n0", "n1"]
 
 
-def test_the_axis_can_be_the_order(opened, trace):
+def test_the_axis_can_show_lamport_timestamps(opened, trace):
     driven = opened(dl.spacetime(trace))
     driven.page.get_by_text("Lamport order").click()
     driven.settle()
@@ -293,7 +293,7 @@ def test_it_fits_its_window_and_the_pixels_of_the_screen(opened, trace):
     assert driven.ask("d.width") < 800
 
 
-def test_it_is_dark_where_pages_are_dark(opened, trace):
+def test_the_view_follows_a_dark_theme(opened, trace):
     light = opened(dl.spacetime(trace)).ask("[...d.g.getImageData(2, 2, 1, 1).data]")
     dark = opened(dl.spacetime(trace), color_scheme="dark").ask("[...d.g.getImageData(2, 2, 1, 1).data]")
     assert sum(light[:3]) > 700
@@ -333,7 +333,7 @@ def test_it_draws_in_the_frame_of_a_notebook(browser, trace, monkeypatch):
     context.close()
 
 
-def test_a_model_can_change_data_and_choice_and_hears_of_clicks(browser, trace):
+def test_data_and_selection_are_synchronized_with_the_model(browser, trace):
     context = browser.new_context(viewport={"width": 900, "height": 500})
     driven = Driven(context.new_page())
     driven.page.set_content('<div id="picture"></div>')

@@ -1,6 +1,6 @@
-"""Saved notebooks in a real VS Code, with what it has built in: its server, its page and Chromium, all on loopback.
+"""Saved notebooks in a real VS Code server with only its built-in extensions, with Chromium on loopback.
 
-Microsoft's extension for Jupyter, which runs notebooks and shows live widgets there, is in no registry that tests may ask.
+Live widgets are not tested: they need Microsoft's Jupyter extension, which the package registries do not offer.
 """
 
 import contextlib
@@ -17,7 +17,7 @@ from support.pictures import PATIENCE, free_port, launched, needs, served, wait_
 
 pytestmark = [pytest.mark.slow, needs("playwright", "nbclient", "nbformat", "anywidget")]
 
-#: Where `.ci/browser` puts it.
+#: The path at which `.ci/browser` installs code-server.
 INSTALLED = ROOT / ".venv" / "code-server" / "bin" / "code-server"
 CODE = shutil.which("code-server") or (str(INSTALLED) if INSTALLED.exists() else None)
 
@@ -26,14 +26,14 @@ CELLS = [
 raft = dl.Raft(3, seed=7, trace="full", network=dl.Network(latency="5ms"))
 dl.player(raft, until="0.5s", title="played")""",
     'dl.spacetime(raft.fork().run(until="0.4s"), title="drawn")',
-    # What VS Code itself keeps: one output with all forms of a picture.
+    # VS Code saves a view as one output with all its MIME types.
     """from distlab.widgets import _notebook
 _notebook.takes_parts = lambda: False
 dl.spacetime(raft.fork().run(until="0.4s"))""",
     "raft.trace",
 ]
 
-#: Nothing is looked up, fetched or told: the server has no network to talk to, and no reason.
+#: Settings that turn off updates, telemetry and every other use of the network.
 SETTINGS = {
     "chat.disableAIFeatures": True,
     "extensions.autoCheckUpdates": False,
@@ -52,7 +52,7 @@ SETTINGS = {
 
 
 def vscode(root, **settings):
-    """VS Code with a folder open, as a context; its address and the password."""
+    """Start VS Code with a folder open, and yield its address and password."""
     home, port, password = root.parent / "home", free_port(), secrets.token_hex(16)
     user = home / "User"
     user.mkdir(parents=True)
@@ -60,7 +60,7 @@ def vscode(root, **settings):
     options = [f"--bind-addr=127.0.0.1:{port}", "--auth=password", "--disable-telemetry", "--disable-update-check"]
     options += ["--disable-workspace-trust", "--disable-getting-started-override", "--disable-proxy"]
     options += [f"--user-data-dir={home}", f"--extensions-dir={home / 'extensions'}", str(root)]
-    path = os.pathsep.join([str(Path(CODE).parent), os.environ["PATH"]])  # it has a Node.js of its own
+    path = os.pathsep.join([str(Path(CODE).parent), os.environ["PATH"]])  # code-server brings its own Node.js
     own = {"PASSWORD": password, "HOME": str(home), "PATH": path, "EXTENSIONS_GALLERY": "{}"}
     address = f"http://127.0.0.1:{port}"
     return served([CODE, *options], f"{address}/healthz", root.parent, **own), f"{address}/?folder={root}", password
@@ -76,7 +76,7 @@ class Editor:
         self.page.locator("input[name=password]").fill(password)
         self.page.keyboard.press("Enter")
         self.page.wait_for_selector(".monaco-workbench")
-        # Until its extensions are there it would open a notebook as text.
+        # Before its extensions are activated, VS Code would open a notebook as text.
         logs = home.joinpath("logs")
         wait_until(
             lambda: any("Eager extensions activated" in it.read_text() for it in logs.rglob("remoteexthost.log"))
@@ -88,7 +88,7 @@ class Editor:
         self.page.locator(".notebookOverlay .cell-list-container").locator("visible=true").wait_for()
 
     def seen(self, selector):
-        """What of a selector can be seen in all outputs, by the frames that they are in."""
+        """Return the visible elements that match a selector, across the frames of all outputs."""
         from playwright.sync_api import Error
 
         found = []

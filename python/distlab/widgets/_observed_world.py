@@ -1,4 +1,4 @@
-"""A wrapper of a world that reports every change made to it."""
+"""A proxy for a world that reports every call that changes it."""
 
 from __future__ import annotations
 
@@ -8,28 +8,28 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from .._core import World
 
-MOVES = frozenset(
+MUTATORS = frozenset(
     {
         *("add_load", "apply", "begin_replay", "begin_snapshot", "call", "complete_write", "deliver", "discard"),
         *("duplicate", "edit", "fire", "inject", "post", "replay", "run_op", "run_until", "run_while", "schedule"),
         *("endure", "schedule_all", "spawn", "start_nodes", "step"),
     }
 )
-"""What may be done to a world so that something happens to it."""
+"""The methods of ``World`` that change its state."""
 
 QUIET = ("timer", "fault", "load")
-"""What may wait and yet nothing be under way: :meth:`distlab.Cluster.settle` leaves it alone."""
+"""The kinds of pending events that :meth:`distlab.Cluster.settle` does not execute."""
 
 
-class Watched:
-    """A world in front of another one, for which it stands; who looks at it sees no difference.
+class ObservedWorld:
+    """A transparent proxy for a world, with a callback after each mutating call.
 
     Parameters
     ----------
     world : World
-        For which it stands.
+        The world to forward to.
     done : callable
-        What is told, with a name of :data:`MOVES` and its arguments, whenever something was done.
+        Called with the method's name and arguments after each call of a method in :data:`MUTATORS`.
     """
 
     def __init__(self, world: World, done: Callable[[str, Sequence[Any]], None]) -> None:
@@ -37,26 +37,26 @@ class Watched:
 
     def __getattr__(self, name: str) -> Any:
         found = getattr(self._world, name)
-        if name not in MOVES:
+        if name not in MUTATORS:
             return found
 
-        def move(*arguments: Any) -> Any:
+        def call_and_report(*arguments: Any) -> Any:
             try:
                 return found(*arguments)
             finally:
                 self._done(name, arguments)
 
-        return move
+        return call_and_report
 
     def __setattr__(self, name: str, value: Any) -> None:
         setattr(self._world, name, value)
 
     def settle(self, most: int = 100_000) -> int:
-        """As the world's own, one event after the other."""
+        """Do the same as ``World.settle``, but report each event to the callback."""
         for events in range(most):
             rest = [row["id"] for row in self._world.pending(False) if row["kind"] not in QUIET]
             if not rest:
                 return events
             self.deliver(rest[0])
-        rest_of_it: int = self._world.settle(0)  # which refuses if there is any
-        return most + rest_of_it
+        remaining: int = self._world.settle(0)  # raises if events are still pending
+        return most + remaining
