@@ -71,7 +71,7 @@ wheel: $(BIN)/maturin ## build a portable Linux wheel in ./dist
 bench: $(CORE) .venv/extra-dev wheel ## run all benchmarks; those in Python measure the wheel
 	cargo bench --locked
 	$(BIN)/python -m pip install --quiet --no-deps --upgrade --target .venv/measured dist/*.whl
-	PYTHONPATH=.venv/measured $(BIN)/python -m pytest --numprocesses=0 benches
+	PYTHONPATH=.venv/measured $(BIN)/python -m pytest --numprocesses=0 --benchmark-timer=time.process_time benches
 	PYTHONPATH=.venv/measured $(BIN)/python benches/growth.py
 
 clean: ## remove everything that was built or installed

@@ -38,7 +38,7 @@ jobs:
           args: --locked --out dist
       - name: Test with numpy alone
         shell: bash
-        run: python .ci/try-wheel dist/*.whl --most 20
+        run: python .ci/try-wheel dist/*.whl --max-mb 20
       - uses: actions/upload-artifact@v6
         with:
           name: wheel-${{ matrix.name }}

@@ -60,7 +60,7 @@ BREAKING = [  # and what is said about it
     ("clusters", "count=1", "number=1", "step(count): parameter was removed"),
     ("clusters", "at=None", "at", "stop(at): parameter is now required"),
     ("clusters", "*, check=True", "**options", "load(check): parameter was removed"),
-    ("clusters", "(ValueError)", "(KeyError)", "Refused: is no ValueError any more"),
+    ("clusters", "(ValueError)", "(KeyError)", "Refused: is no longer a ValueError"),
     ("_base", "def wipe", "def erase", "wipe: public object was removed"),
     ("_base", "disk=None", "disks=None", "__init__(disk): parameter was removed"),
     ("_base", "lose=True", "lose=False", "crash(lose): parameter default was changed: True -> False"),
@@ -97,7 +97,7 @@ def edit(folder, name, old, new):
 def test_what_was_not_offered_may_change(released):
     for change in FINE:
         edit(released, *change)
-    assert run(released) == (0, "since v1: all is there that was offered\n")
+    assert run(released) == (0, "since v1: no breaking changes\n")
 
 
 def test_what_was_offered_is_missed(released):
@@ -106,14 +106,14 @@ def test_what_was_offered_is_missed(released):
     code, said = run(released)
     assert code == 1
     assert [it for *_, it in BREAKING if f"\n  {it}" not in said] == []
-    assert said.startswith(f"since v1: {said.count(chr(10)) - 1} can break programs\n")
+    assert said.startswith(f"since v1: breaking changes: {said.count(chr(10)) - 1}\n")
 
 
 def test_things_may_move_where_the_old_place_still_leads_to_them(released):
     module = released / "tiny" / "clusters.py"
     module.rename(module.with_name("_moved.py"))
     edit(released, "__init__", ".clusters", "._moved")
-    assert run(released) == (1, "since v1: 1 can break programs\n  clusters: module was removed (in tiny)\n")
+    assert run(released) == (1, "since v1: breaking changes: 1\n  clusters: module was removed (in tiny)\n")
     module.write_text("from ._moved import *\n")
     assert run(released)[0] == 0
 
@@ -122,6 +122,6 @@ def test_a_correction_has_a_reason_and_is_one(released):
     (released / "v1" / "corrections.toml").write_text('"tiny.*.run(until)" = "it was never read"\n')
     code, said = run(released)
     assert code == 1
-    assert "'tiny.*.run(until)' is no change" in said
+    assert "'tiny.*.run(until)' matches no change" in said
     edit(released, "clusters", "until=None", "")
     assert run(released)[0] == 0
