@@ -37,12 +37,12 @@ def test_yields(benchmark, rate):
 
 
 PEAK_MEMORY = """
-import resource, distlab as dl
+import distlab as dl
 dsm = dl.Dsm(8, costs=dl.dsm.TREADMARKS)
 assert dsm.run_until(dsm.start("jacobi"), "1h")
-print(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1_000)
+print(int(open("/proc/self/status").read().split("VmHWM:")[1].split()[0]) // 1_000)
 """
-"""A script that prints the peak memory of the Jacobi benchmark, in MB. It runs in a process of its own."""
+"""A script that prints the peak memory of the Jacobi benchmark, in MB. ``ru_maxrss`` would include its parent's."""
 
 
 def test_jacobi(benchmark):
@@ -53,7 +53,8 @@ def test_jacobi(benchmark):
         return (dsm, dsm.start("jacobi")), {}
 
     benchmark.pedantic(lambda dsm, run: dsm.run_until(run, "1h"), setup=setup, rounds=3)
-    benchmark.extra_info["peak memory, MB"] = int(subprocess.check_output([sys.executable, "-c", PEAK_MEMORY]))
+    if sys.platform == "linux":
+        benchmark.extra_info["peak memory, MB"] = int(subprocess.check_output([sys.executable, "-c", PEAK_MEMORY]))
 
 
 def test_jacobi_in_python(benchmark):

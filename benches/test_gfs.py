@@ -1,7 +1,6 @@
 """GFS at the scale of the clusters in its paper, and a small cluster under many faults."""
 
 import random
-import resource
 
 import distlab as dl
 
@@ -16,7 +15,6 @@ def test_install(benchmark):
         dl.Gfs(227, trace="off").install({"/in": dl.Generated(CHUNKS * 64 * MIB)})
 
     benchmark.pedantic(install, rounds=3)
-    benchmark.extra_info["peak memory, MB"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1_000
 
 
 def test_clones(benchmark):

@@ -64,7 +64,7 @@ def test_building_a_merkle_tree(benchmark, name):
 def test_building_a_pymerkle_tree(benchmark):
     peer = pytest.importorskip("pymerkle")
     entries = [b"key%06d value %d" % (i, i) for i in range(100_000)]
-    benchmark.pedantic(lambda: peer.InmemoryTree.init_from_entries(entries, algorithm="sha256").get_state(), rounds=3)
+    benchmark.pedantic(lambda: peer.InmemoryTree.init_from_entries(entries, algorithm="sha256").get_root(), rounds=3)
 
 
 def test_updating_a_merkle_tree(benchmark):
