@@ -273,7 +273,7 @@ class Player {
     line((g) => {
       g.fillStyle = look.past;
       g.fillRect(10, 1, 2.4, 14);
-    }, "matches the leader up to here");
+    }, "known to match up to here");
   }
 
   /** Returns a small canvas for the legend, painted by `draw`. */

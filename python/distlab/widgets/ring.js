@@ -634,7 +634,7 @@ class Ring {
     this.write(this.fit(`≤ ${log.first - 1}`, w - 2, TINY), left + w / 2, middle + 0.5, look.ink, "center", TINY);
   }
 
-  /** Marks the index up to which a leader knows that each log matches its own (Raft's match index). */
+  /** Marks the index up to which a node knows that each other log matches its own. */
   drawReached({ left, top, pitch, from, columns, box }) {
     const { g, look, recording } = this;
     recording.ring.forEach((owner) => {

@@ -103,9 +103,9 @@ def test_steps_rise_to_the_fraction_that_was_answered():
     assert curves["load"].get_ydata()[-1] == 0.5
     texts = [it.get_text() for it in ax.get_legend().get_texts()]
     assert texts == [
-        "lossy: p50 15 ms, 20 without answer",
-        "load: p50 500 ms, 1 without answer",
-        "nothing: 1 without answer",
+        "lossy: p50 15 ms, 20 without a response",
+        "load: p50 500 ms, 1 without a response",
+        "nothing: 1 without a response",
     ]
     assert len(dl.plot.latency_steps({"a": dl.Latency(np.array([0.1, 0.2]))}, quantile=None).lines) == 1
 
@@ -129,8 +129,8 @@ BAD = {
     "groups: expected a mapping": (TypeError, lambda: dl.plot.latency_steps([1, 2])),
     "groups: expected at least one": (ValueError, lambda: dl.plot.latency_steps({})),
     r"groups\['a'\]: expected a load": (TypeError, lambda: dl.plot.latency_steps({"a": ["x"]})),
-    r"groups\['a'\]: expected a row": (ValueError, lambda: dl.plot.latency_steps({"a": [[1.0]]})),
-    r"groups\['a'\]: expected latencies from 0": (ValueError, lambda: dl.plot.latency_steps({"a": [-1.0]})),
+    r"groups\['a'\]: expected a one-dimensional array": (ValueError, lambda: dl.plot.latency_steps({"a": [[1.0]]})),
+    r"groups\['a'\]: expected finite latencies of 0 or more": (ValueError, lambda: dl.plot.latency_steps({"a": [-1.0]})),
     "quantile: expected a number from 0 to 1": (ValueError, lambda: dl.plot.latency_steps({"a": [1.0]}, quantile=2)),
 }
 

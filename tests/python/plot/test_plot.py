@@ -142,7 +142,7 @@ def test_cdf_marks_the_quantiles_of_the_data():
     assert ax.get_xscale() == "log"
     assert "seed 7" in texts(ax)
     failed = int((load["status"] == 1).sum())
-    assert legend(ax) == [f"{len(good):,} operations ({failed} not ok), {3_000 - len(good)} without answer"]
+    assert legend(ax) == [f"{len(good):,} operations ({failed} not ok), {3_000 - len(good)} without a response"]
 
 
 def test_cdf_reaches_one_at_the_slowest_operation_however_many_points():
@@ -419,7 +419,7 @@ def test_a_cone_is_shaded_and_other_messages_are_faint():
 def test_cuts_are_lines_and_violating_messages_are_red():
     columns = make_exchange()
     ax = dl.plot.spacetime(columns, cut={"good": columns["time"] <= 2.2, "bad": {"a": 1, "b": 2}})
-    assert {"good", "bad (inconsistent)", "contradicts a cut"} <= set(legend(ax))
+    assert {"good", "bad (inconsistent)", "sent after a cut, received before it"} <= set(legend(ax))
     (good,), (bad,) = collected(ax, "good"), collected(ax, "bad (inconsistent)")
     assert len(set(np.round(good.get_xdata(), 9).tolist())) == 1
     assert 2.0 < good.get_xdata()[0] < 2.5
@@ -427,7 +427,7 @@ def test_cuts_are_lines_and_violating_messages_are_red():
     assert 2.0 < bad.get_xdata()[2] < 3.0
     red = [q for q in ax.collections if hasattr(q, "U") and q.get_zorder() == 4.5]
     assert [(q.X.tolist(), (q.X + q.U).tolist()) for q in red] == [([1.0], [2.0])]
-    assert "contradicts a cut" not in legend(dl.plot.spacetime(columns, cut=[1, 1, 1, 1]))
+    assert "sent after a cut, received before it" not in legend(dl.plot.spacetime(columns, cut=[1, 1, 1, 1]))
 
 
 def test_the_critical_path_goes_along_lanes_and_messages():
@@ -441,7 +441,7 @@ def test_the_axis_can_show_lamport_timestamps():
     columns = make_exchange()
     ax = dl.plot.spacetime(columns, axis="order")
     assert sorted(map(tuple, arrows(ax))) == [(2, 0, 3, 1), (2, 2, 3, 3), (4, 1, 5, 0), (6, 0, 7, 1)]
-    assert ax.get_xlabel() == "Lamport stamp"
+    assert ax.get_xlabel() == "Lamport timestamp"
 
 
 def test_thousands_of_messages_are_a_few_artists():

@@ -117,7 +117,7 @@ def test_reading_only_affected_nodes_gives_the_same_recording(name, monkeypatch)
         return recording.encode()
 
     some = recorded()
-    monkeypatch.setattr(_recording.Recording, "looks_at_all", True)
+    monkeypatch.setattr(_recording.Recording, "reads_all_nodes", True)
     assert recorded() == some
 
 
@@ -440,8 +440,8 @@ BAD = {
     "branches: expected the name of a branch": (TypeError, lambda: show(branches={3: print})),
     "a name that no other branch has": (ValueError, lambda: show(branches={"as it was": print})),
     r"branches\['a'\]: expected a callable": (TypeError, lambda: show(branches={"a": ("60ms", "crash")})),
-    "a time that is recorded, from 0.05 s to 0.2 s": (ValueError, lambda: show(branches={"a": ("40ms", print)})),
-    "at: expected a time that is recorded": (ValueError, lambda: show().cluster("0.3s")),
+    "a time within the recording, from 0.05 s to 0.2 s": (ValueError, lambda: show(branches={"a": ("40ms", print)})),
+    "at: expected a time within the recording": (ValueError, lambda: show().cluster("0.3s")),
     "branch: expected one of 'as it was'": (ValueError, lambda: show().cluster("0.1s", "b")),
     "duration: expected": (ValueError, lambda: show().extend(-1)),
     "title: expected text": (TypeError, lambda: show(title=3)),

@@ -60,7 +60,7 @@ def test_arrows_step_event_by_event_and_back(opened, show):
     assert driven.place == [0, len(times), 1.5]
     driven.press("Home")
     assert driven.place == [0, 0, 0]
-    assert driven.told == "the recording begins"
+    assert driven.told == "start of the recording"
 
 
 def test_n_and_p_jump_to_notable_events(opened, show):
@@ -301,7 +301,7 @@ def test_a_click_crashes_a_node_and_shows_the_branch(live):
     assert verbs.all_inner_texts() == ["crash", "pause", "cut off", "campaign", "propose"]
     verbs.get_by_text("crash").click()
     driven.settle()
-    assert "asking the kernel" in driven.page.locator("[data-group=chosen]").inner_text()
+    assert "waiting for the kernel" in driven.page.locator("[data-group=chosen]").inner_text()
     asked = driven.relay()
     assert (asked["verb"], asked["node"], asked["time"]) == ("crash", leader, 0.5)
     assert driven.show.branches == ["as it was", f"crash {leader}"]

@@ -234,7 +234,7 @@ def test_a_pending_event_at_a_node_can_be_triggered():
     request(show, verb="deliver", recording=0, message=own, branch=0, position=2, time=2)
     assert ("n1", "n1") not in [(it["src"], it["dst"]) for it in show.cluster(3).messages]
     answer = request(show, verb="let", node="n1", waiting="sync", branch=0, position=3, time=3)
-    assert "waiting: expected something that waits at n1" in answer["problem"]
+    assert "waiting: expected the label of a pending event at n1" in answer["problem"]
     request(show, verb="tick", node="n2", branch=0, position=show._last(0), time=0)
     assert request(show, verb="explode", recording=0, message=0, branch=0, position=0, time=0)["problem"]
 
@@ -257,9 +257,9 @@ STEP = ("a", lambda c: c.campaign("n0"))
 BAD = {
     "until: expected None for a cluster in manual mode": (ValueError, {"until": "1s"}),
     "script: expected a callable, or a sequence": (TypeError, {"script": 5}),
-    r"script\[1\]: expected a callable, or \(words, callable\)": (TypeError, {"script": [STEP, ("b", 5)]}),
-    "events: expected as many as the script": (ValueError, {"script": [STEP, STEP], "events": 1}),
-    "at: expected the words of a part of the script: 'a'": (ValueError, {"branches": {"b": ("c", print)}}),
+    r"script\[1\]: expected a callable, or \(caption, callable\)": (TypeError, {"script": [STEP, ("b", 5)]}),
+    "events: expected at least the number of events": (ValueError, {"script": [STEP, STEP], "events": 1}),
+    "at: expected the caption of an action in the script: 'a'": (ValueError, {"branches": {"b": ("c", print)}}),
     "at: expected a step from 0 to 1 of 'as it was'": (ValueError, {"branches": {"b": (2, print)}}),
     "at: expected a whole number": (TypeError, {"branches": {"b": (0.5, print)}}),
     "node: expected a server that is up": (ValueError, {"script": lambda c: c.crash("n0").campaign("n0")}),
@@ -276,7 +276,7 @@ def test_bad_arguments_name_the_allowed_values(message):
 
 def test_a_script_needs_manual_mode_and_a_time_needs_timed_mode():
     for act in (lambda: dl.player(dl.Raft(3), script=[STEP]), lambda: dl.player(dl.Raft(3), events=9).perform(STEP[1])):
-        with pytest.raises(dl.ParameterError, match=re.escape("script: expected a cluster in manual mode")):
+        with pytest.raises(dl.ParameterError, match=re.escape("script: expected no script, unless")):
             act()
     with pytest.raises(dl.ParameterError, match="duration: expected a cluster that is not in manual mode"):
         dl.player(dl.Raft(3, manual=True)).extend("1s")
