@@ -1,6 +1,6 @@
-"""How ``make site`` builds the website: README.md is its first page, and the table of pages there is its menu.
+"""Sphinx configuration for ``make site``. README.md is the first page, and its tables of links become the menu.
 
-The source folder is the whole repository, so that a link works in a checkout, on the repository's page and here alike.
+The source folder is the whole repository, so that relative links work in a checkout, on GitHub and on the site.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ include_patterns = ["*.md", "docs/**", "benches/*.md", "notebooks/*"]
 exclude_patterns = ["target*", "out", "src", "tests", ".*", "**/.*", "docs/templates", "docs/style"]
 templates_path = ["templates"]
 nitpicky = True
-nitpick_ignore_regex = [("py:class", r"(?!distlab).*")]  # types in words, and those of other packages
+nitpick_ignore_regex = [("py:class", r"(?!distlab).*")]  # informal type names, and types of other packages
 
 html_theme = "furo"
 html_title = "distlab"
@@ -31,15 +31,15 @@ html_css_files = ["manual.css"]
 html_additional_pages = {"index": "index.html"}
 html_copy_source = False
 html_show_sphinx = False
-html_show_search_summary = False  # it is fetched, which a page that was opened as a file may not do
+html_show_search_summary = False  # summaries need fetch(), which file:// pages cannot use
 html_math_renderer = "mathml"
 copybutton_prompt_text = r">>> |\.\.\. |\$ "
 copybutton_prompt_is_regexp = True
 
 myst_heading_anchors = 4
 myst_enable_extensions = ["dollarmath"]
-nb_execution_mode = "off"  # what notebooks show is stored in them
-nb_ipywidgets_js: dict[str, Any] = {}  # which would come from elsewhere
+nb_execution_mode = "off"  # the notebooks have stored outputs
+nb_ipywidgets_js: dict[str, Any] = {}  # do not load widget scripts from a CDN
 nb_mime_priority_overrides = [("html", "application/vnd.jupyter.widget-view+json", None)]
 
 autodoc_typehints = "none"
@@ -52,15 +52,20 @@ toc_object_entries_show_parents = "hide"
 
 
 def add_menu(app: Any, name: str, source: list[str]) -> None:
-    """Make the menu of the pages that a table links in its first column."""
-    pages = re.findall(r"^\| *\[([^\]]+)\]\(([\w/.-]+)\) *\|", source[0], re.MULTILINE)
-    if pages and name in (root_doc, "notebooks/README"):
-        entries = "\n".join(f"{title} <{path.rsplit('.', 1)[0]}>" for title, path in pages)
-        source[0] += f"\n```{{toctree}}\n:hidden:\n\n{entries}\n```\n"
+    """Add the links in the first column of each table to the menu, under the title of the table's subsection."""
+    if name not in (root_doc, "notebooks/README"):
+        return
+    for section in re.split(r"^(?=### )", source[0], flags=re.MULTILINE):
+        pages = re.findall(r"^\| *\[([^\]]+)\]\(([\w/.-]+)\) *\|", section, re.MULTILINE)
+        if pages:
+            heading = re.match(r"### (.+)", section)
+            caption = f":caption: {heading[1]}\n" if heading else ""
+            entries = "\n".join(f"{title} <{path.rsplit('.', 1)[0]}>" for title, path in pages)
+            source[0] += f"\n```{{toctree}}\n:hidden:\n{caption}\n{entries}\n```\n"
 
 
 def add_objects(app: Any, name: str, source: list[str]) -> None:
-    """Turn each list of names under ``.. objects::`` into a table of them, and what their docstrings say."""
+    """Expand each list of names under ``.. objects::`` into a summary table and their documentation."""
 
     def documented(names: re.Match[str]) -> str:
         paths = names[1].split()
@@ -73,7 +78,7 @@ def add_objects(app: Any, name: str, source: list[str]) -> None:
 
 
 def directive(path: str) -> str:
-    """What documents an object."""
+    """Return the directive that documents an object."""
     it = resolve(path)
     if inspect.ismodule(it):
         return f".. py:module:: {path}\n\n{inspect.getdoc(it)}"
@@ -82,11 +87,11 @@ def directive(path: str) -> str:
     if callable(it):
         return f".. autofunction:: {path}"
     module, name = path.rsplit(".", 1)
-    return f".. py:data:: {name}\n   :module: {module}\n\n   " + words(path).replace("\n", "\n   ")
+    return f".. py:data:: {name}\n   :module: {module}\n\n   " + documentation(path).replace("\n", "\n   ")
 
 
 def documented_elsewhere(it: type) -> list[str]:
-    """The bases of a class whose members have a place of their own; those of private bases are shown with the class."""
+    """Return the bases of a class that have their own entry. Members of private bases are shown with the class."""
     public = public_classes()
     private = [base for base in it.__mro__[1:] if base.__module__.startswith("distlab") and base not in public]
     return [
@@ -98,7 +103,7 @@ def documented_elsewhere(it: type) -> list[str]:
 
 @cache
 def public_classes() -> frozenset[type]:
-    """Every class that the reference lists."""
+    """Return every class that the reference lists."""
     pages = Path(__file__).parent.glob("reference/*.rst")
     paths = re.findall(
         r"^ +(distlab\.\S+)$", "\n".join(page.read_text(encoding="utf-8") for page in pages), re.MULTILINE
@@ -107,17 +112,17 @@ def public_classes() -> frozenset[type]:
 
 
 def name_bases(app: Any, name: str, it: type, options: Any, bases: list[type]) -> None:
-    """Name only bases that the reference has."""
+    """Show only those base classes that the reference lists."""
     bases[:] = [base for base in bases if base in public_classes()] or [object]
 
 
 def summary(path: str) -> str:
-    """The first sentence about an object."""
-    return " ".join(words(path).split("\n\n")[0].split())
+    """Return the first paragraph of an object's documentation."""
+    return " ".join(documentation(path).split("\n\n")[0].split())
 
 
-def words(path: str) -> str:
-    """What is said about an object: of a constant, the text below it in the module that defines it."""
+def documentation(path: str) -> str:
+    """Return an object's docstring. For a constant, this is the string that follows its definition."""
     from sphinx.pycode import ModuleAnalyzer
 
     it, name = resolve(path), path.rsplit(".", 1)[1]
@@ -127,11 +132,11 @@ def words(path: str) -> str:
         lines = ModuleAnalyzer.for_module(module).find_attr_docs().get(("", name))
         if lines and getattr(sys.modules[module], name, None) is it:
             return "\n".join(lines).strip()
-    raise LookupError(f"nothing is said about {path}")
+    raise LookupError(f"{path} has no documentation")
 
 
 def resolve(path: str) -> Any:
-    """What a dotted name stands for."""
+    """Return the object that a dotted name refers to."""
     it = import_module("distlab")
     for part in path.split(".")[1:]:
         it = getattr(it, part)
@@ -139,7 +144,7 @@ def resolve(path: str) -> Any:
 
 
 def tidy_up(app: Any, doctree: Any) -> None:
-    """Link types only where they are public classes; end code without the empty line that doctest wants."""
+    """Link only types that are public classes, and strip the blank line that ends a doctest block."""
     from docutils.nodes import Text, literal_block
     from sphinx.addnodes import pending_xref
 
@@ -157,7 +162,7 @@ def tidy_up(app: Any, doctree: Any) -> None:
 
 
 def find_object(app: Any, env: Any, node: Any, content: Any) -> Any:
-    """Find what a docstring names without its module: on the same page if there are several, or its class."""
+    """Resolve an unqualified name in a docstring, preferring the same page and falling back to its class."""
     from sphinx.util.nodes import make_refnode
 
     known = env.domains["py"].objects
@@ -171,7 +176,7 @@ def find_object(app: Any, env: Any, node: Any, content: Any) -> Any:
 
 
 def link_names(app: Any, doctree: Any, name: str) -> None:
-    """Link what pages call ``dl.Raft`` to the reference; a name that is not there is a dead link."""
+    """Link names such as ``dl.Raft`` to the reference, and warn about those that it lacks."""
     from docutils import nodes
     from sphinx.util import logging
     from sphinx.util.nodes import make_refnode
@@ -192,7 +197,7 @@ def link_names(app: Any, doctree: Any, name: str) -> None:
 
 
 def write_math(writer: Any, node: Any, *, block: bool) -> None:
-    """Write a formula as MathML, which browsers draw without a script."""
+    """Write a formula as MathML, which browsers render without a script."""
     from docutils.nodes import SkipNode
     from docutils.utils.math.latex2mathml import tex2mathml
 
@@ -201,7 +206,7 @@ def write_math(writer: Any, node: Any, *, block: bool) -> None:
 
 
 def setup(app: Any) -> None:
-    """Tell Sphinx about the functions above."""
+    """Register the hooks above with Sphinx."""
     app.connect("source-read", add_menu)
     app.connect("source-read", add_objects)
     app.connect("autodoc-process-bases", name_bases)

@@ -1,4 +1,4 @@
-"""The manual: its links lead somewhere, its menu has every page, and its reference every public name."""
+"""The manual has no dead links, the README lists every page, and the reference documents every public name."""
 
 import importlib
 import re
@@ -12,21 +12,20 @@ from support.namespaces import NAMESPACES
 from support.paths import ROOT
 
 PAGES = [
-    ROOT / "README.md",
-    ROOT / "ARCHITECTURE.md",
+    *sorted(ROOT.glob("*.md")),
     *(ROOT / it / "README.md" for it in ("benches", "notebooks")),
-    *ROOT.glob("docs/**/*.md"),
+    *sorted(ROOT.glob("docs/**/*.md")),
 ]
 
 
 def listed():
-    """The names that the reference documents."""
+    """Return the names that the reference documents."""
     pages = "\n".join(path.read_text(encoding="utf-8") for path in ROOT.glob("docs/reference/*.rst"))
     return re.findall(r"^ +distlab\.(\S+)$", pages, re.MULTILINE)
 
 
 def anchors(page):
-    """The anchors of a page's headings, as its host and the website make them."""
+    """Return the anchors of a page's headings, as GitHub and the website generate them."""
     titles = re.findall(r"^#+ (.+)$", page.read_text(encoding="utf-8"), re.MULTILINE)
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
@@ -47,7 +46,7 @@ def test_reference_has_every_public_name():
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_links_lead_somewhere(page):
+def test_no_link_is_dead(page):
     text = re.sub(r"^```.*?^```", "", page.read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
     for link in re.findall(r"\]\(([^)\s]+)\)", text):
         if link.startswith("https://"):
@@ -86,7 +85,7 @@ def test_website_has_no_warnings(tmp_path):
     assert ran.returncode == 0 and not ran.stderr, ran.stderr
 
 
-def test_names_of_the_reference_are_there():
+def test_every_name_in_the_reference_exists():
     for path in listed():
         it = dl
         for part in path.split("."):

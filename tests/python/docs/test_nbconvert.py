@@ -1,4 +1,4 @@
-"""What nbconvert makes of a notebook with moving pictures: a page with still ones, since nothing runs there."""
+"""nbconvert exports the interactive views of a notebook as their static images."""
 
 import json
 
@@ -11,7 +11,7 @@ FOLDER = ROOT / "notebooks"
 
 
 def stored(path):
-    """How many pictures a notebook holds, and how many of its outputs are players."""
+    """Return the numbers of images and of players among a notebook's outputs."""
     found = json.loads(path.read_text(encoding="utf-8"))
     data = [it.get("data", {}) for cell in found["cells"] for it in cell.get("outputs", [])]
     players = ["".join(it.get("text/plain", "")).startswith("<Player") for it in data]
@@ -21,13 +21,13 @@ def stored(path):
 MOVING = [path for path in sorted(FOLDER.glob("*.ipynb")) if stored(path)[1]]
 
 
-def test_there_are_notebooks_with_moving_pictures():
+def test_some_notebooks_have_interactive_views():
     assert MOVING
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore")  # its own
-def test_still_pictures_are_seen(tmp_path):
+@pytest.mark.filterwarnings("ignore")  # nbconvert's own warnings
+def test_html_export_shows_the_static_images(tmp_path):
     nbconvert = pytest.importorskip("nbconvert")
     with launched() as browser:
         for path in MOVING:
@@ -47,8 +47,8 @@ def test_still_pictures_are_seen(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore")  # its own
-def test_other_formats_have_them_too():
+@pytest.mark.filterwarnings("ignore")  # nbconvert's own warnings
+def test_other_exports_have_the_static_images():
     nbconvert = pytest.importorskip("nbconvert")
     text, resources = nbconvert.MarkdownExporter().from_filename(str(MOVING[0]))
     assert len([it for it in resources["outputs"] if it.endswith(".png")]) == stored(MOVING[0])[0]

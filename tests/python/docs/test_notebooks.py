@@ -1,4 +1,4 @@
-"""Every notebook runs from top to bottom, within a minute, and shows its pictures where nothing can run.
+"""Every notebook runs from top to bottom without warnings, and its stored outputs include all of its plots.
 
 The default tier runs the first one. ``UPDATE=1`` runs all, and stores their new outputs.
 """
@@ -23,7 +23,7 @@ QUICK = NOTEBOOKS if "UPDATE" in os.environ else NOTEBOOKS[:1]
 
 
 def pictures(notebook):
-    """How many pictures each cell of code shows."""
+    """Return the number of images in the output of each code cell."""
     outputs = [cell.get("outputs", []) for cell in notebook.cells if cell.cell_type == "code"]
     return [sum("image/png" in it.get("data", {}) for it in each) for each in outputs]
 
@@ -45,10 +45,10 @@ def test_a_rare_colour_stays_close_in_a_stored_picture():
     assert [255, 255, 0, 255] in kept.tolist()
 
 
-def lighten(notebook):
-    """Reduce each picture to 256 colours: a notebook has a third of the size.
+def compress_outputs(notebook):
+    """Reduce each image to 256 colours, which shrinks a notebook to a third.
 
-    Widgets that run nowhere but in a live notebook are left out. They have a picture beside them.
+    Widget outputs are removed, since they need a kernel. Each is stored with a static image.
     """
     from PIL import Image
 
@@ -92,13 +92,13 @@ def test_notebook_runs(path):
     assert warned == []
     assert sum(pictures(fresh)) > 0
     if "UPDATE" in os.environ:
-        lighten(fresh)
+        compress_outputs(fresh)
         nbformat.write(fresh, path)
     else:
         assert pictures(stored) == pictures(fresh), "run `make notebooks`: readers of the file miss its pictures"
 
 
-def test_notebooks_are_copied_and_what_somebody_changed_is_kept(tmp_path, capsys):
+def test_copying_notebooks_keeps_edited_ones(tmp_path, capsys):
     folder = tmp_path / "course" / "week 1"
     assert main(["notebooks", str(folder)]) == 0
     assert [path.name for path in sorted(folder.iterdir())] == [path.name for path in NOTEBOOKS]
@@ -111,7 +111,7 @@ def test_notebooks_are_copied_and_what_somebody_changed_is_kept(tmp_path, capsys
     assert mine.read_bytes() == NOTEBOOKS[0].read_bytes()
 
 
-def test_a_folder_that_cannot_be_is_said(tmp_path, capsys):
+def test_an_unwritable_folder_is_reported(tmp_path, capsys):
     (tmp_path / "file").write_text("")
     with pytest.raises(SystemExit, match="2"):
         main(["notebooks", str(tmp_path / "file")])
