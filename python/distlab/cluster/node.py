@@ -49,8 +49,8 @@ class Node:
     --------
     >>> import distlab as dl
     >>> class Counter(dl.Node):
-    ...     '''Counts what it hears, and remembers it.'''
     ...     '''Counts its messages on disk.'''
+    ...     def on_message(self, cx, sender, msg):
     ...         cx.write((cx.disk or 0) + 1)
     ...         cx.send(sender, {"count": cx.disk})
     """

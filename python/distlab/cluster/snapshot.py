@@ -242,7 +242,7 @@ class Snapshot:
 
         Every node has its recorded state, disk and timers, and the recorded messages arrive in the order of their
         channels. Links, clocks and operations are as they were when the snapshot was first seen to be complete.
-        Workloads, planned faults and pending calls are left out. The original cluster is not changed.
+        Workloads, scheduled faults and pending calls are left out. The original cluster is not changed.
 
         The trace and the history of the new cluster begin here. Do not check that history as if the initial state had
         been empty.

@@ -383,7 +383,7 @@ def explore(
     SpecError
         If a specification breaks a rule: a state cannot be hashed, or an action changes a state.
     UnexplorableError
-        If a cluster depends on something that cannot be explored: a clock, a running workload, planned faults.
+        If a cluster depends on something that cannot be explored: a clock, a running workload, scheduled faults.
 
     Warns
     -----

@@ -109,7 +109,7 @@ def test_replay_names_python_nodes_and_forks_have_separate_journals():
     cluster = dl.Cluster.of({"a": Pong(), "b": Pong()}, seed=4).inject("a", "b", 0)
     fork = cluster.fork().crash("a")
     assert "Pong()" in cluster._diary().code() and "strike" not in cluster._diary().code()
-    assert "cluster.strike({'crash': {'node': 'a'" in fork._diary().code()
+    assert "cluster.apply_fault({'crash': {'node': 'a'" in fork._diary().code()
     again = {"Pong": Pong}
     exec(fork.run_for("1s")._diary().replay, again)
     assert again["cluster"].fingerprint == fork.fingerprint

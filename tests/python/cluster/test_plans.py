@@ -96,7 +96,7 @@ def test_plans_can_be_merged_sliced_and_shifted():
     assert part.strikes == [it for it in one.strikes if 5 <= it[0] < 10]
     assert len(one[:"5s"]) + len(part) + len(one["10s":]) == len(one)
     assert one.later("5s").later("-5s") == one
-    with pytest.raises(dl.ParameterError, match="earlier"):
+    with pytest.raises(dl.ParameterError, match="backwards"):
         one.later("-1h")
 
 

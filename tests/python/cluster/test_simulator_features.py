@@ -104,7 +104,7 @@ def test_the_loss_of_a_forwarded_message_can_be_scripted():
     raft.fates(leader, follower, ["lost"] * 3)
     lost = raft.metrics["lost"]
     assert raft.run_for("1s").metrics["lost"] == lost + 3
-    with pytest.raises(dl.ParameterError, match="another node"):
+    with pytest.raises(dl.ParameterError, match="a node other than"):
         raft.fates(leader, leader, ["lost"])
     with pytest.raises(dl.UnexplorableError, match="fates"):
         raft.fates(leader, follower, ["lost"]).explore()

@@ -276,7 +276,7 @@ def test_invalid_arguments_are_rejected():
         (lambda: dl.explore(Walk), dl.ParameterTypeError, "system"),
         (lambda: dl.explore(good, reduction=True), dl.ParameterError, "reduction"),
         (lambda: dl.explore(good, calls={}), TypeError, "calls"),
-        (lambda: dl.explore(Walk({}, start=())), dl.SpecError, "no state"),
+        (lambda: dl.explore(Walk({}, start=())), dl.SpecError, "no initial state"),
         (lambda: dl.explore(spec_of(0, lambda it: [1])), dl.SpecError, "pairs"),
         (lambda: dl.explore(spec_of(0, lambda it: None)), dl.SpecError, "pairs"),
         (lambda: dl.explore(dl.Spec()), dl.SpecError, "init"),
