@@ -160,7 +160,12 @@ class ByHand(Journal):
     def settle(self, max_events: int = 100_000) -> int:
         """Process events until only timers, faults and workloads are pending, and return the number of events.
 
-        More than ``max_events`` events are an error. ``most`` is the old name of that parameter.
+        Parameters
+        ----------
+        max_events : int
+            The maximum number of events to process. It is an error if more are pending.
+        most
+            The old name of ``max_events``.
         """
         with self._explained():
             return self._world.settle(units.count(max_events, "max_events", least=0))
