@@ -21,9 +21,9 @@ pub(crate) struct Shape {
 }
 
 /// A seeded random number generator that gives the same sequence on every platform.
-pub(crate) struct Chance(Pcg64Mcg);
+pub(crate) struct Rng(Pcg64Mcg);
 
-impl Chance {
+impl Rng {
     pub(crate) fn new(seed: u64) -> Self {
         Self(Pcg64Mcg::new(u128::from(seed) << 1 | 1))
     }
@@ -54,33 +54,33 @@ const SMALL: usize = 12;
 /// Each step invokes, applies or completes one operation of one process. Events may have equal times. A small
 /// history may have a non-null initial value, and its processes may have skewed clocks, so that only the
 /// order within each session is reliable.
-pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
+pub(crate) fn registers(rng: &mut Rng, shape: Shape) -> History {
     let mut builder = Builder::default();
     let is_small = shape.operations <= SMALL;
-    let initial = if is_small && chance.percent(40) { chance.below(3) as i64 } else { -1 };
+    let initial = if is_small && rng.percent(40) { rng.below(3) as i64 } else { -1 };
     if initial >= 0 {
         builder.initial(initial.into());
     }
-    let max_skew = if is_small && chance.percent(25) { 12 } else { 0 };
-    let skew: Vec<i64> = (0..shape.processes).map(|_| chance.below(max_skew) as i64).collect();
+    let max_skew = if is_small && rng.percent(25) { 12 } else { 0 };
+    let skew: Vec<i64> = (0..shape.processes).map(|_| rng.below(max_skew) as i64).collect();
     let mut state = vec![0i64; shape.keys as usize];
     let mut open: Vec<Option<Pending>> = (0..shape.processes).map(|_| None).collect();
     let mut names = shape.processes;
     let mut lanes: Vec<u64> = (0..shape.processes).collect();
     let (mut clock, mut written, mut invoked) = (0, 0, 0);
     while invoked < shape.operations || open.iter().any(Option::is_some) {
-        clock += i64::from(chance.percent(80));
-        let lane = chance.below(shape.processes) as usize;
+        clock += i64::from(rng.percent(80));
+        let lane = rng.below(shape.processes) as usize;
         match &mut open[lane] {
             None if invoked < shape.operations => {
                 invoked += 1;
-                let write = chance.percent(45);
+                let write = rng.percent(45);
                 written += i64::from(write);
-                let value = if shape.values == 0 { written } else { 1 + chance.below(shape.values) as i64 };
+                let value = if shape.values == 0 { written } else { 1 + rng.below(shape.values) as i64 };
                 open[lane] = Some(Pending {
                     process: builder.process(&format!("p{}", lanes[lane])),
                     kind: if write { Kind::WRITE } else { Kind::READ },
-                    key: chance.below(shape.keys),
+                    key: rng.below(shape.keys),
                     value,
                     invoked: clock,
                     took_effect: None,
@@ -89,7 +89,7 @@ pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
             None => {}
             Some(op) if op.took_effect.is_none() => {
                 let cell = &mut state[op.key as usize];
-                let fails = chance.percent(shape.unknown / 2);
+                let fails = rng.percent(shape.unknown / 2);
                 if op.kind == Kind::WRITE && !fails {
                     *cell = op.value;
                 }
@@ -99,7 +99,7 @@ pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
                 let mut op = open[lane].take().expect("the operation is pending");
                 op.invoked += skew[lane];
                 let range = if shape.values == 0 { written as u64 } else { shape.values };
-                complete(&mut builder, chance, shape, op, clock + skew[lane], (range, initial));
+                complete(&mut builder, rng, shape, op, clock + skew[lane], (range, initial));
                 if builder.ends_in_info() {
                     lanes[lane] = names;
                     names += 1;
@@ -112,7 +112,7 @@ pub(crate) fn registers(chance: &mut Chance, shape: Shape) -> History {
 
 fn complete(
     builder: &mut Builder,
-    chance: &mut Chance,
+    rng: &mut Rng,
     shape: Shape,
     op: Pending,
     clock: i64,
@@ -121,16 +121,16 @@ fn complete(
     let saw = op.took_effect.expect("it took effect or failed");
     let key = builder.value(Value::from(&*format!("k{}", op.key)));
     let failed = saw < 0;
-    let unknown = failed || chance.percent(shape.unknown / 2);
-    let is_bad_read = op.kind == Kind::READ && chance.percent(shape.bad_reads);
-    let seen = if is_bad_read { chance.below(range + 1) as i64 } else { saw };
+    let unknown = failed || rng.percent(shape.unknown / 2);
+    let is_bad_read = op.kind == Kind::READ && rng.percent(shape.bad_reads);
+    let seen = if is_bad_read { rng.below(range + 1) as i64 } else { saw };
     let argument = if op.kind == Kind::WRITE { builder.value(op.value.into()) } else { NULL };
     // The initial value may be returned as null or as itself.
-    let seen = if seen == 0 && chance.percent(50) { initial.max(0) } else { seen };
-    let known_result = op.kind == Kind::READ && !unknown && (seen != 0 || initial == 0 && chance.percent(50));
+    let seen = if seen == 0 && rng.percent(50) { initial.max(0) } else { seen };
+    let known_result = op.kind == Kind::READ && !unknown && (seen != 0 || initial == 0 && rng.percent(50));
     let result = if known_result { builder.value(seen.into()) } else { NULL };
     let status = match unknown {
-        true if failed && chance.percent(50) => Outcome::Fail,
+        true if failed && rng.percent(50) => Outcome::Fail,
         true => Outcome::Info,
         false => Outcome::Ok,
     };
@@ -147,7 +147,7 @@ mod tests {
         let shape = Shape { processes: 3, operations: 12, keys: 2, values: 2, bad_reads: 20, unknown: 40 };
         let mut seen = [0; 3];
         for seed in 0..200 {
-            let history = registers(&mut Chance::new(seed), shape);
+            let history = registers(&mut Rng::new(seed), shape);
             assert_eq!(history.len(), 12);
             history.status.iter().for_each(|it| seen[*it as usize] += 1);
         }

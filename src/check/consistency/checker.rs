@@ -234,20 +234,20 @@ pub fn applicable_models(history: &History) -> Vec<Model> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::arbitrary::{Chance, Shape, registers};
+    use super::super::arbitrary::{Rng, Shape, registers};
     use super::super::shrink::without_each;
     use super::*;
 
     const SPEC: fn() -> Objects<'static> = || Objects::Spec(Spec::Kv);
 
-    fn shape(chance: &mut Chance) -> Shape {
+    fn shape(rng: &mut Rng) -> Shape {
         Shape {
-            processes: 2 + chance.below(3),
-            operations: 3 + chance.below(6) as usize,
-            keys: 1 + chance.below(2),
-            values: chance.below(2) * 2,
-            bad_reads: chance.below(60),
-            unknown: chance.below(30),
+            processes: 2 + rng.below(3),
+            operations: 3 + rng.below(6) as usize,
+            keys: 1 + rng.below(2),
+            values: rng.below(2) * 2,
+            bad_reads: rng.below(60),
+            unknown: rng.below(30),
         }
     }
 
@@ -258,11 +258,11 @@ mod tests {
         let mut held = [0; Model::ALL.len()];
         let runs = 8_000;
         for seed in 0..runs {
-            let mut chance = Chance::new(seed);
-            let shape = shape(&mut chance);
-            let mut plain = registers(&mut chance, shape);
+            let mut rng = Rng::new(seed);
+            let shape = shape(&mut rng);
+            let mut plain = registers(&mut rng, shape);
             if seed % 4 == 0 {
-                plain = plain.coarser(2 + chance.below(4) as u32);
+                plain = plain.coarser(2 + rng.below(4) as u32);
             }
             for history in [&plain, &plain.as_transactions()] {
                 let ok =
@@ -290,10 +290,9 @@ mod tests {
     fn counterexamples_are_minimal() {
         let mut shrunk = [0; Model::ALL.len()];
         for seed in 0..1_500 {
-            let mut chance = Chance::new(seed);
-            let shape =
-                Shape { operations: 6 + chance.below(10) as usize, bad_reads: 40, ..shape(&mut chance) };
-            let plain = registers(&mut chance, shape);
+            let mut rng = Rng::new(seed);
+            let shape = Shape { operations: 6 + rng.below(10) as usize, bad_reads: 40, ..shape(&mut rng) };
+            let plain = registers(&mut rng, shape);
             for history in [&plain, &plain.as_transactions()] {
                 for model in applicable_models(history) {
                     let flaw_of = |part: &History| {

@@ -7,7 +7,7 @@ use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-use super::arbitrary::{Chance, Shape};
+use super::arbitrary::{Rng, Shape};
 use super::history::{Builder, Kind, NULL};
 use super::spec::{SpecError, naive};
 use super::*;
@@ -49,18 +49,18 @@ fn every_specification_agrees_with_its_definition_at_every_model() {
     for (number, (spec, kinds)) in naive::catalogue().into_iter().enumerate() {
         let mut held = [0; MODELS.len()];
         for seed in 0..runs {
-            let mut chance = Chance::new(1_000_000 * (number as u64 + 1) + seed);
+            let mut rng = Rng::new(1_000_000 * (number as u64 + 1) + seed);
             let shape = Shape {
-                processes: 2 + chance.below(3),
-                operations: 3 + chance.below(4) as usize,
-                keys: 1 + chance.below(2),
-                values: chance.below(4),
-                bad_reads: [0, 10, 30][chance.below(3) as usize],
-                unknown: [0, 30][chance.below(2) as usize],
+                processes: 2 + rng.below(3),
+                operations: 3 + rng.below(4) as usize,
+                keys: 1 + rng.below(2),
+                values: rng.below(4),
+                bad_reads: [0, 10, 30][rng.below(3) as usize],
+                unknown: [0, 30][rng.below(2) as usize],
             };
-            let mut history = naive::random(&mut chance, &spec, kinds, shape);
+            let mut history = naive::random(&mut rng, &spec, kinds, shape);
             if seed % 3 == 0 {
-                history = history.coarser(2 + chance.below(4) as u32);
+                history = history.coarser(2 + rng.below(4) as u32);
             }
             for (at, model) in MODELS.into_iter().enumerate() {
                 let want = naive::exists_order(&history, &spec, &before(model, &history));

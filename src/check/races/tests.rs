@@ -2,7 +2,7 @@
 use super::Access::{Read, Write};
 use super::Event::{Arrive, Depart, Release};
 use super::*;
-use crate::consistency::arbitrary::Chance;
+use crate::consistency::arbitrary::Rng;
 
 const VARIABLES: [u64; 3] = [0, 8, 16];
 
@@ -54,7 +54,7 @@ fn invalid_input_and_an_exceeded_budget_are_errors() {
 #[test]
 fn logs_that_no_run_can_produce_do_not_panic() {
     for seed in 0..500 {
-        let chance = &mut Chance::new(seed);
+        let chance = &mut Rng::new(seed);
         let mut log = || Log {
             earlier_epochs: [0, 1, u32::MAX][chance.below(3) as usize],
             earlier_barriers: [0, 1, u32::MAX][chance.below(3) as usize],
@@ -85,7 +85,7 @@ fn ends_epoch(event: Event) -> bool {
     matches!(event, Release | Arrive)
 }
 
-fn random_run(chance: &mut Chance, machines: usize) -> Vec<Step> {
+fn random_run(chance: &mut Rng, machines: usize) -> Vec<Step> {
     let mut run: Vec<Step> = Vec::new();
     for _ in 0..60 {
         let machine = chance.below(machines as u64) as usize;
@@ -145,7 +145,7 @@ fn races_by_definition(run: &[Step], first: usize) -> Vec<Race> {
 fn random_runs_have_the_races_of_the_definition_from_any_starting_point() {
     let mut racy = 0;
     for seed in 0..400 {
-        let chance = &mut Chance::new(seed);
+        let chance = &mut Rng::new(seed);
         let machines = 2 + chance.below(3) as usize;
         let run = random_run(chance, machines);
         let first = if chance.percent(50) { 0 } else { chance.below(run.len() as u64) as usize };

@@ -1,6 +1,6 @@
 //! Tests of the search for stale reads: known answers, and a comparison with a direct search on random runs.
 use super::*;
-use crate::consistency::arbitrary::Chance;
+use crate::consistency::arbitrary::Rng;
 
 fn stale(run: &Run, files: &[File]) -> Vec<usize> {
     let budget = Budget::default();
@@ -89,7 +89,7 @@ fn is_stale(run: &Run, files: &[File], read: &Read) -> bool {
     files_changed && (was_moved || !files.is_empty()) && read.chunks.iter().any(|it| !current.contains(&it.0))
 }
 
-fn random_run(chance: &mut Chance) -> (Run, Vec<File>) {
+fn random_run(chance: &mut Rng) -> (Run, Vec<File>) {
     const PATHS: [&str; 6] = ["/a", "/a/a", "/a/é", "/aa", "/é", "/é/a"];
     let (mut run, mut files) = (Run::default(), Vec::new());
     for _ in 0..chance.below(40) {
@@ -113,7 +113,7 @@ fn random_run(chance: &mut Chance) -> (Run, Vec<File>) {
 fn random_runs_have_the_stale_reads_of_a_direct_search() {
     let (mut found, mut reads) = (0, 0);
     for seed in 0..2_000 {
-        let (run, files) = random_run(&mut Chance::new(seed));
+        let (run, files) = random_run(&mut Rng::new(seed));
         let expected: Vec<_> =
             (0..run.reads.len()).filter(|it| is_stale(&run, &files, &run.reads[*it])).collect();
         assert_eq!(stale(&run, &files), expected, "seed {seed}");

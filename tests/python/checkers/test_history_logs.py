@@ -129,7 +129,7 @@ def test_a_drain_dequeues_its_elements():
     assert dl.History.from_edn(text + events("1 ok drain [1 2]")).check(spec="queue").ok
     assert dl.History.from_edn(text + events("1 ok drain [2 1]")).check(spec="queue").ok is False
     assert len(dl.History.from_edn(text + events("1 fail drain nil"))) == 2
-    with pytest.raises(dl.HistoryError, match="line 5, column 1: a :drain"):
+    with pytest.raises(dl.HistoryError, match="line 5, column 1: the result of this :drain is unknown"):
         dl.History.from_edn(text + events("1 info drain nil"))
 
 

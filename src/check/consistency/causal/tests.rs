@@ -1,5 +1,5 @@
 //! Tests of causal consistency and convergence: known examples, and comparison with the definitions.
-use super::super::arbitrary::{Chance, Shape, registers};
+use super::super::arbitrary::{Rng, Shape, registers};
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, Flaw, History, Model, Verdict, Witness, sessions, views};
 
@@ -101,8 +101,8 @@ fn check_flaw(history: &History, model: Model, flaw: &Flaw) {
 fn verdicts_agree_with_the_definitions() {
     let (mut counts, mut apart) = ([[0; 2]; 2], 0);
     for seed in 0..50_000 {
-        let chance = &mut Chance::new(seed);
-        let history = testing::arbitrary(chance);
+        let rng = &mut Rng::new(seed);
+        let history = testing::arbitrary(rng);
         let all = Small::all(&history);
         let definitions = [testing::causal, testing::convergence].map(|it| all.iter().any(it));
         apart += usize::from(definitions[0] != definitions[1]);
@@ -130,7 +130,7 @@ fn verdicts_do_not_depend_on_the_number_of_threads() {
     let (one, three) = (pool(1), pool(3));
     for (seed, bad_reads) in [(1, 0), (2, 0), (3, 1), (4, 10)] {
         let shape = Shape { processes: 8, operations: 9_000, keys: 20, values: 0, bad_reads, unknown: 1 };
-        let history = registers(&mut Chance::new(seed), shape);
+        let history = registers(&mut Rng::new(seed), shape);
         let all = || {
             let budget = Budget::default();
             let mut verdicts = CAUSAL.map(|model| verdict_of(&history, model)).to_vec();

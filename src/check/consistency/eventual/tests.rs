@@ -1,6 +1,6 @@
 //! Tests of eventual consistency: known examples, comparison with a naive definition, and that
 //! linearizability implies it.
-use super::super::arbitrary::Chance;
+use super::super::arbitrary::Rng;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Verdict};
 
@@ -62,9 +62,9 @@ fn linearizable(small: &Small) -> bool {
 fn verdicts_agree_with_the_definition() {
     let mut counts = [0; 2];
     for seed in 300_000..350_000 {
-        let chance = &mut Chance::new(seed);
-        let shape = super::super::arbitrary::Shape { processes: 3, ..testing::shape(chance) };
-        let history = super::super::arbitrary::registers(chance, shape);
+        let rng = &mut Rng::new(seed);
+        let shape = super::super::arbitrary::Shape { processes: 3, ..testing::shape(rng) };
+        let history = super::super::arbitrary::registers(rng, shape);
         let all = Small::all(&history);
         let verdict = verdict_of(&history);
         let expected = all.first().is_some_and(definition);

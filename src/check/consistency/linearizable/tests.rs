@@ -1,5 +1,5 @@
 //! Differential tests of the linearizability checkers against a brute-force search over all orders.
-use super::super::arbitrary::{Chance, Shape, registers};
+use super::super::arbitrary::{Rng, Shape, registers};
 use super::super::spec::naive;
 use super::*;
 
@@ -25,23 +25,23 @@ fn agree(history: &History, spec: &Spec, seed: u64) -> bool {
     want
 }
 
-fn shape(chance: &mut Chance) -> Shape {
+fn shape(rng: &mut Rng) -> Shape {
     Shape {
-        processes: 2 + chance.below(3),
-        operations: 3 + chance.below(4) as usize + usize::from(chance.percent(10)),
-        keys: 1 + chance.below(2),
-        values: chance.below(4),
-        bad_reads: [0, 10, 30][chance.below(3) as usize],
-        unknown: [0, 30][chance.below(2) as usize],
+        processes: 2 + rng.below(3),
+        operations: 3 + rng.below(4) as usize + usize::from(rng.percent(10)),
+        keys: 1 + rng.below(2),
+        values: rng.below(4),
+        bad_reads: [0, 10, 30][rng.below(3) as usize],
+        unknown: [0, 30][rng.below(2) as usize],
     }
 }
 
 fn against_all_orders(spec: &Spec, kinds: &[Kind], runs: u64) {
     let mut held = 0;
     for seed in 0..runs {
-        let mut chance = Chance::new(seed);
-        let shape = shape(&mut chance);
-        let history = naive::random(&mut chance, spec, kinds, shape);
+        let mut rng = Rng::new(seed);
+        let shape = shape(&mut rng);
+        let history = naive::random(&mut rng, spec, kinds, shape);
         held += u64::from(agree(&history, spec, seed));
     }
     assert!(held > runs / 5 && held < runs * 49 / 50, "{spec:?}: {held} of {runs} hold");
@@ -51,9 +51,9 @@ fn against_all_orders(spec: &Spec, kinds: &[Kind], runs: u64) {
 fn registers_agree_with_the_definition() {
     let mut held = 0;
     for seed in 0..50_000 {
-        let mut chance = Chance::new(seed);
-        let shape = shape(&mut chance);
-        let history = registers(&mut chance, shape);
+        let mut rng = Rng::new(seed);
+        let shape = shape(&mut rng);
+        let history = registers(&mut rng, shape);
         held += u32::from(agree(&history, &Spec::Register, seed));
     }
     assert!((10_000..45_000).contains(&held), "{held}");
@@ -64,9 +64,9 @@ fn registers_agree_with_the_definition() {
 fn operations_that_touch_are_concurrent() {
     let (mut held, mut exact, mut coarse) = (0, 0, 0);
     for seed in 0..30_000 {
-        let mut chance = Chance::new(seed);
-        let shape = Shape { processes: 2 + chance.below(2), ..shape(&mut chance) };
-        let history = registers(&mut chance, shape).coarser(2 + chance.below(5) as u32);
+        let mut rng = Rng::new(seed);
+        let shape = Shape { processes: 2 + rng.below(2), ..shape(&mut rng) };
+        let history = registers(&mut rng, shape).coarser(2 + rng.below(5) as u32);
         held += u32::from(agree(&history, &Spec::Register, seed));
         coarse += u32::from(history.is_coarse());
         let quick =
@@ -83,9 +83,9 @@ fn operations_that_touch_are_concurrent() {
 fn assert_unique_elements_need_no_search(spec: &Spec, kinds: [Kind; 3], algorithm: &str, min_count: u64) {
     let (mut held, mut quick, runs) = (0, 0, 15_000);
     for seed in 0..runs {
-        let mut chance = Chance::new(seed);
-        let shape = Shape { values: 0, keys: 1, ..shape(&mut chance) };
-        let history = naive::random(&mut chance, spec, &kinds[..2 + seed as usize % 2], shape);
+        let mut rng = Rng::new(seed);
+        let shape = Shape { values: 0, keys: 1, ..shape(&mut rng) };
+        let history = naive::random(&mut rng, spec, &kinds[..2 + seed as usize % 2], shape);
         held += u64::from(agree(&history, spec, seed));
         let verdict = check(&history, spec, &Budget::default()).expect("the history is valid");
         quick += u64::from(verdict.algorithm == algorithm);

@@ -2,7 +2,7 @@
 //! definitions.
 use distlab_sim::Outcome;
 
-use super::super::arbitrary::{Chance, Shape, registers};
+use super::super::arbitrary::{Rng, Shape, registers};
 use super::super::history::{Builder, History, Kind};
 
 /// Parses a history whose sessions are separated by `|` and operations by spaces.
@@ -39,46 +39,46 @@ pub(crate) fn history(text: &str) -> History {
 
 /// Returns random parameters for a small history: unique or repeated values, correct or incorrect reads, and
 /// known or indeterminate outcomes.
-pub(crate) fn shape(chance: &mut Chance) -> Shape {
+pub(crate) fn shape(rng: &mut Rng) -> Shape {
     Shape {
-        processes: 2 + chance.below(2),
-        operations: 3 + chance.below(4) as usize + 2 * usize::from(chance.percent(5)),
-        keys: 1 + chance.below(2),
-        values: if chance.percent(70) { 0 } else { 1 + chance.below(3) },
-        bad_reads: [0, 20, 40, 60][chance.below(4) as usize],
-        unknown: if chance.percent(50) { 0 } else { 20 },
+        processes: 2 + rng.below(2),
+        operations: 3 + rng.below(4) as usize + 2 * usize::from(rng.percent(5)),
+        keys: 1 + rng.below(2),
+        values: if rng.percent(70) { 0 } else { 1 + rng.below(3) },
+        bad_reads: [0, 20, 40, 60][rng.below(4) as usize],
+        unknown: if rng.percent(50) { 0 } else { 20 },
     }
 }
 
 /// Generates a small history. Half are runs of an atomic register with some incorrect reads. In the other
 /// half, each read returns any value that is ever written to its key.
-pub(crate) fn arbitrary(chance: &mut Chance) -> History {
-    if chance.percent(50) {
-        let shape = shape(chance);
-        return registers(chance, shape);
+pub(crate) fn arbitrary(rng: &mut Rng) -> History {
+    if rng.percent(50) {
+        let shape = shape(rng);
+        return registers(rng, shape);
     }
-    let (sessions, keys, count) = (2 + chance.below(2), 1 + chance.below(3), 4 + chance.below(5));
-    let repeats = chance.percent(10);
+    let (sessions, keys, count) = (2 + rng.below(2), 1 + rng.below(3), 4 + rng.below(5));
+    let repeats = rng.percent(10);
     let mut words = vec![Vec::new(); sessions as usize];
     let mut written = vec![vec![0]; keys as usize];
-    let writes = 2 + chance.below(3);
-    let kinds: Vec<(u64, u64)> = (0..count).map(|i| (chance.below(keys), u64::from(i < writes))).collect();
+    let writes = 2 + rng.below(3);
+    let kinds: Vec<(u64, u64)> = (0..count).map(|i| (rng.below(keys), u64::from(i < writes))).collect();
     for (i, (key, _)) in kinds.iter().enumerate().filter(|(_, kind)| kind.1 == 1) {
-        let value = if repeats { 1 + chance.below(2) } else { i as u64 + 1 };
+        let value = if repeats { 1 + rng.below(2) } else { i as u64 + 1 };
         written[*key as usize].push(value);
     }
     let mut next = vec![1; keys as usize];
     let mut order: Vec<usize> = (0..count as usize).collect();
-    (1..order.len()).for_each(|i| order.swap(i, chance.below(i as u64 + 1) as usize));
+    (1..order.len()).for_each(|i| order.swap(i, rng.below(i as u64 + 1) as usize));
     for (key, write) in order.into_iter().map(|i| kinds[i]) {
         let (values, name) = (&written[key as usize], ["x", "y", "z"][key as usize]);
         let word = if write == 1 {
             next[key as usize] += 1;
             format!("w{name}{}", values[next[key as usize] - 1])
         } else {
-            format!("r{name}{}", values[chance.below(values.len() as u64) as usize])
+            format!("r{name}{}", values[rng.below(values.len() as u64) as usize])
         };
-        words[chance.below(sessions) as usize].push(word);
+        words[rng.below(sessions) as usize].push(word);
     }
     let sessions: Vec<String> = words.iter().map(|session| session.join(" ")).collect();
     history(&sessions.join("|"))

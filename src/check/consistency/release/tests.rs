@@ -2,7 +2,7 @@
 //! definition.
 use distlab_sim::Outcome;
 
-use super::super::arbitrary::Chance;
+use super::super::arbitrary::Rng;
 use super::super::history::Kind;
 use super::super::reads_from::testing::{close, history};
 use super::super::{Budget, Error, History, Model, Verdict};
@@ -128,38 +128,38 @@ fn definition(history: &History, model: Model) -> bool {
 }
 
 /// Generates a sequence of critical sections and unsynchronized operations that sometimes overlap.
-fn arbitrary(chance: &mut Chance) -> History {
-    let sessions = 2 + chance.below(2) as usize;
+fn arbitrary(rng: &mut Rng) -> History {
+    let sessions = 2 + rng.below(2) as usize;
     let mut words = vec![Vec::new(); sessions];
     let mut free = vec![0; sessions];
     let (mut clock, mut value) = (0, 0);
-    let repeats = chance.percent(20);
-    for _ in 0..3 + chance.below(4) {
-        let session = chance.below(sessions as u64) as usize;
-        let locked = chance.percent(60);
-        let lock = if chance.percent(80) { "m" } else { "n" };
-        let inner = 1 + chance.below(2 + u64::from(locked));
+    let repeats = rng.percent(20);
+    for _ in 0..3 + rng.below(4) {
+        let session = rng.below(sessions as u64) as usize;
+        let locked = rng.percent(60);
+        let lock = if rng.percent(80) { "m" } else { "n" };
+        let inner = 1 + rng.below(2 + u64::from(locked));
         let mut todo = Vec::new();
         todo.extend(locked.then(|| format!("L{lock}")));
         for _ in 0..inner {
-            let key = if chance.percent(70) { "x" } else { "y" };
-            if chance.percent(50) {
-                value = if repeats { 1 + chance.below(2) } else { value + 1 };
+            let key = if rng.percent(70) { "x" } else { "y" };
+            if rng.percent(50) {
+                value = if repeats { 1 + rng.below(2) } else { value + 1 };
                 todo.push(format!("w{key}{value}"));
             } else {
-                let read = if chance.percent(50) { value } else { chance.below(value + 1) };
+                let read = if rng.percent(50) { value } else { rng.below(value + 1) };
                 todo.push(format!("r{key}{read}"));
             }
         }
-        todo.extend((locked && chance.percent(95)).then(|| format!("U{lock}")));
+        todo.extend((locked && rng.percent(95)).then(|| format!("U{lock}")));
         let mut time = clock.max(free[session]);
         for word in todo {
-            let end = time + chance.below(3);
+            let end = time + rng.below(3);
             words[session].push(format!("{word}@{time}-{end}"));
-            time = end + 1 + chance.below(2);
+            time = end + 1 + rng.below(2);
         }
         free[session] = time;
-        if chance.percent(75) {
+        if rng.percent(75) {
             clock = time;
         }
     }
@@ -171,7 +171,7 @@ fn arbitrary(chance: &mut Chance) -> History {
 fn verdicts_agree_with_the_definitions() {
     let (mut counts, mut apart) = ([[0; 2]; 2], 0);
     for seed in 400_000..450_000 {
-        let history = arbitrary(&mut Chance::new(seed));
+        let history = arbitrary(&mut Rng::new(seed));
         let expected = MODELS.map(|model| definition(&history, model));
         assert!(expected[0] || !expected[1], "seed {seed}: release implies lazy release");
         apart += usize::from(expected[0] != expected[1]);

@@ -1,5 +1,5 @@
 //! Differential tests of the sequential consistency checker against a brute-force search over all orders.
-use super::super::arbitrary::{Chance, Shape, registers};
+use super::super::arbitrary::{Rng, Shape, registers};
 use super::super::spec::naive;
 use super::*;
 use crate::consistency::history::Kind;
@@ -32,14 +32,14 @@ fn agree(history: &History, spec: &Spec, seed: u64) -> bool {
     want
 }
 
-fn shape(chance: &mut Chance) -> Shape {
+fn shape(rng: &mut Rng) -> Shape {
     Shape {
-        processes: 2 + chance.below(3),
-        operations: 3 + chance.below(4) as usize,
-        keys: 1 + chance.below(2),
-        values: chance.below(4),
-        bad_reads: [0, 20, 50][chance.below(3) as usize],
-        unknown: [0, 30][chance.below(2) as usize],
+        processes: 2 + rng.below(3),
+        operations: 3 + rng.below(4) as usize,
+        keys: 1 + rng.below(2),
+        values: rng.below(4),
+        bad_reads: [0, 20, 50][rng.below(3) as usize],
+        unknown: [0, 30][rng.below(2) as usize],
     }
 }
 
@@ -48,9 +48,9 @@ fn shape(chance: &mut Chance) -> Shape {
 fn registers_agree_with_the_definition() {
     let mut held = 0;
     for seed in 0..50_000 {
-        let mut chance = Chance::new(seed);
-        let shape = shape(&mut chance);
-        let history = registers(&mut chance, shape);
+        let mut rng = Rng::new(seed);
+        let shape = shape(&mut rng);
+        let history = registers(&mut rng, shape);
         held += u32::from(agree(&history, &Spec::Register, seed));
     }
     assert!((10_000..45_000).contains(&held), "{held}");
@@ -62,9 +62,9 @@ fn every_specification_agrees_with_the_definition() {
         let kinds: &[Kind] = kinds;
         let (mut held, runs) = (0, 1_000);
         for seed in 0..runs {
-            let mut chance = Chance::new(seed);
-            let shape = shape(&mut chance);
-            let history = naive::random(&mut chance, &spec, kinds, shape);
+            let mut rng = Rng::new(seed);
+            let shape = shape(&mut rng);
+            let history = naive::random(&mut rng, &spec, kinds, shape);
             held += u64::from(agree(&history, &spec, seed));
         }
         assert!(held > runs / 5 && held < runs, "{spec:?}: {held} of {runs} hold");

@@ -1,6 +1,6 @@
 //! Tests of the session guarantees: known examples, comparison with naive definitions, and the models that
 //! imply them.
-use super::super::arbitrary::Chance;
+use super::super::arbitrary::Rng;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Model, Verdict, causal, views};
 
@@ -74,8 +74,8 @@ fn definition(small: &Small, model: Model) -> bool {
 fn verdicts_agree_with_the_definitions_and_are_implied() {
     let mut counts = [[0; 2]; 4];
     for seed in 200_000..250_000 {
-        let chance = &mut Chance::new(seed);
-        let history = testing::arbitrary(chance);
+        let rng = &mut Rng::new(seed);
+        let history = testing::arbitrary(rng);
         let all = Small::all(&history);
         let budget = Budget::default();
         let pram = views::check(&history, Model::Pram, &budget).unwrap().ok == Some(true);

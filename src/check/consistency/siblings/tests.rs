@@ -1,7 +1,7 @@
 //! Differential tests of the multi-value checker against naive definitions, on random histories.
 use distlab_sim::Value;
 
-use super::super::arbitrary::Chance;
+use super::super::arbitrary::Rng;
 use super::super::history::{Builder, Kind};
 use super::*;
 
@@ -47,28 +47,28 @@ fn history(ops: &[Op]) -> History {
 
 /// Generates mostly plausible operations of a few processes. Some writes are deletes, and some get no
 /// response, after which the client continues as a new process.
-fn arbitrary(chance: &mut Chance) -> Vec<Op> {
-    let (processes, keys) = (1 + chance.below(3), 1 + chance.below(2));
+fn arbitrary(rng: &mut Rng) -> Vec<Op> {
+    let (processes, keys) = (1 + rng.below(3), 1 + rng.below(2));
     let mut ends = vec![0; processes as usize];
     let mut names: Vec<u32> = (0..processes as u32).collect();
     let mut ops: Vec<Op> = Vec::new();
-    for number in 0..2 + chance.below(6) {
-        let (process, key) = (chance.below(processes) as usize, chance.below(keys) as u32);
+    for number in 0..2 + rng.below(6) {
+        let (process, key) = (rng.below(processes) as usize, rng.below(keys) as u32);
         // Make all event times distinct.
         let moment = |it: i64| 16 * it + number as i64;
-        let begin = ends[process] + 1 + chance.below(4) as i64;
-        let end = begin + 1 + chance.below(5) as i64;
+        let begin = ends[process] + 1 + rng.below(4) as i64;
+        let end = begin + 1 + rng.below(5) as i64;
         ends[process] = end;
-        let wrote = match chance.below(12) {
+        let wrote = match rng.below(12) {
             0..6 => None,
             6 => Some(NOTHING),
             _ => Some(number as i64 + 1),
         };
-        let is_completed = wrote.is_none() || chance.below(6) > 0;
+        let is_completed = wrote.is_none() || rng.below(6) > 0;
         // A write replaces only writes that were invoked before it.
         let until = moment(if wrote.is_some() { begin } else { end });
         let written = ops.iter().filter(|it| it.key == key && it.begin < until).filter_map(|it| it.wrote);
-        let saw = written.filter(|it| *it != NOTHING && chance.below(5) < 3).collect();
+        let saw = written.filter(|it| *it != NOTHING && rng.below(5) < 3).collect();
         let (begin, end) = (moment(begin), if is_completed { moment(end) } else { NEVER });
         ops.push(Op { process: names[process], key, wrote, saw, deletes_seen: vec![], begin, end });
         if !is_completed {
@@ -235,7 +235,7 @@ fn verdicts_agree_with_the_definitions() {
     let (mut held, mut missed_by) = ([0; MODELS.len()], [0; MODELS.len()]);
     let runs = 40_000;
     for seed in 0..runs {
-        let mut ops = arbitrary(&mut Chance::new(seed));
+        let mut ops = arbitrary(&mut Rng::new(seed));
         let history = history(&ops);
         let explanations = explanations(&ops);
         for (at, model) in MODELS.into_iter().enumerate() {

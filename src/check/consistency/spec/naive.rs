@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use distlab_sim::{Outcome, Value};
 
 use super::{Bank, Spec};
-use crate::consistency::arbitrary::{Chance, Shape};
+use crate::consistency::arbitrary::{Rng, Shape};
 use crate::consistency::history::{Builder, History, Kind, NULL};
 
 /// The state of each object, by key.
@@ -479,22 +479,22 @@ struct Pending {
 }
 
 /// Returns a random initial state for the objects of a history.
-fn random_initial(chance: &mut Chance, spec: &Spec, kinds: &[Kind]) -> Value {
-    let some = chance.percent(25);
+fn random_initial(rng: &mut Rng, spec: &Spec, kinds: &[Kind]) -> Value {
+    let some = rng.percent(25);
     match spec {
-        Spec::Register | Spec::CasRegister | Spec::Counter if some => Value::Int(chance.below(3) as i64),
-        Spec::Register | Spec::CasRegister | Spec::Counter if chance.percent(50) => Value::Int(0),
+        Spec::Register | Spec::CasRegister | Spec::Counter if some => Value::Int(rng.below(3) as i64),
+        Spec::Register | Spec::CasRegister | Spec::Counter if rng.percent(50) => Value::Int(0),
         Spec::Kv if some && !kinds.contains(&Kind::SCAN) => {
-            if chance.percent(50) {
+            if rng.percent(50) {
                 Value::Int(1)
             } else {
                 "ab".into()
             }
         }
-        Spec::Set if some => (1..2 + chance.below(3) as i64).map(Value::Int).collect(),
+        Spec::Set if some => (1..2 + rng.below(3) as i64).map(Value::Int).collect(),
         Spec::List | Spec::Queue | Spec::Stack if some => {
-            let items = 1 + chance.below(3) as i64;
-            (0..items).map(|it| Value::Int(it + [0, 1, 7][chance.below(3) as usize % 2 + 1])).collect()
+            let items = 1 + rng.below(3) as i64;
+            (0..items).map(|it| Value::Int(it + [0, 1, 7][rng.below(3) as usize % 2 + 1])).collect()
         }
         Spec::Bank(bank) if bank.initial.is_empty() => {
             accounts(&Bank { initial: vec![("a".into(), 2), ("b".into(), 1)], ..bank.clone() })
@@ -507,27 +507,27 @@ fn random_initial(chance: &mut Chance, spec: &Spec, kinds: &[Kind]) -> Value {
 ///
 /// Events may have equal times. In some small histories the processes have skewed clocks, so that only the
 /// order within each session is reliable.
-pub(crate) fn random(chance: &mut Chance, spec: &Spec, kinds: &[Kind], shape: Shape) -> History {
+pub(crate) fn random(rng: &mut Rng, spec: &Spec, kinds: &[Kind], shape: Shape) -> History {
     let mut builder = Builder::default();
-    let initial = random_initial(chance, spec, kinds);
+    let initial = random_initial(rng, spec, kinds);
     if initial != Value::Null {
         builder.initial(initial.clone());
     }
-    let max_skew = if shape.operations <= 12 && chance.percent(35) { 12 } else { 0 };
-    let skew: Vec<i64> = (0..shape.processes).map(|_| chance.below(max_skew) as i64).collect();
-    let deletes = chance.below(3);
+    let max_skew = if shape.operations <= 12 && rng.percent(35) { 12 } else { 0 };
+    let skew: Vec<i64> = (0..shape.processes).map(|_| rng.below(max_skew) as i64).collect();
+    let deletes = rng.below(3);
     let mut objects: BTreeMap<Value, Value> = BTreeMap::new();
     let mut open: Vec<Option<Pending>> = (0..shape.processes).map(|_| None).collect();
     let mut names: Vec<usize> = (0..open.len()).collect();
     let (mut clock, mut invoked, mut next_name) = (0, 0, open.len());
     while invoked < shape.operations || open.iter().any(Option::is_some) {
-        clock += i64::from(chance.percent(80));
-        let lane = chance.below(shape.processes) as usize;
+        clock += i64::from(rng.percent(80));
+        let lane = rng.below(shape.processes) as usize;
         match &mut open[lane] {
             None if invoked < shape.operations => {
                 invoked += 1;
-                let kind = kinds[chance.below(kinds.len() as u64) as usize];
-                let (key, argument) = random_request(chance, spec, kind, shape, invoked as i64);
+                let kind = kinds[rng.below(kinds.len() as u64) as usize];
+                let (key, argument) = random_request(rng, spec, kind, shape, invoked as i64);
                 let process = builder.process(&format!("p{}", names[lane]));
                 open[lane] =
                     Some(Pending { process, name: lane, kind, key, argument, invoked: clock, ended: None });
@@ -545,14 +545,14 @@ pub(crate) fn random(chance: &mut Chance, spec: &Spec, kinds: &[Kind], shape: Sh
                 };
                 let held = objects.entry(index).or_insert(first);
                 let done = execute(spec, held, op.name, op.kind, &op.key, &op.argument);
-                let done = done.filter(|_| !chance.percent(shape.unknown / 2));
+                let done = done.filter(|_| !rng.percent(shape.unknown / 2));
                 if let Some((next, _)) = &done {
                     *held = next.clone();
                 }
                 op.ended = Some(done.map(|(_, recorded)| match (op.kind, recorded) {
                     (Kind::DELETE, _) if deletes == 0 => Value::Null,
                     (Kind::DELETE, old) if deletes == 1 => Value::Bool(old != Value::Null && old != initial),
-                    (Kind::DEPOSIT | Kind::WITHDRAW, Value::Bool(true)) if chance.percent(30) => {
+                    (Kind::DEPOSIT | Kind::WITHDRAW, Value::Bool(true)) if rng.percent(30) => {
                         balance(held, &op.key)
                     }
                     (_, recorded) => recorded,
@@ -562,7 +562,7 @@ pub(crate) fn random(chance: &mut Chance, spec: &Spec, kinds: &[Kind], shape: Sh
                 let mut op = open[lane].take().expect("the operation is pending");
                 let lane = op.name;
                 op.invoked += skew[lane];
-                complete(&mut builder, chance, shape, op, clock + skew[lane], invoked as u64);
+                complete(&mut builder, rng, shape, op, clock + skew[lane], invoked as u64);
                 if builder.ends_in_info() {
                     names[lane] = next_name;
                     next_name += 1;
@@ -578,50 +578,49 @@ fn accounts(bank: &Bank) -> Value {
 }
 
 /// Returns a random key and argument for an operation.
-fn random_request(chance: &mut Chance, spec: &Spec, kind: Kind, shape: Shape, count: i64) -> (Value, Value) {
-    let some = |chance: &mut Chance| {
-        if shape.values == 0 { Value::Int(count) } else { Value::Int(1 + chance.below(shape.values) as i64) }
+fn random_request(rng: &mut Rng, spec: &Spec, kind: Kind, shape: Shape, count: i64) -> (Value, Value) {
+    let some = |rng: &mut Rng| {
+        if shape.values == 0 { Value::Int(count) } else { Value::Int(1 + rng.below(shape.values) as i64) }
     };
-    let account = |chance: &mut Chance| Value::from(if chance.percent(50) { "a" } else { "b" });
+    let account = |rng: &mut Rng| Value::from(if rng.percent(50) { "a" } else { "b" });
     let key = match (spec, kind) {
-        (Spec::Bank(_), Kind::READ) if chance.percent(60) => Value::Null,
+        (Spec::Bank(_), Kind::READ) if rng.percent(60) => Value::Null,
         (Spec::Bank(_), Kind::TRANSFER) => Value::Null,
-        (Spec::Bank(_), _) => account(chance),
-        _ if shape.keys > 1 => Value::from(&*format!("k{}", chance.below(shape.keys))),
+        (Spec::Bank(_), _) => account(rng),
+        _ if shape.keys > 1 => Value::from(&*format!("k{}", rng.below(shape.keys))),
         _ => Value::Null,
     };
     let argument = match kind {
-        Kind::TRANSFER => [account(chance), account(chance), some(chance)].into_iter().collect(),
+        Kind::TRANSFER => [account(rng), account(rng), some(rng)].into_iter().collect(),
         Kind::CAS => {
-            let old =
-                if chance.percent(20) { Value::Null } else { Value::Int(chance.below(count as u64) as i64) };
-            [old, some(chance)].into_iter().collect()
+            let old = if rng.percent(20) { Value::Null } else { Value::Int(rng.below(count as u64) as i64) };
+            [old, some(rng)].into_iter().collect()
         }
-        Kind::SCAN if chance.percent(40) => Value::Null,
-        Kind::SCAN => Value::Int(chance.below(3) as i64),
-        Kind::APPEND if *spec == Spec::Kv && chance.percent(50) => "ab".into(),
+        Kind::SCAN if rng.percent(40) => Value::Null,
+        Kind::SCAN => Value::Int(rng.below(3) as i64),
+        Kind::APPEND if *spec == Spec::Kv && rng.percent(50) => "ab".into(),
         Kind::ACQUIRE | Kind::RELEASE if shape.values > 0 => {
-            Value::from(&*format!("o{}", chance.below(1 + shape.values)))
+            Value::from(&*format!("o{}", rng.below(1 + shape.values)))
         }
         Kind::READ | Kind::DELETE | Kind::DEQUEUE | Kind::POP | Kind::PEEK => Value::Null,
         Kind::ACQUIRE | Kind::RELEASE | Kind::HOLDER => Value::Null,
-        Kind::INCREMENT | Kind::DECREMENT if chance.percent(50) => Value::Null,
-        Kind::ENQUEUE | Kind::PUSH if chance.percent(3) => Value::Null,
-        _ => some(chance),
+        Kind::INCREMENT | Kind::DECREMENT if rng.percent(50) => Value::Null,
+        Kind::ENQUEUE | Kind::PUSH if rng.percent(3) => Value::Null,
+        _ => some(rng),
     };
     (key, argument)
 }
 
-fn complete(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Pending, clock: i64, range: u64) {
+fn complete(builder: &mut Builder, rng: &mut Rng, shape: Shape, op: Pending, clock: i64, range: u64) {
     let ended = op.ended.expect("it took effect or failed");
     let failed = ended.is_none();
-    let unknown = failed || chance.percent(shape.unknown / 2);
+    let unknown = failed || rng.percent(shape.unknown / 2);
     let mut result = ended.unwrap_or_default();
-    if chance.percent(shape.bad_reads) {
+    if rng.percent(shape.bad_reads) {
         result = match result {
-            Value::List(pairs) if op.kind == Kind::SCAN => corrupt_scan(chance, &pairs, range),
+            Value::List(pairs) if op.kind == Kind::SCAN => corrupt_scan(rng, &pairs, range),
             Value::Bool(it) => Value::Bool(!it),
-            Value::List(items) if !items.is_empty() && chance.percent(80) => {
+            Value::List(items) if !items.is_empty() && rng.percent(80) => {
                 items[1..].iter().cloned().collect()
             }
             other
@@ -630,8 +629,8 @@ fn complete(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Pendin
                 other
             }
             Value::List(_) => Value::from_iter([]),
-            _ if chance.percent(20) => Value::Null,
-            _ => Value::Int(chance.below(range + 1) as i64),
+            _ if rng.percent(20) => Value::Null,
+            _ => Value::Int(rng.below(range + 1) as i64),
         };
     }
     let has_result = matches!(
@@ -648,20 +647,20 @@ fn complete(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Pendin
     );
     let optional = !has_result;
     // An operation that failed or is indeterminate sometimes keeps its result.
-    if unknown && chance.percent(90)
-        || (optional && result != Value::Bool(false) && chance.percent(50))
+    if unknown && rng.percent(90)
+        || (optional && result != Value::Bool(false) && rng.percent(50))
         || is_silent(op.kind)
     {
         result = Value::Null;
     }
     let status = match unknown {
-        true if failed && chance.percent(50) => Outcome::Fail,
+        true if failed && rng.percent(50) => Outcome::Fail,
         true => Outcome::Info,
         false
             if [Kind::ACQUIRE, Kind::RELEASE, Kind::CAS, Kind::TRANSFER, Kind::DEPOSIT, Kind::WITHDRAW]
                 .contains(&op.kind)
                 && result == Value::Bool(false)
-                && chance.percent(50) =>
+                && rng.percent(50) =>
         {
             Outcome::Fail
         }
@@ -674,12 +673,12 @@ fn complete(builder: &mut Builder, chance: &mut Chance, shape: Shape, op: Pendin
 }
 
 /// Corrupts the result of a scan by dropping, changing or inventing one pair.
-fn corrupt_scan(chance: &mut Chance, pairs: &[Value], range: u64) -> Value {
-    let index = chance.below(pairs.len() as u64) as usize;
+fn corrupt_scan(rng: &mut Rng, pairs: &[Value], range: u64) -> Value {
+    let index = rng.below(pairs.len() as u64) as usize;
     let mut pairs = pairs.to_vec();
     match pairs.get_mut(index) {
-        Some(Value::List(pair)) if chance.percent(70) => {
-            let value = Value::Int(1 + chance.below(range) as i64);
+        Some(Value::List(pair)) if rng.percent(70) => {
+            let value = Value::Int(1 + rng.below(range) as i64);
             pairs[index] = [pair[0].clone(), value].into_iter().collect();
         }
         Some(_) => drop(pairs.remove(index)),

@@ -423,16 +423,16 @@ impl Search<'_> {
 mod tests {
     use super::*;
     use crate::consistency::Budget;
-    use crate::consistency::arbitrary::Chance;
+    use crate::consistency::arbitrary::Rng;
 
-    fn random(chance: &mut Chance) -> Links {
-        let mut links = Links::new(1 + chance.below(8) as usize);
+    fn random(rng: &mut Rng) -> Links {
+        let mut links = Links::new(1 + rng.below(8) as usize);
         let kinds =
             [Dependency::WriteRead, Dependency::WriteWrite, Dependency::ReadWrite, Dependency::Session];
         let n = u64::from(links.transactions);
-        for _ in 0..chance.below(2 * n) {
-            let (from, to) = (chance.below(n) as u32, chance.below(n) as u32);
-            links.add(from, to, kinds[chance.below(4) as usize], 1);
+        for _ in 0..rng.below(2 * n) {
+            let (from, to) = (rng.below(n) as u32, rng.below(n) as u32);
+            links.add(from, to, kinds[rng.below(4) as usize], 1);
         }
         links
     }
@@ -459,7 +459,7 @@ mod tests {
         let budget = Budget::default();
         let mut cyclic = 0;
         for seed in 0..3_000 {
-            let links = random(&mut Chance::new(seed));
+            let links = random(&mut Rng::new(seed));
             for layout in [Layout::Single, Layout::Snapshot, Layout::Prefix] {
                 let graph = Graph::new(&links, layout, Dependencies::ALL);
                 let found = graph.components(&mut Meter::new(&budget)).expect("the budget is unlimited");

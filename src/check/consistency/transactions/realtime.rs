@@ -41,13 +41,13 @@ pub fn add_real_time(links: &mut Links, history: &History, committed: &Committed
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consistency::arbitrary::{Chance, Shape, registers};
+    use crate::consistency::arbitrary::{Rng, Shape, registers};
 
     #[test]
     fn reachability_equals_real_time_order() {
         let shape = Shape { processes: 4, operations: 12, keys: 1, values: 2, bad_reads: 0, unknown: 30 };
         for seed in 0..500 {
-            let history = registers(&mut Chance::new(seed), shape).coarser(1 + seed as u32 % 4);
+            let history = registers(&mut Rng::new(seed), shape).coarser(1 + seed as u32 % 4);
             let committed = Committed::new(&history, |row| row % 5 > 0);
             let mut links = Links::new(committed.len());
             add_real_time(&mut links, &history, &committed);

@@ -1,5 +1,5 @@
 //! Tests of PRAM and causal memory: comparison with the definitions, and validation of the views.
-use super::super::arbitrary::Chance;
+use super::super::arbitrary::Rng;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Model, Verdict, Witness};
 
@@ -86,8 +86,8 @@ fn validate(history: &History, views: &[(u32, Vec<u32>)], causal: bool) -> bool 
 fn verdicts_agree_with_the_definitions() {
     let (mut counts, mut apart) = ([[0; 2]; 2], 0);
     for seed in 100_000..150_000 {
-        let chance = &mut Chance::new(seed);
-        let history = testing::arbitrary(chance);
+        let rng = &mut Rng::new(seed);
+        let history = testing::arbitrary(rng);
         let all = Small::all(&history);
         let definitions = [testing::pram, testing::memory].map(|it| all.iter().any(it));
         apart += usize::from(definitions[0] != definitions[1]);

@@ -1,7 +1,7 @@
 //! Tests of scans: differential tests against a brute-force checker, and one example of each anomaly that a
 //! scan can reveal.
 use super::*;
-use crate::consistency::arbitrary::{Chance, Shape};
+use crate::consistency::arbitrary::{Rng, Shape};
 use crate::consistency::budget::Budget;
 use crate::consistency::history::Builder;
 use crate::consistency::shrink::smallest;
@@ -26,21 +26,21 @@ fn agree(history: &History, verdict: &Verdict, before: &dyn Fn(usize, usize) -> 
 }
 
 fn random(seed: u64) -> History {
-    let mut chance = Chance::new(seed);
+    let mut rng = Rng::new(seed);
     let shape = Shape {
-        processes: 2 + chance.below(3),
-        operations: 3 + chance.below(4) as usize + usize::from(chance.percent(10)),
-        keys: 2 + chance.below(3),
-        values: chance.below(4),
-        bad_reads: [0, 10, 30][chance.below(3) as usize],
-        unknown: [0, 30][chance.below(2) as usize],
+        processes: 2 + rng.below(3),
+        operations: 3 + rng.below(4) as usize + usize::from(rng.percent(10)),
+        keys: 2 + rng.below(3),
+        values: rng.below(4),
+        bad_reads: [0, 10, 30][rng.below(3) as usize],
+        unknown: [0, 30][rng.below(2) as usize],
     };
-    let kinds: &[Kind] = match chance.below(3) {
+    let kinds: &[Kind] = match rng.below(3) {
         0 => naive::SCANNED,
         1 => &[Kind::SCAN, Kind::WRITE],
         _ => &[Kind::SCAN, Kind::READ, Kind::WRITE, Kind::WRITE, Kind::DELETE],
     };
-    naive::random(&mut chance, &Spec::Kv, kinds, shape)
+    naive::random(&mut rng, &Spec::Kv, kinds, shape)
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn long(seed: u64, values: u64, bad_reads: u64, unknown: u64) -> History {
     kinds.extend([Kind::READ, Kind::WRITE].repeat(8));
     kinds.extend([Kind::SWAP; 3]);
     let shape = Shape { processes: 8, operations: 2_000, keys: 100, values, bad_reads, unknown };
-    naive::random(&mut Chance::new(seed), &Spec::Kv, &kinds, shape)
+    naive::random(&mut Rng::new(seed), &Spec::Kv, &kinds, shape)
 }
 
 #[test]

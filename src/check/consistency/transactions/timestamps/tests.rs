@@ -2,7 +2,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::consistency::arbitrary::Chance;
+use crate::consistency::arbitrary::Rng;
 use crate::consistency::history::Builder;
 
 /// The function (`r`, `w` or `a` for append), the key and the value of each access.
@@ -88,9 +88,9 @@ fn execute(store: &mut BTreeMap<i64, Value>, txn: &Txn) -> Txn {
     executed
 }
 
-fn random_txn(chance: &mut Chance) -> Txn {
+fn random_txn(rng: &mut Rng) -> Txn {
     // Key 0 holds integers, and key 1 holds lists.
-    let access = |_| match (chance.below(6), chance.below(3) as i64) {
+    let access = |_| match (rng.below(6), rng.below(3) as i64) {
         (0, value) => ('w', 0, value.into()),
         (1, value) => ('w', 1, list(&[value])),
         (2, value) => ('a', 1, value.into()),
@@ -103,9 +103,9 @@ fn random_txn(chance: &mut Chance) -> Txn {
 fn random_histories_are_accepted_exactly_if_a_replay_gives_the_same_reads() {
     let mut accepted = 0;
     for seed in 0..2_000 {
-        let (chance, store) = (&mut Chance::new(seed), &mut BTreeMap::new());
-        let txns: Vec<Txn> = (0..6).map(|_| execute(store, &random_txn(chance))).collect();
-        let timestamps: Vec<i64> = (0..6).map(|row| row + chance.below(3) as i64).collect();
+        let (rng, store) = (&mut Rng::new(seed), &mut BTreeMap::new());
+        let txns: Vec<Txn> = (0..6).map(|_| execute(store, &random_txn(rng))).collect();
+        let timestamps: Vec<i64> = (0..6).map(|row| row + rng.below(3) as i64).collect();
         let mut rows: Vec<usize> = (0..6).collect();
         rows.sort_by_key(|row| (timestamps[*row], txns[*row].iter().all(|it| it.0 == 'r')));
         store.clear();
@@ -119,9 +119,9 @@ fn random_histories_are_accepted_exactly_if_a_replay_gives_the_same_reads() {
 #[test]
 fn misordered_commits_are_those_of_the_definition() {
     for seed in 0..200 {
-        let chance = &mut Chance::new(seed);
+        let rng = &mut Rng::new(seed);
         let commit = |_| {
-            let [begin, lasts, timestamp] = [10, 3, 10].map(|limit| chance.below(limit) as i64);
+            let [begin, lasts, timestamp] = [10, 3, 10].map(|limit| rng.below(limit) as i64);
             Commit { begin, end: begin + lasts, timestamp }
         };
         let commits: Vec<Commit> = (0..12).map(commit).collect();

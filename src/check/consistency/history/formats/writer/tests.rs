@@ -1,6 +1,6 @@
 //! Tests of the EDN writer: known texts, and round trips through the reader.
 use super::*;
-use crate::consistency::arbitrary::Chance;
+use crate::consistency::arbitrary::Rng;
 use crate::consistency::history::formats::edn::{self, Element, Form, MAX_DEPTH};
 use crate::consistency::history::formats::jepsen::{self, ReadOptions};
 use crate::consistency::history::{Builder, NULL};
@@ -33,20 +33,20 @@ fn values_have_their_usual_notation() {
     }
 }
 
-fn random_value(chance: &mut Chance, depth: u64) -> Datum {
+fn random_value(rng: &mut Rng, depth: u64) -> Datum {
     const PIECES: [&str; 20] = [
         "\"", "\\", "\n", "\r", "\t", "\0", "\u{7f}", "\u{2028}", "\u{feff}", "😀", "é", "nil", "true", "a",
         "1", "-", " ", ";", "#_", "\\u0041",
     ];
     const NUMBERS: [&str; 5] =
         ["inf", "-inf", "-2.5", "9223372036854775808", "-1234567890123456789012345678901234567890123"];
-    let (choice, count) = (chance.below(if depth == 0 { 6 } else { 9 }), chance.below(4));
-    let mut item = || random_value(chance, depth.saturating_sub(1));
+    let (choice, count) = (rng.below(if depth == 0 { 6 } else { 9 }), rng.below(4));
+    let mut item = || random_value(rng, depth.saturating_sub(1));
     match choice {
         0 => [Datum::Nil, Datum::Bool(false), Datum::Bool(true), Datum::Int(0)][count as usize].clone(),
         1 => Datum::Int([i64::MIN, -1, 10, i64::MAX][count as usize]),
-        2 => Datum::Number(NUMBERS[chance.below(5) as usize].into()),
-        3..=5 => text(&(0..count).map(|_| PIECES[chance.below(20) as usize]).collect::<String>()),
+        2 => Datum::Number(NUMBERS[rng.below(5) as usize].into()),
+        3..=5 => text(&(0..count).map(|_| PIECES[rng.below(20) as usize]).collect::<String>()),
         6 => Datum::List((0..count).map(|_| item()).collect()),
         7 => Datum::Map((0..count).map(|_| (item(), item())).collect()),
         _ => {
@@ -76,7 +76,7 @@ fn datum(form: &Form<'_>) -> Datum {
 #[test]
 fn the_reader_returns_every_random_value_unchanged() {
     for seed in 0..3_000 {
-        let value = random_value(&mut Chance::new(seed), 3);
+        let value = random_value(&mut Rng::new(seed), 3);
         let text = written(&value);
         let forms = edn::read(&text).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         assert_eq!(forms.iter().map(datum).collect::<Vec<_>>(), [value], "seed {seed}");

@@ -9,7 +9,7 @@ use distlab_sim::Outcome;
 
 use self::reference::{COUNT, Given, LEVELS, levels, satisfied};
 use super::{check, check_with_versions};
-use crate::consistency::arbitrary::Chance;
+use crate::consistency::arbitrary::Rng;
 use crate::consistency::history::{Access, History};
 use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
 
@@ -108,7 +108,7 @@ impl Counts {
 fn every_level_agrees_with_its_definition() {
     let mut counts = Counts::default();
     for seed in 0..25_000 {
-        let (history, _) = generate::history(&mut Chance::new(seed), 4);
+        let (history, _) = generate::history(&mut Rng::new(seed), 4);
         compare(&history, None, seed, &mut counts);
     }
     counts.assert_coverage(25_000);
@@ -118,7 +118,7 @@ fn every_level_agrees_with_its_definition() {
 fn every_level_agrees_with_its_definition_on_five_transactions() {
     let mut counts = Counts::default();
     for seed in 40_000..45_000 {
-        let (history, _) = generate::history(&mut Chance::new(seed), 5);
+        let (history, _) = generate::history(&mut Rng::new(seed), 5);
         compare(&history, None, seed, &mut counts);
     }
     counts.assert_coverage(5_000);
@@ -128,7 +128,7 @@ fn every_level_agrees_with_its_definition_on_five_transactions() {
 fn lists_with_given_orders_agree_with_the_definitions() {
     let mut counts = Counts::default();
     for seed in 50_000..60_000 {
-        let (history, orders) = generate::history(&mut Chance::new(seed), 4);
+        let (history, orders) = generate::history(&mut Rng::new(seed), 4);
         compare(&history, Some(&orders), seed, &mut counts);
     }
     counts.assert_coverage(10_000);
@@ -138,7 +138,7 @@ fn lists_with_given_orders_agree_with_the_definitions() {
 fn registers_with_given_orders_agree_with_the_definitions() {
     let mut counts = Counts::default();
     for seed in 60_000..70_000 {
-        let (history, orders) = generate::history(&mut Chance::new(seed), 4);
+        let (history, orders) = generate::history(&mut Rng::new(seed), 4);
         let history = generate::as_registers(&history);
         // A value that its own transaction overwrote is not a version.
         let is_final = |key: u32, value: u32| {
@@ -160,7 +160,7 @@ fn registers_with_given_orders_agree_with_the_definitions() {
 fn unread_writes_are_ordered_if_possible() {
     let mut counts = Counts::default();
     for seed in 0..5_000 {
-        compare(&generate::unread(&mut Chance::new(seed)), None, seed, &mut counts);
+        compare(&generate::unread(&mut Rng::new(seed)), None, seed, &mut counts);
     }
     let [.., prefix, snapshot, serializable] = counts.held;
     assert!(prefix == 5_000 && snapshot < 4_500 && serializable < snapshot - 100, "{counts:?}");
@@ -186,7 +186,7 @@ fn verdicts_do_not_depend_on_the_number_of_threads() {
     let pool = |threads| rayon::ThreadPoolBuilder::new().num_threads(threads).build().expect("threads");
     let (one, many) = (pool(1), pool(3));
     for spoiled in [false, true] {
-        let history = generate::long(&mut Chance::new(7), 12_000, spoiled);
+        let history = generate::long(&mut Rng::new(7), 12_000, spoiled);
         for model in LEVELS {
             let verdict = one.install(|| verdict_of(&history, model, None));
             assert_eq!(verdict, many.install(|| verdict_of(&history, model, None)));

@@ -2,7 +2,7 @@
 use distlab_sim::Outcome;
 
 use super::check;
-use crate::consistency::arbitrary::Chance;
+use crate::consistency::arbitrary::Rng;
 use crate::consistency::history::{Access, Builder, History};
 use crate::consistency::{Budget, Model, Verdict, Witness};
 
@@ -65,7 +65,7 @@ fn compare_many(seeds: std::ops::Range<u64>, shape: random::Shape) {
     let mut held = [0; 16];
     let count = seeds.end - seeds.start;
     for seed in seeds {
-        let history = random::history(&mut Chance::new(seed), shape);
+        let history = random::history(&mut Rng::new(seed), shape);
         held[compare(&history)] += 1;
         if seed % 8 == 0 {
             compare(&history.coarser(3));
@@ -142,14 +142,14 @@ const STRONG: [Model; 6] = [
 #[test]
 fn larger_histories_agree_with_a_replay() {
     let shape = random::Shape { sessions: 5, txns: 9, keys: 3, accesses: 3, bad_reads: 0, ..SMALL };
-    let histories = (0..500).map(|seed| random::history(&mut Chance::new(seed), shape));
+    let histories = (0..500).map(|seed| random::history(&mut Rng::new(seed), shape));
     let outcomes = compare_larger(histories, &STRONG);
     assert!(outcomes[0] > 100 && outcomes[1] > 100, "{outcomes:?}");
 }
 
 #[test]
 fn hard_choices_agree_with_a_replay() {
-    let choices = |seed, txns, keys| random::choices(&mut Chance::new(seed), txns, keys);
+    let choices = |seed, txns, keys| random::choices(&mut Rng::new(seed), txns, keys);
     let few = (0..500).map(|seed| choices(seed, 7, 8 + seed % 8));
     let outcomes = compare_larger(few, &STRONG);
     assert!(outcomes[0] > 100 && outcomes[1] > 100, "{outcomes:?}");
@@ -161,7 +161,7 @@ fn formulas_are_satisfiable_if_and_only_if_their_histories_hold() {
     for seed in 0..1500 {
         let variables = 2 + seed % 5;
         let clauses = (2 * variables + seed % 4) as usize;
-        let (formula, history) = random::formula(&mut Chance::new(seed), variables, clauses);
+        let (formula, history) = random::formula(&mut Rng::new(seed), variables, clauses);
         let satisfied = |values: u64| {
             formula.iter().all(|clause| clause.iter().any(|it| (values >> it.0 & 1 == 1) == it.1))
         };

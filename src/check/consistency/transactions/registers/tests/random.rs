@@ -1,7 +1,7 @@
 //! Generates small histories of register transactions from simulated stores of various isolation levels.
 use distlab_sim::{Outcome, Value};
 
-use crate::consistency::arbitrary::Chance;
+use crate::consistency::arbitrary::Rng;
 use crate::consistency::history::{Access, Builder, History};
 
 /// Parameters of a random history.
@@ -45,7 +45,7 @@ struct Open {
 }
 
 struct Simulation<'a> {
-    chance: &'a mut Chance,
+    rng: &'a mut Rng,
     shape: Shape,
     store: Store,
     state: State,
@@ -54,12 +54,12 @@ struct Simulation<'a> {
     written: i64,
 }
 
-pub(super) fn history(chance: &mut Chance, shape: Shape) -> History {
+pub(super) fn history(rng: &mut Rng, shape: Shape) -> History {
     let all = [Store::Serial, Store::Snapshot, Store::Prefix, Store::Replica, Store::Committed, Store::Chaos];
-    let store = all[chance.below(6) as usize];
+    let store = all[rng.below(6) as usize];
     let keys = shape.keys as usize;
     let mut it = Simulation {
-        chance,
+        rng,
         shape,
         store,
         state: vec![0; keys],
@@ -77,8 +77,8 @@ impl Simulation<'_> {
         let mut names: Vec<u64> = (0..self.shape.sessions).collect();
         let (mut clock, mut begun) = (0, 0);
         while begun < self.shape.txns || open.iter().any(Option::is_some) {
-            clock += i64::from(self.chance.percent(80));
-            let lane = self.chance.below(self.shape.sessions) as usize;
+            clock += i64::from(self.rng.percent(80));
+            let lane = self.rng.below(self.shape.sessions) as usize;
             match open[lane].take() {
                 None if begun < self.shape.txns => {
                     begun += 1;
@@ -105,14 +105,14 @@ impl Simulation<'_> {
         };
         let mut accesses = vec![];
         let mut own: Vec<Option<i64>> = vec![None; self.shape.keys as usize];
-        for _ in 0..1 + self.chance.below(self.shape.accesses) {
-            let key = self.chance.below(self.shape.keys) as usize;
+        for _ in 0..1 + self.rng.below(self.shape.accesses) {
+            let key = self.rng.below(self.shape.keys) as usize;
             let name = builder.value(Value::from(&*format!("k{key}")));
-            if self.chance.percent(45) {
+            if self.rng.percent(45) {
                 self.written += 1;
                 let value = match self.shape.values {
                     0 => self.written,
-                    values => self.chance.below(values + 1) as i64,
+                    values => self.rng.below(values + 1) as i64,
                 };
                 own[key] = Some(value);
                 accesses.push((name, Access::Write(builder.value(value.into()))));
@@ -125,11 +125,11 @@ impl Simulation<'_> {
         }
         let conflicts =
             (0..own.len()).any(|key| own[key].is_some() && self.versions[key] != open.versions[key]);
-        let fails = self.store == Store::Snapshot && conflicts || self.chance.percent(self.shape.unknown / 3);
+        let fails = self.store == Store::Snapshot && conflicts || self.rng.percent(self.shape.unknown / 3);
         if !fails {
             self.apply(lane, &own);
         }
-        let unknown = self.chance.percent(self.shape.unknown);
+        let unknown = self.rng.percent(self.shape.unknown);
         let status = match (fails, unknown) {
             (_, true) => Outcome::Info,
             (true, false) => Outcome::Fail,
@@ -144,11 +144,11 @@ impl Simulation<'_> {
     }
 
     fn read(&mut self, view: &mut State, key: usize, own: Option<i64>) -> i64 {
-        if self.store == Store::Committed && self.chance.percent(50) {
+        if self.store == Store::Committed && self.rng.percent(50) {
             view[key] = self.state[key];
         }
-        if self.store == Store::Chaos && own.is_none() || self.chance.percent(self.shape.bad_reads) {
-            return self.chance.below(1 + self.written as u64) as i64;
+        if self.store == Store::Chaos && own.is_none() || self.rng.percent(self.shape.bad_reads) {
+            return self.rng.below(1 + self.written as u64) as i64;
         }
         own.unwrap_or(view[key])
     }
@@ -160,7 +160,7 @@ impl Simulation<'_> {
             self.versions[key] += 1;
         }
         for (other, replica) in self.replicas.iter_mut().enumerate() {
-            if other == lane || self.chance.percent(50) {
+            if other == lane || self.rng.percent(50) {
                 for (key, value) in own.iter().enumerate() {
                     replica[key] = value.unwrap_or(replica[key]);
                 }
@@ -172,15 +172,15 @@ impl Simulation<'_> {
 /// Generates a history with many ordering choices. Each transaction has its own session. Each key has two
 /// writers and a reader of one of them, and the other writer must not come between those two. At a critical
 /// number of keys, these histories are hard.
-pub(super) fn choices(chance: &mut Chance, txns: u64, keys: u64) -> History {
+pub(super) fn choices(rng: &mut Rng, txns: u64, keys: u64) -> History {
     let mut builder = Builder::default();
     let mut accesses: Vec<Vec<(u32, Access)>> = vec![vec![]; txns as usize];
     for key in 0..keys {
         let name = builder.value(Value::from(&*format!("k{key}")));
         let (one, other) = (builder.value(1.into()), builder.value(2.into()));
-        let read = chance.below(txns - 1) as usize;
-        let reader = read + 1 + chance.below(txns - 1 - read as u64) as usize;
-        let between = chance.below(txns) as usize;
+        let read = rng.below(txns - 1) as usize;
+        let reader = read + 1 + rng.below(txns - 1 - read as u64) as usize;
+        let between = rng.below(txns) as usize;
         accesses[reader].push((name, Access::Read(one)));
         accesses[read].push((name, Access::Write(one)));
         if between != read && between != reader {
@@ -200,12 +200,8 @@ pub(super) fn choices(chance: &mut Chance, txns: u64, keys: u64) -> History {
 /// Each variable is a key with two writers, whose order is its truth value. Each clause is a cycle through
 /// two readers, which closes if both read an overwritten version. Saturation infers nothing without a
 /// decision.
-pub(super) fn formula(
-    chance: &mut Chance,
-    variables: u64,
-    clauses: usize,
-) -> (Vec<[(u64, bool); 2]>, History) {
-    let mut literal = || (chance.below(variables), chance.percent(50));
+pub(super) fn formula(rng: &mut Rng, variables: u64, clauses: usize) -> (Vec<[(u64, bool); 2]>, History) {
+    let mut literal = || (rng.below(variables), rng.percent(50));
     let formula: Vec<_> = (0..clauses).map(|_| [literal(), literal()]).collect();
     let mut builder = Builder::default();
     let (one, two) = (builder.value(1.into()), builder.value(2.into()));
