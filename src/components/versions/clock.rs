@@ -1,30 +1,31 @@
-//! Vector clocks, as the paper has them.
+//! Vector clocks with truncation, as in section 4.4 of the Dynamo paper.
 use distlab_data::{Deserialize, Serialize};
 
 use super::{Actor, Dot};
 
-/// A vector clock: of each actor, how many writes there were. Sorted by actor.
+/// A vector clock: a write counter for each actor, sorted by actor.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Clock(Vec<Entry>);
 
 /// One actor's entry in a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Entry {
-    /// Whose.
+    /// The actor whose writes are counted.
     pub actor: Actor,
-    /// How many writes.
+    /// The number of writes.
     pub count: u32,
-    /// How long the history was when it was last raised: the oldest entry goes first where a clock is cut short.
+    /// The logical time at which the entry was last raised. Truncation removes the entry with the lowest
+    /// value.
     pub age: u32,
 }
 
 impl Clock {
-    /// The entries, by actor.
+    /// Returns the entries, sorted by actor.
     pub fn entries(&self) -> &[Entry] {
         &self.0
     }
 
-    /// Whether no entry is behind that of another clock.
+    /// Returns `true` if this clock dominates or equals `other`.
     pub fn covers(&self, other: &Self) -> bool {
         other.0.iter().all(|it| self.0.iter().any(|own| own.actor == it.actor && own.count >= it.count))
     }
@@ -37,7 +38,8 @@ impl Clock {
         }
     }
 
-    /// The clock of a write by somebody who had this one.
+    /// Returns the clock for the write `dot`, whose context had this clock. Drops the oldest entry if there
+    /// are more than `limit`.
     pub(super) fn after(&self, dot: Dot, limit: Option<u32>) -> Self {
         let mut next = self.clone();
         let age = self.0.iter().map(|it| it.age).max().unwrap_or(0).saturating_add(1);

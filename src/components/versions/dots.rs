@@ -1,41 +1,43 @@
-//! The names of writes.
+//! Dots, the unique IDs of writes, and the actors that issue them.
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::NodeId;
 
-/// Who gives names to writes: a node, as long as it remembers which it has given. After that it goes on as another.
+/// An issuer of dots. A node that forgets which dots it has issued continues as a new actor, so that it never
+/// reuses one.
 ///
-/// Clients come first in every order: of them there are few where a version's own line goes on, and those are looked for.
+/// Clients sort before servers, so that the few request IDs in a set of dots are found at its start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Actor {
-    /// Which node.
+    /// The node that issues the dots.
     pub node: NodeId,
-    /// On which of its disks: in which of its lives that was blank. Of a client: in which of its lives.
+    /// For a server, the incarnation in which its disk was last blank. For a client, its incarnation.
     pub disk: u32,
-    /// How often it has forgotten something there, counted from 1; 0: it is a client.
+    /// The epoch on that disk, from 1. It is incremented when the server forgets issued dots. 0 marks a
+    /// client.
     pub turn: u32,
 }
 
 impl Actor {
-    /// A node that has not forgotten anything.
+    /// Creates the actor of a server in its first incarnation and epoch.
     pub const fn new(node: NodeId) -> Self {
         Self { node, disk: 1, turn: 1 }
     }
 
-    /// A client in one of its lives.
-    pub const fn client(node: NodeId, life: u32) -> Self {
-        Self { node, disk: life, turn: 0 }
+    /// Creates the actor of a client in the given incarnation.
+    pub const fn client(node: NodeId, incarnation: u32) -> Self {
+        Self { node, disk: incarnation, turn: 0 }
     }
 
-    /// Node and disk as one word.
+    /// Packs `node` and `disk` into one word.
     #[inline]
-    fn life(self) -> u64 {
+    fn packed(self) -> u64 {
         u64::from(self.node.0) | u64::from(self.disk) << 32
     }
 
-    /// Whether it names requests.
+    /// Returns `true` if this actor is a client, whose dots are request IDs.
     #[inline]
     pub const fn is_client(self) -> bool {
         self.turn == 0
@@ -44,7 +46,7 @@ impl Actor {
 
 impl Hash for Actor {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.life(), self.turn).hash(state);
+        (self.packed(), self.turn).hash(state);
     }
 }
 impl Ord for Actor {
@@ -59,29 +61,29 @@ impl PartialOrd for Actor {
     }
 }
 
-/// The name of a write to a key.
+/// The ID of a write, unique among the writes to one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Dot {
-    /// Who took it.
+    /// The actor that issued the ID.
     pub actor: Actor,
-    /// Which of the actor's writes to this key, counted from 1.
+    /// The actor's write counter for this key, from 1.
     pub count: u32,
 }
 
 impl Dot {
-    /// Whether the same actor has given it later than another one.
+    /// Returns `true` if the same actor issued this dot after `other`.
     #[inline]
     pub(super) fn is_after(self, other: Self) -> bool {
         self.actor == other.actor && self.count > other.count
     }
 
-    /// One number that orders dots as they are ordered.
+    /// Returns an integer that sorts in the same order as the dot.
     #[inline]
     pub(super) fn rank(self) -> u128 {
         let Actor { node, disk, turn } = self.actor;
-        let serves = u64::from(turn > 0) << 63; // no world has so many nodes that this were part of a number
+        let server_bit = u64::from(turn > 0) << 63; // node IDs never reach this bit
         let [high, low] = [
-            serves | u64::from(node.0) << 32 | u64::from(disk),
+            server_bit | u64::from(node.0) << 32 | u64::from(disk),
             u64::from(turn) << 32 | u64::from(self.count),
         ];
         u128::from(high) << 64 | u128::from(low)
@@ -92,7 +94,7 @@ impl Dot {
 impl Hash for Dot {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_u64(self.actor.life());
+        state.write_u64(self.actor.packed());
         state.write_u64(u64::from(self.actor.turn) | u64::from(self.count) << 32);
     }
 }

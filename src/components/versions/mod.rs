@@ -1,21 +1,25 @@
-//! Versions of a value that is written in several places: who had seen what, and which versions that leaves.
+//! Versioning for values that are written on several replicas: causal contexts, siblings and conflict
+//! resolution.
 //!
-//! Whoever writes says what it has read: a [`Context`]. What is written is a [`Version`] with a name of its own, its *dot*: which
-//! node took it, and which of that node's writes to this key it is. Versions that were written without knowledge of each other
-//! are [`Siblings`]: all of them stay, until somebody who has read them writes what replaces them.
+//! A client passes a [`Context`] with each write, which lists the versions that it has read. The write
+//! creates a [`Version`] with a unique ID, its *dot*: the node that accepted the write, and that node's write
+//! counter for the key. Concurrent versions are [`Siblings`]. All of them are kept until a client that has
+//! read them overwrites them.
 //!
-//! | rule | a version goes when another one's | |
+//! | rule | version A replaces version B if | source |
 //! |---|---|---|
-//! | [`Rule::Dotted`] | writer had seen exactly it | Preguiça et al., *Dotted Version Vectors* (2010) |
-//! | [`Rule::Vector`] | clock is nowhere behind its own | DeCandia et al., *Dynamo* (2007), section 4.4 |
-//! | [`Rule::Timestamp`] | time is later | last write wins |
+//! | [`Rule::Dotted`] | the writer of A had seen B | Preguiça et al., *Dotted Version Vectors* (2010) |
+//! | [`Rule::Vector`] | the vector clock of A dominates that of B | DeCandia et al., *Dynamo* (2007), section 4.4 |
+//! | [`Rule::Timestamp`] | A has the later timestamp | last write wins |
 //!
-//! Only the first loses nothing. A vector clock says "all writes that this node took, up to that one", also those that the
-//! writer had not seen: two clients that write through one node replace each other's values.
+//! Only the first rule never loses an update. A vector clock entry covers all writes that a node has accepted
+//! up to a count, including writes that the writer has not seen. So two clients that write through the same
+//! node overwrite each other's values.
 //!
-//! A client that gets no answer asks another node, and then both may take its write, each under a dot of its own. So a write
-//! has a second name, its *request*, which the client gives. By that all know it again: of two versions of one request one
-//! stays, and who has seen either has seen both.
+//! A client that gets no response retries at another node, and both nodes may then accept the write under
+//! different dots. To deduplicate it, the client gives the write a second ID, its *request* ID. Of two
+//! versions with the same request ID only one is kept, and a client that has seen either counts as having
+//! seen both.
 //!
 //! ```
 //! use distlab_components::versions::{Actor, Context, Rule, Siblings};
@@ -31,6 +35,7 @@
 mod clock;
 mod dots;
 mod list;
+mod old_names;
 mod seen;
 mod siblings;
 #[cfg(test)]
@@ -47,56 +52,59 @@ pub use seen::{Run, Seen};
 pub use siblings::{Change, Siblings, distinct};
 use smallvec::SmallVec;
 
-/// What a write says of its place among others.
+/// The metadata that orders a version relative to others. The variant depends on the [`Rule`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stamp {
-    /// Nothing but what its writer had seen.
+    /// No extra metadata: [`Version::seen`] alone determines the order.
     Seen,
     /// A vector clock.
     Clock(Arc<Clock>),
-    /// When it was taken, by the clock of the node that took it.
+    /// The time of the write, on the clock of the node that accepted it.
     Time(Reading),
 }
 
-/// A value as somebody wrote it.
+/// One written value of a key, with its causal metadata.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Version {
-    /// Its name.
+    /// The unique ID of the write, assigned by the node that accepted it.
     pub dot: Dot,
-    /// What was written; `None`: a tombstone, which says that what was there is deleted.
+    /// The written value, or `None` for a tombstone, which marks a deletion.
     pub value: Option<Value>,
-    /// Exactly what its writer had seen of this key.
+    /// The causal history: exactly the writes to this key that the writer had seen.
     pub seen: Seen,
-    /// What decides, where that does not.
+    /// The vector clock or timestamp, if the rule uses one instead of `seen`.
     pub stamp: Stamp,
-    /// The name that its client has given it, whoever takes it; `None`: nobody repeats it.
+    /// The ID that the client gave the write, which is the same for all retries. `None` if the write is never
+    /// retried.
     #[serde(default)]
     pub request: Option<Dot>,
 }
 
 impl Version {
-    /// Whether it takes the place of another one.
+    /// Returns `true` if this version supersedes `other`.
     pub fn replaces(&self, other: &Self) -> bool {
         match (&self.stamp, &other.stamp) {
             (Stamp::Time(own), Stamp::Time(time)) => (own, self.dot) > (time, other.dot),
-            _ if self.is_again(other) => self.dot < other.dot,
+            _ if self.is_duplicate_of(other) => self.dot < other.dot,
             (Stamp::Clock(own), Stamp::Clock(clock)) => self.dot != other.dot && own.covers(clock),
             _ => self.has_seen(other),
         }
     }
 
-    /// Whether it takes the place of another write, whose name is not lost with that.
-    fn succeeds(&self, other: &Self) -> bool {
-        self.dot != other.dot && !self.is_again(other) && self.replaces(other) && self.may_drop(other)
+    /// Returns `true` if this version supersedes a different write, and that write can be dropped without
+    /// forgetting its dot.
+    fn can_swap_with(&self, other: &Self) -> bool {
+        self.dot != other.dot && !self.is_duplicate_of(other) && self.replaces(other) && self.may_drop(other)
     }
 
-    /// Whether its writer had seen another version, under whatever name.
+    /// Returns `true` if the writer of this version had seen `other`, by its request ID or, if it has none,
+    /// by its dot.
     #[inline]
     pub fn has_seen(&self, other: &Self) -> bool {
         match other.request {
             Some(request) => self.seen.has(request),
-            // An actor counts on from all that the writer has seen.
+            // An actor issues a count above all of its counts that the writer has seen.
             None => {
                 let is_later = self.dot.actor != other.dot.actor || self.dot.count > other.dot.count;
                 is_later && self.seen.has(other.dot)
@@ -104,13 +112,13 @@ impl Version {
         }
     }
 
-    /// Whether it is of the same request as another version, taken by somebody else.
+    /// Returns `true` if `other` stems from the same client request but has another dot.
     #[inline]
-    fn is_again(&self, other: &Self) -> bool {
+    fn is_duplicate_of(&self, other: &Self) -> bool {
         self.request.is_some() && self.request == other.request && self.dot != other.dot
     }
 
-    /// Whether the name of a version that it replaces is not lost with that.
+    /// Returns `true` if dropping the superseded version `other` does not forget that its dot was issued.
     #[inline]
     fn may_drop(&self, other: &Self) -> bool {
         !matches!(self.stamp, Stamp::Seen) || self.seen.has(other.dot)
@@ -120,17 +128,18 @@ impl Version {
     #[doc(hidden)]
     pub fn prefetch(self: &Arc<Self>) {}
 
-    /// The name by which all know it, whoever has taken it: its request, if it has one.
+    /// Returns the ID that identifies the write on all nodes: its request ID if it has one, otherwise its
+    /// dot.
     pub fn name(&self) -> Dot {
         self.request.unwrap_or(self.dot)
     }
 
-    /// Whether it has a name.
+    /// Returns `true` if `name` is the dot or the request ID of this version.
     pub fn is_named(&self, name: Dot) -> bool {
         self.dot == name || self.request == Some(name)
     }
 
-    /// What one knows who has read this version alone.
+    /// Returns the context of a client that has read only this version.
     #[inline]
     pub fn context(&self) -> Context {
         let clock = match &self.stamp {
@@ -138,18 +147,19 @@ impl Version {
             _ => Clock::default(),
         };
         let values = SmallVec::from_buf([self.value.clone().unwrap_or_default()]);
-        Context { seen: self.seen_with_it(), clock, values }
+        Context { seen: self.causal_history(), clock, values }
     }
 
-    /// What one has seen who has read this version alone.
+    /// Returns the writes that the writer had seen, plus this write.
     #[inline]
-    pub fn seen_with_it(&self) -> Seen {
+    pub fn causal_history(&self) -> Seen {
         self.seen.with(self.request, self.dot)
     }
 
-    /// Its client, if that had seen no requests but its own: then it takes the place of nobody else's.
+    /// Returns the client that wrote this version, if it had seen no other client's requests. Such a version
+    /// cannot supersede another client's version.
     #[inline]
-    fn alone(&self) -> Option<NodeId> {
+    fn blind_writer(&self) -> Option<NodeId> {
         let client =
             self.request.filter(|it| it.actor.is_client() && matches!(self.stamp, Stamp::Seen))?.actor.node;
         self.seen.has_only_requests_of(client).then_some(client)
@@ -161,40 +171,41 @@ impl Version {
     }
 }
 
-/// What somebody has read of a key. Whoever writes with it replaces that, and nothing else.
+/// The causal context of a read. A write with this context replaces the versions that were read, and no
+/// others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Context {
-    /// The writes, and what their writers had seen.
+    /// The writes that were read, and the writes that their writers had seen.
     #[serde(default)]
     pub seen: Seen,
-    /// Their clocks together, where there are any.
+    /// The merged vector clocks of the versions that were read. Empty unless the rule is [`Rule::Vector`].
     #[serde(default)]
     pub clock: Clock,
-    /// The values; null for what is deleted.
+    /// The values that were read, with null for a tombstone.
     #[serde(default)]
     pub values: SmallVec<[Value; 1]>,
 }
 
-/// By which rule a version takes the place of another.
+/// The rule that decides whether one version supersedes another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rule {
-    /// Its writer had seen it.
+    /// Dotted version vectors: a version supersedes the versions that its writer had seen.
     #[default]
     Dotted,
-    /// Its vector clock covers the other's.
+    /// Vector clocks: a version supersedes the versions whose clocks its own clock dominates.
     Vector {
-        /// How many entries a clock has at most.
+        /// The maximum number of entries in a clock, or `None` for no limit.
         limit: Option<u32>,
     },
-    /// It is later.
+    /// Last write wins: the version with the later timestamp supersedes the other.
     Timestamp,
 }
 
 impl Rule {
-    /// What `actor` makes of a value that somebody writes who has read `context`, where it has `held`. `now` only matters where
-    /// the latest write wins.
+    /// Creates the version for a write of `value` with `context`, accepted by `actor`, which stores the
+    /// versions `held`. Only [`Rule::Timestamp`] uses `now`.
     pub fn version(
         self,
         held: &Siblings,
@@ -207,7 +218,7 @@ impl Rule {
         self.named(Dot { actor, count }, context, value, now)
     }
 
-    /// What somebody writes who has read `context`, under a name that nobody has given yet.
+    /// Creates the version for a write of `value` with `context`, under a `dot` that must be unused.
     pub fn named(self, dot: Dot, context: &Context, value: Option<Value>, now: Reading) -> Version {
         let stamp = match self {
             Self::Dotted => Stamp::Seen,

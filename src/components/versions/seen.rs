@@ -1,7 +1,8 @@
 //! Sets of dots, stored as sorted runs.
 //!
-//! Fast path: a [`Line`] buffers the latest writes of a client, so that the runs are not copied for each write. Without it, the
-//! default workload of `dl.Dynamo()` executes 7 % more instructions, and 16 clients that only write 14 % more.
+//! Fast path: a [`Tail`] buffers the latest writes of a client, so that the runs are not copied for each
+//! write. Without it, the default workload of `dl.Dynamo()` executes 7 % more instructions, and 16 clients
+//! that only write 14 % more.
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
@@ -16,36 +17,43 @@ use super::trie::Trie;
 use super::{Actor, Dot};
 
 /// A union with more runs than this is stored as a [`Trie`].
-const MOST_RUNS: usize = 64;
+const MAX_RUNS: usize = 64;
 
-/// A set of dots: of each actor, runs of one after the other. Mostly there is one run an actor, from 1 on: a clock. A copy
-/// shares them. It compares, prints and is saved as its runs.
+/// A set of dots, stored as runs of consecutive counts for each actor.
+///
+/// Usually each actor has a single run that starts at 1, so the set is a version vector. Clones share their
+/// storage. The set is compared, printed and serialized as its list of runs.
 #[derive(Clone, Default, Deserialize)]
 #[serde(try_from = "Saved")]
 pub struct Seen {
-    /// All that the line does not have, if there are any.
+    /// The runs that are not in `tail`, or `None` if there are none.
     older: Option<Arc<[Run]>>,
-    line: Option<Line>,
-    /// The whole set, in place of `older` and `line`.
+    tail: Option<Tail>,
+    /// The whole set, in place of `older` and `tail`.
     trie: Option<Arc<Trie>>,
-    /// The sum of what its dots weigh: sets are hashed far more often than they change.
+    /// The sum of the weights of all dots. It is cached because sets are hashed far more often than they
+    /// change.
     hash: u64,
 }
 
-/// The latest writes of a client that has seen none but its own. Among other writers each of them is a run of its own, and there
-/// is no end to these: so they are noted here, and the runs are copied only now and then.
+/// The latest writes of a client that has seen only its own writes.
+///
+/// If other clients write too, the dots of these writes are not consecutive, and each adds a run. Buffering
+/// them here means that the growing list of runs is copied only when the buffer is full.
 #[derive(Clone, Copy)]
-struct Line {
-    /// The last request. The set has all from the first to this one, and no others.
+struct Tail {
+    /// The latest request ID. The set contains this client's requests from 1 up to this one, and no other
+    /// requests.
     request: Dot,
-    /// The name that it was given. The set has no later one of this actor.
+    /// The dot of the latest request. The set contains no later dot of this actor.
     dot: Dot,
-    /// The counts that this actor gave to those before, the latest first; 0: none.
+    /// The counts of the preceding dots of the same actor, newest first. Unused slots are 0.
     earlier: [u32; 7],
 }
 
-impl Line {
-    /// With one more write, if that goes on from the last one and there is room.
+impl Tail {
+    /// Returns the buffer with one more write, or `None` if the buffer is full or the write does not follow
+    /// the last one.
     #[inline]
     fn with(&self, request: Dot, dot: Dot) -> Option<Self> {
         let [a, b, c, d, e, f, 0] = self.earlier else { return None };
@@ -58,7 +66,7 @@ impl Line {
         })
     }
 
-    /// The names that were given, in their order.
+    /// Iterates over the buffered dots in ascending order.
     fn dots(&self) -> impl Iterator<Item = Dot> {
         let earlier = self.earlier.iter().rev().filter(|it| **it > 0);
         earlier.map(|&count| Dot { count, ..self.dot }).chain([self.dot])
@@ -70,7 +78,7 @@ impl Line {
     }
 }
 
-/// A set as it is written down.
+/// The serialized form of a [`Seen`].
 #[derive(Deserialize)]
 #[serde(rename = "Seen")]
 struct Saved(Vec<Run>);
@@ -119,14 +127,14 @@ impl Hash for Seen {
     }
 }
 
-/// Dots of one actor, one after the other.
+/// A range of consecutive dots of one actor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Run {
-    /// Whose.
+    /// The actor that issued the dots.
     pub actor: Actor,
     /// The first count.
     pub first: u32,
-    /// The last one.
+    /// The last count, inclusive.
     pub last: u32,
 }
 
@@ -139,10 +147,12 @@ impl Run {
     fn begin(&self) -> Dot {
         Dot { actor: self.actor, count: self.first }
     }
-    /// The hash of its end less that of its beginning: so a run weighs as much as its dots together.
+    /// Returns the difference of the hashes of the run's two ends, so that its weight equals the sum of the
+    /// weights of its dots.
     #[inline]
     fn weight(&self) -> u64 {
-        // With a word after the count: what is hashed last is multiplied only once, and such differences repeat.
+        // The trailing 0 mixes the count once more. The last word is multiplied only once, so without it the
+        // differences would collide.
         let up_to = |count| Fingerprint::of(&(Dot { actor: self.actor, count }, 0));
         up_to(self.last).wrapping_sub(up_to(self.first.wrapping_sub(1)))
     }
@@ -150,26 +160,26 @@ impl Run {
     fn has(&self, dot: Dot) -> bool {
         self.actor == dot.actor && (self.first..=self.last).contains(&dot.count)
     }
-    /// Whether a run that begins no earlier touches or overlaps it.
-    fn reaches(&self, next: &Self) -> bool {
+    /// Returns `true` if `next`, which must not start before this run, is adjacent to it or overlaps it.
+    fn touches(&self, next: &Self) -> bool {
         self.actor == next.actor && next.first <= self.last.saturating_add(1)
     }
 }
 
-/// How many runs begin no later than a dot.
-fn until(runs: &[Run], dot: Dot) -> usize {
+/// Returns the number of runs that start at or before `dot`.
+fn count_up_to(runs: &[Run], dot: Dot) -> usize {
     runs.partition_point(|it| it.begin().rank() <= dot.rank())
 }
 
-/// The last run that begins no later than a dot.
-fn last_until(runs: &[Run], dot: Dot) -> Option<&Run> {
-    runs[..until(runs, dot)].last()
+/// Returns the last run that starts at or before `dot`.
+fn last_up_to(runs: &[Run], dot: Dot) -> Option<&Run> {
+    runs[..count_up_to(runs, dot)].last()
 }
 
-/// Adds a run that begins no earlier than the last one.
+/// Appends a run that does not start before the last one, and merges the two if they touch.
 fn push(runs: &mut Vec<Run>, run: Run) {
     match runs.last_mut() {
-        Some(last) if last.reaches(&run) => last.last = last.last.max(run.last),
+        Some(last) if last.touches(&run) => last.last = last.last.max(run.last),
         _ => runs.push(run),
     }
 }
@@ -179,13 +189,13 @@ fn shared(runs: &[Run]) -> Option<Arc<[Run]>> {
 }
 
 impl Seen {
-    /// The dots of runs that may overlap, in any order.
+    /// Builds a set from runs that may be unsorted and may overlap.
     fn of(mut all: Vec<Run>) -> Self {
-        all.sort(); // merges lists that are sorted in one sweep
+        all.sort(); // a merge sort, so concatenated sorted lists take linear time
         let mut runs = Vec::with_capacity(all.len());
         all.into_iter().for_each(|it| push(&mut runs, it));
         let hash = runs.iter().map(Run::weight).fold(0, u64::wrapping_add);
-        Self { older: shared(&runs), line: None, trie: None, hash }
+        Self { older: shared(&runs), tail: None, trie: None, hash }
     }
 
     #[inline]
@@ -197,94 +207,97 @@ impl Seen {
     #[doc(hidden)]
     pub fn prefetch(&self) {}
 
-    /// The runs, by actor and count.
+    /// Returns the runs, sorted by actor and count.
     pub fn runs(&self) -> Cow<'_, [Run]> {
         if let Some(trie) = &self.trie {
             let mut runs = Vec::new();
             trie.each_run(&mut |run| push(&mut runs, run));
             return Cow::Owned(runs);
         }
-        let Some(line) = &self.line else { return Cow::Borrowed(self.older()) };
-        let (before, after) = self.older().split_at(until(self.older(), line.dot));
-        let mut runs = Vec::with_capacity(self.older().len() + line.earlier.len() + 2);
-        runs.push(line.requests());
+        let Some(tail) = &self.tail else { return Cow::Borrowed(self.older()) };
+        let (before, after) = self.older().split_at(count_up_to(self.older(), tail.dot));
+        let mut runs = Vec::with_capacity(self.older().len() + tail.earlier.len() + 2);
+        runs.push(tail.requests());
         runs.extend_from_slice(before);
-        line.dots().for_each(|it| push(&mut runs, Run::of(it)));
+        tail.dots().for_each(|it| push(&mut runs, Run::of(it)));
         runs.extend_from_slice(after);
         Cow::Owned(runs)
     }
 
-    /// Whether a dot is among them.
+    /// Returns `true` if the set contains `dot`.
     #[inline]
     pub fn has(&self, dot: Dot) -> bool {
-        match &self.line {
-            Some(line) if dot.actor.is_client() => line.requests().has(dot),
-            Some(line) if line.dot == dot => true,
+        match &self.tail {
+            Some(tail) if dot.actor.is_client() => tail.requests().has(dot),
+            Some(tail) if tail.dot == dot => true,
             _ => self.search(dot),
         }
     }
 
     fn search(&self, dot: Dot) -> bool {
-        self.line.is_some_and(|line| line.dots().any(|it| it == dot))
-            || last_until(self.older(), dot).is_some_and(|it| it.has(dot))
+        self.tail.is_some_and(|tail| tail.dots().any(|it| it == dot))
+            || last_up_to(self.older(), dot).is_some_and(|it| it.has(dot))
             || self.trie.as_ref().is_some_and(|it| it.has(dot))
     }
 
-    /// Whether all of another set are among them.
+    /// Returns `true` if the set is a superset of `other`.
     pub fn has_all(&self, other: &Self) -> bool {
         let own = self.runs();
         let has = |run: &Run| {
-            last_until(&own, run.begin()).is_some_and(|it| it.actor == run.actor && run.last <= it.last)
+            last_up_to(&own, run.begin()).is_some_and(|it| it.actor == run.actor && run.last <= it.last)
         };
         other.runs().iter().all(has)
     }
 
-    /// Whether all requests among them are of one client.
+    /// Returns `true` if all request IDs in the set belong to `client`.
     #[inline]
     pub(super) fn has_only_requests_of(&self, client: NodeId) -> bool {
-        match (&self.line, &self.trie) {
-            (Some(line), _) => line.request.actor.node == client,
+        match (&self.tail, &self.trie) {
+            (Some(tail), _) => tail.request.actor.node == client,
             (_, Some(trie)) => trie.actors().take_while(|it| it.is_client()).all(|it| it.node == client),
             _ => self.older().iter().take_while(|it| it.actor.is_client()).all(|it| it.actor.node == client),
         }
     }
 
-    /// The greatest count of an actor; 0 if there is none.
+    /// Returns the greatest count of `actor`, or 0 if the set has none of its dots.
     #[inline]
     pub fn last(&self, actor: Actor) -> u32 {
-        match (&self.line, &self.trie) {
-            (Some(line), _) if line.dot.actor == actor => line.dot.count,
-            (Some(line), _) if line.request.actor == actor => line.request.count,
+        match (&self.tail, &self.trie) {
+            (Some(tail), _) if tail.dot.actor == actor => tail.dot.count,
+            (Some(tail), _) if tail.request.actor == actor => tail.request.count,
             (_, Some(trie)) => trie.last(actor),
             _ => {
-                let last = last_until(self.older(), Dot { actor, count: u32::MAX });
+                let last = last_up_to(self.older(), Dot { actor, count: u32::MAX });
                 last.filter(|it| it.actor == actor).map_or(0, |it| it.last)
             }
         }
     }
 
-    /// These and one more write, by both its names.
+    /// Returns the set extended by the request ID and the dot of one write.
     #[inline]
     pub fn with(&self, request: Option<Dot>, dot: Dot) -> Self {
-        match self.line.as_ref().zip(request).and_then(|(line, request)| line.with(request, dot)) {
-            Some(line) => self.going_on(self.older.clone(), line),
+        match self.tail.as_ref().zip(request).and_then(|(tail, request)| tail.with(request, dot)) {
+            Some(tail) => self.with_tail(self.older.clone(), tail),
             None => self.copy_with(request, dot),
         }
     }
 
-    /// With the last write of a line, which is new, and other runs for what is not in that line.
+    /// Builds the set of `older` and `tail`. It must equal this set plus the latest write of `tail`, which
+    /// must be new.
     #[inline]
-    fn going_on(&self, older: Option<Arc<[Run]>>, line: Line) -> Self {
-        Self { older, line: Some(line), trie: None, hash: self.hash_with(line.request, line.dot) }
+    fn with_tail(&self, older: Option<Arc<[Run]>>, tail: Tail) -> Self {
+        Self { older, tail: Some(tail), trie: None, hash: self.hash_with(tail.request, tail.dot) }
     }
 
-    /// The hash of these and one more write, which is new by both its names.
+    /// Returns the hash that the set would have with `request` and `dot`, neither of which it may contain
+    /// yet.
     #[inline]
     fn hash_with(&self, request: Dot, dot: Dot) -> u64 {
         self.hash.wrapping_add(Run::of(request).weight()).wrapping_add(Run::of(dot).weight())
     }
 
-    /// Whether these are others and one more write, which is new by both its names; as sure as a hash of 64 bits is.
+    /// Returns `true` if this set equals `others` plus `request` and `dot`, which must be new. Compares only
+    /// 64-bit hashes.
     #[inline]
     pub fn is_one_more(&self, others: &Self, request: Dot, dot: Dot) -> bool {
         self.hash == others.hash_with(request, dot)
@@ -305,7 +318,7 @@ impl Seen {
             && !dot.actor.is_client()
             && dot.count > self.last(dot.actor)
         {
-            return self.going_on(shared(others), Line { request, dot, earlier: [0; 7] });
+            return self.with_tail(shared(others), Tail { request, dot, earlier: [0; 7] });
         }
         let (mut all, mut hash) = (Vec::with_capacity(runs.len() + 2), self.hash);
         all.extend_from_slice(&runs);
@@ -314,12 +327,12 @@ impl Seen {
                 hash = hash.wrapping_add(Run::of(dot).weight());
             }
         }
-        Self { older: shared(&all), line: None, trie: None, hash }
+        Self { older: shared(&all), tail: None, trie: None, hash }
     }
 
-    /// Adds all of another set.
+    /// Adds all dots of `other`.
     pub fn join(&mut self, other: &Self) {
-        let is_large = |it: &Self| it.trie.is_some() || it.older().len() > MOST_RUNS;
+        let is_large = |it: &Self| it.trie.is_some() || it.older().len() > MAX_RUNS;
         if is_large(self) || is_large(other) {
             *self = self.trie_union(other);
         } else if !self.has_all(other) {
@@ -336,21 +349,21 @@ impl Seen {
         let trie = |it: &Self| it.trie.clone().unwrap_or_else(|| Arc::new(Trie::of(&it.runs())));
         let mut hash = self.hash;
         let all = trie(self).union(&trie(other), &mut |run| hash = hash.wrapping_add(run.weight()));
-        Self { older: None, line: None, trie: Some(Arc::new(all)), hash }
+        Self { older: None, tail: None, trie: Some(Arc::new(all)), hash }
     }
 }
 
-/// Adds a dot. Whether it is new.
+/// Inserts `dot` into sorted runs. Returns `true` if it was not present.
 fn add(runs: &mut Vec<Run>, dot: Dot) -> bool {
-    let (mut run, at) = (Run::of(dot), until(runs, dot));
+    let (mut run, at) = (Run::of(dot), count_up_to(runs, dot));
     if runs[..at].last().is_some_and(|it| it.has(dot)) {
         return false;
     }
-    if runs.get(at).is_some_and(|it| run.reaches(it)) {
+    if runs.get(at).is_some_and(|it| run.touches(it)) {
         run.last = runs.remove(at).last;
     }
     match runs[..at].last_mut() {
-        Some(before) if before.reaches(&run) => before.last = run.last,
+        Some(before) if before.touches(&run) => before.last = run.last,
         _ => runs.insert(at, run),
     }
     true

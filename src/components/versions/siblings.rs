@@ -1,4 +1,4 @@
-//! The versions of a key that stand side by side.
+//! Siblings: the concurrent versions of a key.
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,13 +13,14 @@ use smallvec::SmallVec;
 use super::list::{List, rank};
 use super::{Actor, Clock, Context, Dot, Seen, Stamp, Version};
 
-/// All versions of a key that none of the others replaces. A copy shares them. It compares, hashes, prints and is saved as
-/// their list.
+/// The versions of a key that no other version supersedes.
+///
+/// Clones share their storage. The value is compared, hashed, printed and serialized as its list of versions.
 #[derive(Clone, Default)]
-pub struct Siblings(Held);
+pub struct Siblings(Repr);
 
 #[derive(Clone, Default)]
-enum Held {
+enum Repr {
     #[default]
     None,
     One(Arc<Version>),
@@ -35,7 +36,7 @@ impl From<Version> for Siblings {
 impl From<Arc<Version>> for Siblings {
     #[inline]
     fn from(version: Arc<Version>) -> Self {
-        Self(Held::One(version))
+        Self(Repr::One(version))
     }
 }
 
@@ -66,7 +67,7 @@ impl fmt::Debug for Siblings {
     }
 }
 
-/// A version as it is written down: once for all copies that have it.
+/// The serialized form of a version. A version that several replicas share is written only once.
 #[derive(Serialize, Deserialize)]
 #[serde(transparent)]
 struct Saved(#[serde(with = "distlab_data::shared")] Arc<Version>);
@@ -78,7 +79,7 @@ impl Serialize for Siblings {
 }
 impl<'de> Deserialize<'de> for Siblings {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // In some files it is the list that is shared.
+        // Some saved files share the whole list instead of the single versions.
         let list: Arc<Vec<Saved>> = distlab_data::shared::deserialize(deserializer)?;
         Ok(Self::of(list.iter().map(|Saved(it)| it.clone()).collect()))
     }
@@ -87,64 +88,65 @@ impl<'de> Deserialize<'de> for Siblings {
 impl Siblings {
     fn of(versions: SmallVec<[Arc<Version>; 1]>) -> Self {
         Self(match &versions[..] {
-            [] => Held::None,
-            [one] => Held::One(one.clone()),
-            _ => Held::Any(triomphe::Arc::new(List::of(versions.into_iter()))),
+            [] => Repr::None,
+            [one] => Repr::One(one.clone()),
+            _ => Repr::Any(triomphe::Arc::new(List::of(versions.into_iter()))),
         })
     }
 
-    /// The versions, by name.
+    /// Returns the versions, sorted by [`Version::name`].
     #[inline]
     pub fn versions(&self) -> &[Arc<Version>] {
         match &self.0 {
-            Held::None => &[],
-            Held::One(version) => std::slice::from_ref(version),
-            Held::Any(list) => list.versions(),
+            Repr::None => &[],
+            Repr::One(version) => std::slice::from_ref(version),
+            Repr::Any(list) => list.versions(),
         }
     }
 
-    /// The versions by dot: as they are shown.
+    /// Returns the versions sorted by dot, which is the order in which they are displayed.
     pub fn by_dot(&self) -> SmallVec<[&Arc<Version>; 4]> {
         let mut versions: SmallVec<_> = self.versions().iter().collect();
         versions.sort_unstable_by_key(|it: &&Arc<Version>| it.dot.rank());
         versions
     }
 
-    /// At least those that a version replaces, that replace it, or that have one of its names.
+    /// Returns a slice that includes every version that supersedes `new`, is superseded by it, or shares an
+    /// ID with it.
     #[inline]
-    fn meeting(&self, new: &Version) -> &[Arc<Version>] {
+    fn related_to(&self, new: &Version) -> &[Arc<Version>] {
         match &self.0 {
-            Held::Any(list) => &list.versions()[list.meeting(new)],
+            Repr::Any(list) => &list.versions()[list.related_to(new)],
             _ => self.versions(),
         }
     }
 
-    /// Whether there are none: nobody has written, or it is forgotten.
+    /// Returns `true` if there are no versions: the key was never written, or its tombstone was removed.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.versions().is_empty()
     }
 
-    /// Whether there is nothing but tombstones.
+    /// Returns `true` if there are versions and all of them are tombstones.
     pub fn is_deleted(&self) -> bool {
         !self.versions().is_empty() && self.versions().iter().all(|it| it.value.is_none())
     }
 
-    /// The values, each once, without what is deleted.
+    /// Returns the distinct values, without tombstones.
     pub fn values(&self) -> Vec<Value> {
         distinct(self.by_dot().into_iter().filter_map(|it| it.value.as_ref())).collect()
     }
 
-    /// What one knows who has read them all.
+    /// Returns the context of a client that has read all these versions.
     #[inline]
     pub fn context(&self) -> Context {
         match self.versions() {
             [one] => one.context(),
-            _ => self.joined(),
+            _ => self.merged_context(),
         }
     }
 
-    fn joined(&self) -> Context {
+    fn merged_context(&self) -> Context {
         let versions = self.by_dot();
         let mut sets = versions.iter().map(|it| &it.seen);
         let mut seen = sets.next().cloned().unwrap_or_default();
@@ -173,74 +175,78 @@ impl Siblings {
         })
     }
 
-    /// The greatest count that an actor has given, as far as one can tell from here.
+    /// Returns the greatest count of `actor` in these versions and their causal histories, or 0 if there is
+    /// none.
     #[inline]
     pub fn last(&self, actor: Actor) -> u32 {
         let latest = match &self.0 {
-            Held::None => return 0,
-            Held::One(version) => Some(version.dot),
-            Held::Any(list) => list.latest(),
+            Repr::None => return 0,
+            Repr::One(version) => Some(version.dot),
+            Repr::Any(list) => list.latest(),
         };
         latest.filter(|it| it.actor == actor).map_or_else(|| self.last_seen(actor), |it| it.count)
     }
 
     fn last_seen(&self, actor: Actor) -> u32 {
-        // It has counted on from all that the writer had seen.
+        // An actor's own dot is above all of its counts that the writer had seen.
         let last = |it: &Arc<Version>| if it.dot.actor == actor { it.dot.count } else { it.seen.last(actor) };
         self.versions().iter().map(last).max().unwrap_or(0)
     }
 
-    /// Whether a write is one of them, or its place was taken by somebody who had seen it; by either of its names.
+    /// Returns `true` if the write with the dot or request ID `name` is one of these versions or in the
+    /// causal history of one.
     #[inline]
     pub fn has_seen(&self, name: Dot) -> bool {
         let versions = match &self.0 {
-            Held::Any(list) if name.actor.is_client() => &list.versions()[list.knowing(name.actor.node)],
+            Repr::Any(list) if name.actor.is_client() => &list.versions()[list.involving(name.actor.node)],
             _ => self.versions(),
         };
         versions.iter().any(|it| it.is_named(name) || it.seen.has(name))
     }
 
-    /// What is left of these and one more.
+    /// Returns the result of merging `version` into these versions.
     pub fn with(&self, version: impl Into<Self>) -> Self {
         self.merged(&version.into()).unwrap_or_else(|| self.clone())
     }
 
-    /// Adds a version.
+    /// Merges `version` into these versions in place.
     #[inline]
     pub fn add(&mut self, version: Arc<Version>) {
-        if let Held::One(own) = &mut self.0
+        if let Repr::One(own) = &mut self.0
             && version.replaces(own)
         {
             *own = version;
         } else if let Some(mut change) = self.change(&version).filter(|_| self.versions().len() > 1) {
-            self.make(&mut change);
+            self.apply(&mut change);
         } else if let Some(all) = self.merged(&version.into()) {
             *self = all;
         }
     }
 
-    /// Puts a new version in the place of another one, if that is all that changes: which is most of what happens to siblings.
-    /// Returns that one.
+    /// Handles the most common update: if `new` supersedes exactly one version and nothing else changes,
+    /// swaps them and returns the old version. Otherwise changes nothing and returns `None`.
     #[inline]
-    pub fn succeed(&mut self, new: &Arc<Version>) -> Option<Arc<Version>> {
+    pub fn replace_one(&mut self, new: &Arc<Version>) -> Option<Arc<Version>> {
         match &mut self.0 {
-            Held::None => None,
-            Held::One(old) => new.succeeds(old).then(|| std::mem::replace(old, new.clone())),
-            Held::Any(list) => own(list).succeed(new),
+            Repr::None => None,
+            Repr::One(old) => new.can_swap_with(old).then(|| std::mem::replace(old, new.clone())),
+            Repr::Any(list) => own(list).replace_one(new),
         }
     }
 
-    /// What changes if one more version comes. `None`: another one has its name, and is not it, or one of them goes whose name
-    /// nobody has seen.
+    /// Returns the change that merging `new` would make.
+    ///
+    /// Returns `None` if a full merge is needed: because a different version has the same dot or request ID,
+    /// or because a superseded version's dot would be forgotten.
     pub fn change(&self, new: &Arc<Version>) -> Option<Change> {
         let (mut change, mut is_new) = (Change::default(), true);
-        for own in self.meeting(new) {
+        for own in self.related_to(new) {
             if own.dot == new.dot {
                 if !own.is(new) {
                     return None;
                 }
                 is_new = false;
-            } else if own.is_again(new) {
+            } else if own.is_duplicate_of(new) {
                 return None;
             } else if new.replaces(own) {
                 if !new.may_drop(own) {
@@ -257,18 +263,18 @@ impl Siblings {
         Some(change)
     }
 
-    /// Makes a change, which then is the one that takes it back.
-    pub fn make(&mut self, change: &mut Change) {
-        if !matches!(self.0, Held::Any(_)) {
-            self.0 = Held::Any(triomphe::Arc::new(List::of(self.versions().iter().cloned())));
+    /// Applies `change`, and replaces it with its inverse.
+    pub fn apply(&mut self, change: &mut Change) {
+        if !matches!(self.0, Repr::Any(_)) {
+            self.0 = Repr::Any(triomphe::Arc::new(List::of(self.versions().iter().cloned())));
         }
-        if let Held::Any(list) = &mut self.0 {
+        if let Repr::Any(list) = &mut self.0 {
             let gone = own(list).exchange(&change.goes, &change.comes);
             *change = Change { goes: change.comes.iter().map(|it| it.dot).collect(), comes: gone };
         }
     }
 
-    /// What is left of these and others; `None`: these.
+    /// Returns the result of merging `others` into these versions, or `None` if that changes nothing.
     pub fn merged(&self, others: &Self) -> Option<Self> {
         if others.is_empty() || std::ptr::eq(self.versions(), others.versions()) {
             return None;
@@ -280,11 +286,11 @@ impl Siblings {
         type Versions<'a> = SmallVec<[&'a Arc<Version>; 4]>;
         let (mut kept, mut own) = (Versions::new(), Versions::new());
         self.shared_with(others).for_each(|(it, shared)| if shared { kept.push(it) } else { own.push(it) });
-        let theirs: Versions<'_> = others.shared_with(self).filter(|it| !it.1).map(|it| it.0).collect();
+        let incoming: Versions<'_> = others.shared_with(self).filter(|it| !it.1).map(|it| it.0).collect();
         let stays = |it: &Version, among: &Versions<'_>| !among.iter().any(|other| other.replaces(it));
         let is_new = |it: &Version| !self.versions().iter().any(|own| own.is(it));
-        let new: Versions<'_> = theirs.iter().copied().filter(|it| is_new(it) && stays(it, &own)).collect();
-        kept.extend(own.iter().copied().filter(|it| stays(it, &theirs)));
+        let new: Versions<'_> = incoming.iter().copied().filter(|it| is_new(it) && stays(it, &own)).collect();
+        kept.extend(own.iter().copied().filter(|it| stays(it, &incoming)));
         if new.is_empty() && kept.len() == self.versions().len() {
             return None;
         }
@@ -301,17 +307,17 @@ pub fn distinct<'a>(values: impl Iterator<Item = &'a Value>) -> impl Iterator<It
     values.filter(move |it| known.insert(*it)).cloned()
 }
 
-/// Versions that go, and others that come.
+/// A change to [`Siblings`]: versions to remove and versions to add.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Change {
-    /// The names of those that go.
+    /// The dots of the versions to remove.
     pub goes: SmallVec<[Dot; 1]>,
-    /// Those that come.
+    /// The versions to add.
     pub comes: SmallVec<[Arc<Version>; 1]>,
 }
 
 impl Change {
-    /// Whether everything stays as it is.
+    /// Returns `true` if the change removes and adds nothing.
     pub fn is_none(&self) -> bool {
         self.goes.is_empty() && self.comes.is_empty()
     }

@@ -1,4 +1,5 @@
-//! Sets of dots against plain sets, and siblings against what their writers had seen.
+//! Tests that compare sets of dots with plain sets, and siblings with the true causal history of their
+//! writes.
 use std::collections::BTreeSet;
 
 use distlab_sim::{Fingerprint, NodeId};
@@ -14,7 +15,7 @@ fn dot(node: u32, count: u32) -> Dot {
 
 proptest! {
     #[test]
-    fn a_set_of_dots_is_a_set(script in prop::collection::vec((0u32..3, 1u32..9, any::<bool>()), 0..40)) {
+    fn a_set_of_dots_equals_a_plain_set(script in prop::collection::vec((0u32..3, 1u32..9, any::<bool>()), 0..40)) {
         let (mut seen, mut truth, mut other) = (Seen::default(), BTreeSet::new(), Seen::default());
         for (node, count, directly) in script {
             let set = if directly { &mut seen } else { &mut other };
@@ -37,7 +38,7 @@ proptest! {
     }
 }
 
-/// Runs of all lengths, some at the greatest counts, and of servers as well as a client.
+/// Generates runs of all lengths for three servers and a client, some of them near `u32::MAX`.
 fn runs() -> impl Strategy<Value = Vec<Run>> {
     let first = prop_oneof![20 => 1u32..3_000, 1 => u32::MAX - 200..=u32::MAX];
     let length = prop_oneof![20 => 0u32..3, 2 => 0u32..300, 1 => Just(u32::MAX)];
@@ -79,31 +80,32 @@ fn request(client: u32, count: u32) -> Dot {
     Dot { actor: Actor::client(NodeId(client), 1), count }
 }
 
-/// The same set as a file would give it.
-fn read_again(seen: &Seen) -> Seen {
+/// Serializes and deserializes a set.
+fn round_trip(seen: &Seen) -> Seen {
     distlab_data::read(&distlab_data::write(seen).unwrap()).unwrap()
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
-    /// Mostly one client goes on through one node, so that lines fill up; now and then anything else happens.
+    /// Usually one client keeps writing through one node, which fills the tail buffer. Other cases are mixed
+    /// in.
     #[test]
-    fn a_line_of_writes_is_the_set_of_their_names(script in prop::collection::vec((0u32..60, 1u32..4), 1..40)) {
+    fn buffered_writes_equal_the_plain_set_of_their_ids(script in prop::collection::vec((0u32..60, 1u32..4), 1..40)) {
         let (mut seen, mut truth) = (Seen::default(), BTreeSet::new());
-        let (mut client, mut node, mut asked, mut given) = (9, 1, 0_u32, 0_u32);
-        for (what, step) in script {
-            (asked, given) = (asked + 1, given + step);
-            match what {
+        let (mut client, mut node, mut requested, mut issued) = (9, 1, 0_u32, 0_u32);
+        for (action, step) in script {
+            (requested, issued) = (requested + 1, issued + step);
+            match action {
                 0 => client = 8 + step,
                 1..4 => node = step - 1,
-                4 => asked += 1,
-                5 => asked = asked.saturating_sub(step).max(1),
-                6 | 7 => given = given.saturating_sub(2 * step).max(1),
+                4 => requested += 1,
+                5 => requested = requested.saturating_sub(step).max(1),
+                6 | 7 => issued = issued.saturating_sub(2 * step).max(1),
                 _ => {}
             }
-            let request = (what != 8).then_some(request(client, asked));
-            let name = request.filter(|_| what == 9).unwrap_or(dot(node, given));
+            let request = (action != 8).then_some(request(client, requested));
+            let name = request.filter(|_| action == 9).unwrap_or(dot(node, issued));
             let before = std::mem::take(&mut seen);
             seen = before.with(request, name);
             if let Some(request) = request.filter(|it| *it != name && !truth.contains(it) && !truth.contains(&name)) {
@@ -111,7 +113,7 @@ proptest! {
             }
             truth.extend(request.into_iter().chain([name]));
             let plain = truth.iter().fold(Seen::default(), |all, it| all.with(None, *it));
-            for other in [&plain, &read_again(&seen)] {
+            for other in [&plain, &round_trip(&seen)] {
                 prop_assert_eq!((&seen, Fingerprint::of(&seen)), (other, Fingerprint::of(other)));
             }
             for actor in (0..3).map(|it| dot(it, 1).actor).chain((9..12).map(|it| self::request(it, 1).actor)) {
@@ -125,36 +127,37 @@ proptest! {
         }
     }
 
-    /// Clients that do not read have a version each. Their writes come in turn, late, twice or under a name that is taken.
+    /// Blind writers have one version each. Their writes arrive in order, late, twice or with a dot that is
+    /// already used.
     #[test]
-    fn siblings_of_blind_writers_are_those_that_nobody_replaces(
+    fn blind_writes_update_siblings_like_a_full_merge(
         script in prop::collection::vec((0usize..5, 0u32..40, any::<prop::sample::Index>()), 1..80), gap in 1u32..3
     ) {
         let (mut all, mut made) = (Siblings::default(), Vec::<Arc<Version>>::new());
-        let (mut contexts, mut asked, mut node): ([Context; 5], _, _) = (Default::default(), [0; 5], 0);
-        for (count, (who, what, which)) in (1..).zip(script) {
-            match what {
+        let (mut contexts, mut requested, mut node): ([Context; 5], _, _) = (Default::default(), [0; 5], 0);
+        for (count, (writer, action, pick)) in (1..).zip(script) {
+            match action {
                 0 => node = 1 - node,
-                1 => contexts[who] = all.context(),
-                2 => contexts[who] = Context::default(),
+                1 => contexts[writer] = all.context(),
+                2 => contexts[writer] = Context::default(),
                 _ => {}
             }
-            asked[who] += 1;
-            let name = if what == 3 && count > 1 { which.get(&made).dot } else { dot(node, count) };
-            let request = Some(request(9 + gap * who as u32, asked[who]));
-            let new = Arc::new(Version { request, ..Rule::Dotted.named(name, &contexts[who], Some(i64::from(count).into()), 0) });
-            if what == 3 && all.versions().iter().any(|it| it.dot == name) {
-                prop_assert!(all.clone().succeed(&new).is_none(), "a name is there twice");
+            requested[writer] += 1;
+            let name = if action == 3 && count > 1 { pick.get(&made).dot } else { dot(node, count) };
+            let request = Some(request(9 + gap * writer as u32, requested[writer]));
+            let new = Arc::new(Version { request, ..Rule::Dotted.named(name, &contexts[writer], Some(i64::from(count).into()), 0) });
+            if action == 3 && all.versions().iter().any(|it| it.dot == name) {
+                prop_assert!(all.clone().replace_one(&new).is_none(), "two versions have the same dot");
             }
-            if what != 3 || count == 1 {
-                contexts[who] = new.context();
+            if action != 3 || count == 1 {
+                contexts[writer] = new.context();
                 made.push(new);
             }
-            let new = if (4..10).contains(&what) { which.get(&made) } else { &made[made.len() - 1] };
+            let new = if (4..10).contains(&action) { pick.get(&made) } else { &made[made.len() - 1] };
             let merged = all.with(new.clone());
-            if all.succeed(new).is_none() {
+            if all.replace_one(new).is_none() {
                 match all.change(new) {
-                    Some(mut change) => all.make(&mut change),
+                    Some(mut change) => all.apply(&mut change),
                     None => all = merged.clone(),
                 }
             }
@@ -164,7 +167,7 @@ proptest! {
                 prop_assert_eq!(all.has_seen(name), all.versions().iter().any(has_it));
             }
             for actor in [0, 1].map(|it| dot(it, 1).actor) {
-                let last = |it: &Arc<Version>| it.seen_with_it().last(actor);
+                let last = |it: &Arc<Version>| it.causal_history().last(actor);
                 prop_assert_eq!(all.last(actor), all.versions().iter().map(last).max().unwrap());
             }
         }
@@ -174,7 +177,7 @@ proptest! {
 }
 
 #[test]
-fn other_sets_hash_otherwise() {
+fn different_sets_have_different_hashes() {
     let of =
         |dots: &[Dot]| Fingerprint::of(&dots.iter().fold(Seen::default(), |all, it| all.with(None, *it)));
     let few: Vec<Dot> = (0..2).flat_map(|node| (1..300).map(move |count| dot(node, count))).collect();
@@ -186,13 +189,13 @@ fn other_sets_hash_otherwise() {
 }
 
 #[test]
-fn runs_are_read_in_any_order_but_not_backwards() {
+fn deserialization_accepts_unsorted_runs_and_rejects_invalid_ones() {
     #[derive(Serialize)]
     #[serde(rename = "Seen")]
-    struct ByHand(Vec<Run>);
+    struct RawRuns(Vec<Run>);
     let read = |runs: &[(u32, u32, u32)]| {
         let run = |&(node, first, last)| Run { actor: Actor::new(NodeId(node)), first, last };
-        distlab_data::read::<Seen>(&distlab_data::write(&ByHand(runs.iter().map(run).collect())).unwrap())
+        distlab_data::read::<Seen>(&distlab_data::write(&RawRuns(runs.iter().map(run).collect())).unwrap())
     };
     assert_eq!(read(&[(1, 4, 6), (0, 2, 2), (1, 1, 5)]).unwrap(), read(&[(0, 2, 2), (1, 1, 6)]).unwrap());
     for wrong in [(0, 0, 2), (0, 3, 2)] {
@@ -201,36 +204,38 @@ fn runs_are_read_in_any_order_but_not_backwards() {
 }
 
 #[test]
-fn the_next_write_of_a_blind_writer_succeeds_its_last() {
+fn the_next_write_of_a_blind_writer_replaces_its_last() {
     let (mut all, mut last) = (Siblings::default(), [None, None, None]);
     for count in 0..60 {
         let (client, own): (u32, &mut Option<Arc<Version>>) = (count % 3, &mut last[count as usize % 3]);
         let context = own.as_ref().map(|it| it.context()).unwrap_or_default();
         let named = Rule::Dotted.named(dot(0, count + 1), &context, Some(0.into()), 0);
         let new = Arc::new(Version { request: Some(request(9 + client * client, count / 3 + 1)), ..named });
-        assert_eq!(all.succeed(&new), own.replace(new.clone()));
+        assert_eq!(all.replace_one(&new), own.replace(new.clone()));
         all = all.with(new);
     }
 }
 
-/// Clients read and write through nodes that exchange what they have now and then, and ask another node for the same once
-/// more. Returns how many values are gone though nobody who had seen them replaced them, and how many are there though
-/// somebody did, or twice; and of how many.
-fn play(rule: Rule, script: &[(u32, u32, u32)]) -> (usize, usize, usize) {
+/// Runs a script in which clients read, write and retry at other nodes, while the nodes merge each other's
+/// versions.
+///
+/// Returns the number of lost values (dropped although no writer had seen them), the number of surplus values
+/// (kept although overwritten, or kept twice), and the number of writes.
+fn run_script(rule: Rule, script: &[(u32, u32, u32)]) -> (usize, usize, usize) {
     let mut nodes = [Siblings::default(), Siblings::default(), Siblings::default()];
     let mut clients = [Context::default(), Context::default(), Context::default(), Context::default()];
-    // Of each value, those that its writer had seen.
+    // For each value, the values that its writer had seen.
     let mut truth: Vec<BTreeSet<i64>> = Vec::new();
     let mut knows: [BTreeSet<i64>; 4] = Default::default();
-    // What each client has asked for last, and how far each node has counted.
-    let mut asked: [Option<(Context, i64, Dot)>; 4] = Default::default();
-    let mut given = [0; 3];
-    for (time, (what, node, who)) in script.iter().enumerate() {
-        let (at, client) = (*node as usize, *who as usize);
-        match what {
+    // Each client's latest write request, and each node's highest issued count.
+    let mut requested: [Option<(Context, i64, Dot)>; 4] = Default::default();
+    let mut issued = [0; 3];
+    for (time, (action, node, writer)) in script.iter().enumerate() {
+        let (at, client) = (*node as usize, *writer as usize);
+        match action {
             0 => {
                 clients[client] = nodes[at].context();
-                asked[client] = None;
+                requested[client] = None;
                 let read = nodes[at].values().into_iter().filter_map(|it| match it {
                     Value::Int(value) => Some(value),
                     _ => None,
@@ -238,21 +243,22 @@ fn play(rule: Rule, script: &[(u32, u32, u32)]) -> (usize, usize, usize) {
                 knows[client] = read.flat_map(|it| truth[it as usize].iter().copied().chain([it])).collect();
             }
             1 | 3 => {
-                if *what == 1 {
+                if *action == 1 {
                     let value = truth.len() as i64;
-                    let request = Dot { actor: Actor::client(NodeId(9 + who), 1), count: value as u32 + 1 };
-                    asked[client] = Some((clients[client].clone(), value, request));
+                    let request =
+                        Dot { actor: Actor::client(NodeId(9 + writer), 1), count: value as u32 + 1 };
+                    requested[client] = Some((clients[client].clone(), value, request));
                     truth.push(knows[client].clone());
                     knows[client].insert(value);
                 }
-                let Some((context, value, request)) = asked[client].clone() else { continue };
+                let Some((context, value, request)) = requested[client].clone() else { continue };
                 if nodes[at].has_seen(request) {
                     continue;
                 }
                 let actor = Actor::new(NodeId(*node));
                 let mut new = rule.version(&nodes[at], &context, actor, Some(value.into()), time as Reading);
-                new.dot.count = new.dot.count.max(given[at] + 1);
-                (given[at], new.request) = (new.dot.count, Some(request));
+                new.dot.count = new.dot.count.max(issued[at] + 1);
+                (issued[at], new.request) = (new.dot.count, Some(request));
                 clients[client] = new.context();
                 nodes[at] = nodes[at].with(new);
             }
@@ -277,22 +283,22 @@ fn play(rule: Rule, script: &[(u32, u32, u32)]) -> (usize, usize, usize) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(4_000))]
     #[test]
-    fn dots_lose_nothing_and_bring_nothing_back(
+    fn dotted_versions_neither_lose_nor_resurrect_values(
         script in prop::collection::vec((0u32..4, 0u32..3, 0u32..4), 1..60)
     ) {
-        let (lost, back, _) = play(Rule::Dotted, &script);
+        let (lost, back, _) = run_script(Rule::Dotted, &script);
         prop_assert_eq!((lost, back), (0, 0));
     }
 
-    /// In whatever order copies meet, the same is left.
+    /// Merging replicas gives the same result in any order.
     #[test]
-    fn copies_merge_alike_in_any_order(
+    fn merging_is_independent_of_order(
         script in prop::collection::vec((0u32..3, 0u32..4), 1..20), rule in prop::sample::select(RULES.to_vec())
     ) {
         let mut all: Vec<Siblings> = vec![Siblings::default()];
         for (time, (node, seen)) in script.iter().enumerate() {
             let context = all[*seen as usize % all.len()].context();
-            // One node's versions follow each other.
+            // A node's dots must be unique, so count on from all versions so far.
             let held = all.iter().fold(Siblings::default(), |held, it| held.merged(it).unwrap_or(held));
             let actor = Actor::new(NodeId(*node));
             all.push(rule.version(&held, &context, actor, Some((time as i64).into()), time as Reading).into());
@@ -303,9 +309,9 @@ proptest! {
         prop_assert!(up.merged(&down).is_none());
     }
 
-    /// One more version changes what merging with it does, and that can be taken back.
+    /// Applying the change for a version equals merging that version, and the inverse change undoes it.
     #[test]
-    fn a_change_is_a_merge_that_can_be_taken_back(
+    fn a_change_equals_a_merge_and_can_be_undone(
         script in prop::collection::vec((0u32..3, 0usize..9, any::<bool>()), 1..30),
         rule in prop::sample::select(RULES.to_vec())
     ) {
@@ -320,24 +326,24 @@ proptest! {
             new.request = Some(Dot { actor: client, count: time as u32 + 1 });
             let new = Arc::new(new);
             known.push(new.clone().into());
-            // Some come only later, or twice.
+            // Some versions arrive late, or twice.
             let old = known[known.len() / 2].versions().first().cloned();
             for new in [new].into_iter().chain(old).filter(|_| !late) {
                 let (before, merged) = (all.clone(), all.with(new.clone()));
                 let mut next = all.clone();
-                let old = next.succeed(&new);
+                let old = next.replace_one(&new);
                 prop_assert_eq!(&next, if old.is_some() { &merged } else { &all });
                 for name in [new.dot, new.name()] {
                     let has_it = |it: &Arc<Version>| it.is_named(name) || it.seen.has(name);
                     prop_assert_eq!(all.has_seen(name), all.versions().iter().any(has_it));
                 }
-                // Where the last write wins, a name may come twice: then there is no change to speak of.
+                // With last write wins a dot can be reused, and then no change can be computed.
                 let Some(mut change) = all.change(&new) else { continue };
                 prop_assert_eq!(change.is_none(), merged == all);
-                all.make(&mut change);
+                all.apply(&mut change);
                 prop_assert_eq!(&all, &merged);
                 let mut back = all.clone();
-                back.make(&mut change);
+                back.apply(&mut change);
                 prop_assert_eq!(&back, &before);
             }
         }
@@ -352,13 +358,13 @@ fn the_other_rules_lose_updates() {
     };
     let scripts: Vec<_> = (0..200).map(|_| draw()).collect();
     for rule in [Rule::Vector { limit: None }, Rule::Timestamp] {
-        let lost: usize = scripts.iter().map(|it| play(rule, it).0).sum();
+        let lost: usize = scripts.iter().map(|it| run_script(rule, it).0).sum();
         assert!(lost > 200, "{rule:?}: {lost}");
     }
 }
 
 #[test]
-fn siblings_are_read_whether_their_list_is_shared_or_each_of_them() {
+fn siblings_deserialize_from_shared_lists_and_shared_versions() {
     #[derive(Serialize)]
     struct List(#[serde(with = "distlab_data::shared")] Arc<Vec<Version>>);
     let version = |node| Rule::Dotted.named(dot(node, 1), &Context::default(), Some(7.into()), 0);

@@ -1,8 +1,9 @@
 //! A persistent set of dots, for sets with many runs.
 //!
-//! A client that writes without reading never sees the dots of other writers, so its set has a gap for each of their writes. With
-//! several writes in flight, it joins nearly equal sets for every write. Tries share the subtrees in which they agree, so a union
-//! costs what differs, not the length of the history.
+//! A client that writes without reading never sees the dots of other writers, so its set has a gap for each
+//! of their writes. With several writes in flight, it joins nearly equal sets for every write. Tries share
+//! their equal subtrees, so the cost of a union depends on the difference between the sets, not on the length
+//! of the history.
 use triomphe::Arc;
 
 use super::{Actor, Dot, Run};
@@ -125,7 +126,8 @@ impl Counts {
         }
         let (own, others, spans) = (self.halves(), other.halves(), span.halves());
         let halves = [0, 1].map(|it| own[it].union(others[it], spans[it], added));
-        // Of two equal nodes the one at the lower address survives, so that sets come to share it. Only speed depends on this.
+        // Of two equal nodes, reuse the one at the lower address, so that sets converge on sharing it. This
+        // affects only speed.
         let reusable = [self, other].into_iter().filter_map(|it| match it {
             Self::Halves(it) if it[0].is(&halves[0]) && it[1].is(&halves[1]) => Some(it),
             _ => None,
@@ -159,7 +161,7 @@ impl Root {
         self.counts.each_run(self.span(), &mut |first, last| visit(Run { actor: self.actor, first, last }));
     }
 
-    /// Descends to a node without children, into the upper half where `goes_up` says so.
+    /// Descends to a leaf, choosing the upper half whenever `goes_up` returns `true`.
     fn descend(&self, goes_up: impl Fn(&Counts, Span) -> bool) -> (u64, Span) {
         let (mut counts, mut span) = (&self.counts, self.span());
         loop {

@@ -1,9 +1,10 @@
-//! A client: knows the ring, remembers what it has read, and asks another node when one does not answer.
+//! The client: routes requests by the ring, caches the context of each key, and fails over to another node on
+//! a timeout.
 //!
 //! ```text
-//!  idle --[start]--> asking --Told [on_told]--> idle
-//!                     ^  |  '--it was to read before it writes: writes--'
-//!                     '--'--no answer for long: the node is passed over, another one is asked [on_timer]
+//!  idle --[start]--> waiting --Told [on_response]--> idle
+//!                     ^  |  '--the read of an update is complete: send its write--'
+//!                     '--'--timeout: mark the node unreachable and retry at another one [on_timer]
 //! ```
 use std::sync::Arc;
 
@@ -18,75 +19,80 @@ use super::config::{Config, Coordinator};
 use super::disk::Write;
 use super::members::View;
 use super::message::{Answer, Ask, Call, Manner, Msg, Reply, Timer, What};
-use super::reach::Silent;
+use super::reach::Unreachable;
 use super::ring::Place;
-use super::shelves::Shelves;
+use super::sharded_map::ShardedMap;
 
-/// How much longer than servers for each other a client waits for a server, which may have to wait for others itself.
-pub(super) const PATIENCE: u64 = 3;
+/// The client's timeout as a multiple of the servers' timeout. It is longer because a coordinator may itself
+/// wait for timeouts.
+pub(super) const CLIENT_TIMEOUT_FACTOR: u64 = 3;
 
-/// A client. All but `config` is volatile: a new one needs nothing else.
+/// A Dynamo client. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How it is set up.
+    /// The cluster's configuration.
     pub config: Arc<Config>,
-    /// Who belongs, as far as it knows; nothing before it has come up.
+    /// The client's view of the membership, or `None` before it has started.
     #[serde(default)]
     pub view: Option<View>,
-    /// Who did not answer it.
+    /// The servers that timed out.
     #[serde(default)]
-    pub down: Silent,
-    /// What it has read of each key.
+    pub down: Unreachable,
+    /// The cached state of each key.
     #[serde(default)]
-    known: Shelves<Known>,
-    /// Its lanes: one operation after the other on each.
+    known: ShardedMap<KeyState>,
+    /// The client's lanes. Each lane runs one operation at a time.
     #[serde(default)]
     lanes: SmallVec<[Lane; 1]>,
-    /// Lanes on which nothing is under way, the next to be used last.
+    /// A stack of the lanes that have no operation in flight.
     #[serde(default)]
     idle: SmallVec<[u32; 4]>,
 }
 
-/// What it has read of a key.
+/// The client's cached state for one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Known {
+#[serde(rename = "Known")]
+struct KeyState {
     siblings: Siblings,
-    /// Who answered its last coordinator first.
+    /// The node that responded first to the coordinator of the last read.
     fastest: NodeId,
-    /// How many writes of the key it has asked for.
+    /// The number of writes that the client has issued for the key.
     #[serde(default)]
     asked: u32,
-    /// Whether that is all: it has neither read it nor heard that it is written.
+    /// Whether the client has received neither a read result nor a write acknowledgement for the key.
     #[serde(default)]
     is_unread: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
-    /// The name of its latest operation.
+    /// The sequence number of the lane's latest request.
     seq: u64,
-    /// That operation, until it is answered.
-    asking: Option<Asking>,
+    /// The operation in flight, if any.
+    asking: Option<PendingOp>,
 }
 
-/// An operation under way.
+/// An operation in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Asking {
+#[serde(rename = "Asking")]
+struct PendingOp {
     op: OpId,
     ask: Arc<Ask>,
     manner: Manner,
-    /// Who was asked last.
+    /// The node to which the request was last sent.
     node: NodeId,
-    /// What to write when it has read, if it is to: a value, or all siblings as one.
+    /// For an update, the write that follows the read: a given value, or `Some(None)` for the union of all
+    /// siblings.
     then: Option<Option<Value>>,
 }
 
-/// What to write, and what that replaces: by default what the client has read of the key last.
+/// The value to write and its context. Without a context, the client uses the versions that it has cached for
+/// the key.
 type Put = (Option<Value>, Option<Arc<Context>>);
 
-impl Known {
-    /// The next write of the key.
+impl KeyState {
+    /// Builds the request for the next write of the key.
     fn write(&mut self, (value, given): Put) -> What {
         self.asked += 1;
         let number = self.asked;
@@ -100,30 +106,34 @@ impl Known {
     }
 }
 
-/// Looks at what is known of a key, or changes that.
-fn about<T>(all: &mut Shelves<Known>, place: &Place, look: impl FnOnce(&mut Known) -> T) -> T {
+/// Calls `update` with the cached state of a key, which is created if necessary.
+fn with_key_state<T>(
+    all: &mut ShardedMap<KeyState>,
+    place: &Place,
+    update: impl FnOnce(&mut KeyState) -> T,
+) -> T {
     let known = match all.get_mut(place) {
         Some(known) => known,
-        None => all.add(place.clone(), Known { is_unread: true, ..Known::default() }),
+        None => all.add(place.clone(), KeyState { is_unread: true, ..KeyState::default() }),
     };
-    look(known)
+    update(known)
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
-        let (down, known) = (Silent::default(), Shelves::default());
+        let (down, known) = (Unreachable::default(), ShardedMap::default());
         Self { config, view: None, down, known, lanes: SmallVec::new(), idle: SmallVec::new() }
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        // A disk that was wiped has forgotten which names are taken.
+        // A wiped disk has lost the incarnation number, so also use the boot count.
         let lives = cx.boots().max(cx.disk().lives + 1);
         cx.write(Write::Life(lives, lives, 1));
-        self.wake();
+        self.ensure_view();
     }
 
-    fn wake(&mut self) -> &View {
+    fn ensure_view(&mut self) -> &View {
         self.view.get_or_insert_with(|| View::new(self.config.ring.clone()))
     }
 
@@ -135,7 +145,7 @@ impl Client {
             _ => return cx.reply_at_once(op, Reply::Refused { reason: "not a server".into() }),
         };
         let lane = self.idle.pop().unwrap_or_else(|| {
-            // A client that comes up again has forgotten its lanes: its names go on above the old ones.
+            // Lanes are lost in a crash. Starting from the incarnation keeps sequence numbers increasing.
             self.lanes.push(Lane { seq: u64::from(cx.disk().lives) << 32, asking: None });
             (self.lanes.len() - 1) as u32
         });
@@ -145,10 +155,10 @@ impl Client {
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         self.down.remove(cx, from);
         match msg {
-            Msg::Told { lane, seq, answer } => self.on_told(cx, from, lane, seq, answer),
+            Msg::Told { lane, seq, answer } => self.on_response(cx, from, lane, seq, answer),
             Msg::Members(facts) => {
-                self.wake();
-                self.view.iter_mut().for_each(|it| it.follow(&facts));
+                self.ensure_view();
+                self.view.iter_mut().for_each(|it| it.update(&facts));
             }
             Msg::Pong => {}
             _ => cx.note("request to a client", 0),
@@ -158,8 +168,8 @@ impl Client {
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         match timer {
             Timer::Probe => self.down.probe(cx, self.config.probe),
-            Timer::Retry(lane) => self.ask_another(cx, lane),
-            _ => {} // fired by hand at the wrong node
+            Timer::Retry(lane) => self.fail_over(cx, lane),
+            _ => {} // a server's timer, fired manually on a client
         }
     }
 
@@ -173,7 +183,7 @@ impl Client {
         self.known.get(place).is_some_and(|it| it.siblings.has_seen(name))
     }
 
-    /// Asks for the next thing on a lane: to write a key, or else to read it.
+    /// Sends the next request on a lane: a write if `put` is given, otherwise a read.
     fn start(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -186,22 +196,23 @@ impl Client {
         let slot = &mut self.lanes[lane as usize];
         slot.seq += 1;
         let session = Session { client: cx.id, lane, seq: slot.seq };
-        let (quorum, made) = (manner.quorum.unwrap_or(self.config.quorum), self.wake().made);
-        // There always is somebody.
-        let Some(node) = self.whom(cx, &place, &[], manner.node) else { return };
-        cx.arm(Timer::Retry(lane), self.patience());
-        let what = put.map_or(What::Get, |put| about(&mut self.known, &place, |known| known.write(put)));
+        let (quorum, made) = (manner.quorum.unwrap_or(self.config.quorum), self.ensure_view().made);
+        // A ring is never empty, so there is always a node.
+        let Some(node) = self.choose_coordinator(cx, &place, &[], manner.node) else { return };
+        cx.arm(Timer::Retry(lane), self.request_timeout());
+        let what =
+            put.map_or(What::Get, |put| with_key_state(&mut self.known, &place, |known| known.write(put)));
         let ask = Arc::new(Ask { session, place, what, quorum, skip: Vec::new(), made });
         cx.send(node, Msg::Ask(ask.clone()));
-        self.lanes[lane as usize].asking = Some(Asking { op, ask, manner, node, then });
+        self.lanes[lane as usize].asking = Some(PendingOp { op, ask, manner, node, then });
     }
 
-    fn patience(&self) -> Span {
-        Span::exactly(self.config.timeout.saturating_mul(PATIENCE))
+    fn request_timeout(&self) -> Span {
+        Span::exactly(self.config.timeout.saturating_mul(CLIENT_TIMEOUT_FACTOR))
     }
 
-    /// Chooses the node to ask: `wanted` if given, none in `skip`, and unreachable nodes last.
-    fn whom(
+    /// Chooses the coordinator: `wanted` if given, never a node in `skip`, and unreachable nodes last.
+    fn choose_coordinator(
         &self,
         cx: &mut Cx<'_, Node>,
         place: &Place,
@@ -248,34 +259,36 @@ impl Client {
         ring.preference(part).find(up).or_else(|| ring.preference(part).find(new))
     }
 
-    /// Nobody has answered for long.
-    fn ask_another(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
+    /// Handles a timeout: retries at another node, or gives up if all nodes have been tried.
+    fn fail_over(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
         let Some(mut asking) = self.lanes.get_mut(lane as usize).and_then(|it| it.asking.take()) else {
             return;
         };
         self.down.add(cx, asking.node, self.config.probe);
         Arc::make_mut(&mut asking.ask).skip.push(asking.node);
-        if let Some(node) = self.whom(cx, &asking.ask.place, &asking.ask.skip, None) {
-            cx.arm(Timer::Retry(lane), self.patience());
+        if let Some(node) = self.choose_coordinator(cx, &asking.ask.place, &asking.ask.skip, None) {
+            cx.arm(Timer::Retry(lane), self.request_timeout());
             cx.send(node, Msg::Ask(asking.ask.clone()));
-            self.lanes[lane as usize].asking = Some(Asking { node, ..asking });
+            self.lanes[lane as usize].asking = Some(PendingOp { node, ..asking });
             return;
         }
         let reply = unavailable(&asking.ask, 0, true);
         self.finish(cx, lane, asking.op, reply);
     }
 
-    fn on_told(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lane: u32, seq: u64, answer: Answer) {
+    fn on_response(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lane: u32, seq: u64, answer: Answer) {
         let Some(slot) = self.lanes.get_mut(lane as usize).filter(|it| it.seq == seq) else { return };
         let Some(asking) = slot.asking.take() else { return };
-        let Asking { op, ask, manner, .. } = &asking;
+        let PendingOp { op, ask, manner, .. } = &asking;
         let reply = match answer {
-            Answer::Got { siblings, fastest } => return self.on_got(cx, from, asking, &siblings, fastest),
+            Answer::Got { siblings, fastest } => {
+                return self.on_read_result(cx, from, asking, &siblings, fastest);
+            }
             Answer::Put { .. } if !ask.what.writes() => return,
             Answer::Put { dot, stamp, made: Aside(made) } => {
                 let new = ask.version(dot, stamp, made);
                 let context = (!manner.brief).then(|| Arc::new(new.context()));
-                about(&mut self.known, &ask.place, |known| {
+                with_key_state(&mut self.known, &ask.place, |known| {
                     if std::mem::take(&mut known.is_unread) {
                         known.fastest = from;
                     }
@@ -284,7 +297,7 @@ impl Client {
                 let (value, replaced) = (ask.what.value().cloned(), ask.what.replaced());
                 Reply::Put { dot, request: ask.request(), value, replaced, context, node: from }
             }
-            // Whoever was asked before may have done it, and be silent since.
+            // A node that timed out earlier may still have executed the write.
             Answer::Unavailable { reached, spread } => {
                 unavailable(ask, reached, spread || !ask.skip.is_empty())
             }
@@ -292,30 +305,30 @@ impl Client {
         self.finish(cx, lane, *op, reply);
     }
 
-    /// It has read a key: that is the answer, or what it was to write with.
-    fn on_got(
+    /// Handles the result of a read: returns it to the caller, or continues an update with its write.
+    fn on_read_result(
         &mut self,
         cx: &mut Cx<'_, Node>,
         from: NodeId,
-        asking: Asking,
+        asking: PendingOp,
         siblings: &Siblings,
         fastest: NodeId,
     ) {
-        let Asking { op, ask, manner, then, .. } = asking;
-        about(&mut self.known, &ask.place, |known| {
+        let PendingOp { op, ask, manner, then, .. } = asking;
+        with_key_state(&mut self.known, &ask.place, |known| {
             (known.fastest, known.is_unread) = (fastest, false);
             if let Some(all) = known.siblings.merged(siblings) {
                 known.siblings = all;
             }
         });
         let (context, lane) = (context(siblings), ask.session.lane);
-        // Where there is nothing to merge, nothing is written.
+        // A merge of a key without values writes nothing.
         if let Some(value) = then.filter(|it| it.is_some() || !siblings.values().is_empty()) {
             let put = (Some(value.unwrap_or_else(|| union(&siblings.values()))), Some(Arc::new(context)));
             return self.start(cx, (op, lane), ask.place.clone(), Some(put), manner, None);
         }
-        let is_there = !siblings.is_deleted() && !siblings.is_empty();
-        let values = if is_there { context.values.to_vec() } else { Vec::new() };
+        let exists = !siblings.is_deleted() && !siblings.is_empty();
+        let values = if exists { context.values.to_vec() } else { Vec::new() };
         let context = (!manner.brief).then(|| Arc::new(context));
         self.finish(cx, lane, op, Reply::Got { values, context, node: from });
     }
@@ -327,7 +340,7 @@ impl Client {
     }
 }
 
-/// What one writes with who has read versions: where there is nothing, nothing is replaced, and that is known.
+/// Returns the context for overwriting `siblings`. For a missing key, its values are a single null.
 fn context(siblings: &Siblings) -> Context {
     if siblings.is_empty() {
         return Context { values: smallvec![Value::Null], ..Context::default() };
@@ -339,7 +352,7 @@ fn unavailable(ask: &Ask, reached: u32, spread: bool) -> Reply {
     Reply::Unavailable { reached, spread: spread && ask.what.writes(), replaced: ask.what.replaced() }
 }
 
-/// All values as one list, each item once.
+/// Returns the distinct items of all values as one list. Values that are lists are flattened.
 fn union(values: &[Value]) -> Value {
     let items = values.iter().flat_map(|value| match value {
         Value::List(items) => &items[..],

@@ -1,4 +1,4 @@
-//! How servers and clients are set up, and the ways to set them up wrong on purpose.
+//! The configuration of servers and clients, and the mutants (deliberate bugs).
 use std::sync::Arc;
 
 use distlab_components::versions::Rule;
@@ -7,53 +7,53 @@ use distlab_sim::Time;
 
 use super::ring::Ring;
 
-/// How a node is set up; all nodes of a cluster alike.
+/// The configuration that all nodes of a cluster share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The first members, and how keys are placed on them.
+    /// The initial ring: the members and the placement of keys on them.
     #[serde(with = "distlab_data::shared")]
     pub ring: Arc<Ring>,
-    /// How many nodes must answer, unless a request says otherwise.
+    /// The default quorum sizes. A request can override them.
     pub quorum: Quorum,
-    /// Whether others stand in for owners that cannot be reached.
+    /// Whether quorums are sloppy: substitutes for unreachable owners count toward R and W.
     #[serde(default = "yes")]
     pub sloppy: bool,
-    /// Who keeps what an owner has missed.
+    /// The policy that chooses the nodes that store hints.
     #[serde(default)]
     pub hints: Hints,
-    /// How long hints are kept.
+    /// The hint window: how long hints are kept for an unreachable owner.
     pub window: Time,
-    /// How many hints a node keeps at most.
+    /// The maximum number of keys for which a node stores hints.
     pub most_hints: u32,
-    /// How many hints a node hands off a second.
+    /// The maximum number of hints that a node hands off per second.
     pub hint_rate: u32,
-    /// By which rule a version takes the place of another.
+    /// The rule that decides whether one version supersedes another.
     #[serde(default)]
     pub versions: Rule,
-    /// When a read repairs copies that lack something.
+    /// The read repair mode.
     #[serde(default)]
     pub repair: Repair,
-    /// How often a node compares what it has with another one; never, if that is not given.
+    /// The interval between anti-entropy rounds, or `None` to disable them.
     #[serde(default)]
     pub compare: Option<Time>,
-    /// How many leaves the tree of a partition has: a power of two.
+    /// The number of leaves in each partition's Merkle tree. Must be a power of two.
     pub leaves: u32,
-    /// How often a node gossips; never, if that is not given.
+    /// The interval between gossip rounds, or `None` to disable them.
     #[serde(default)]
     pub gossip: Option<Time>,
-    /// How long a node waits for another one before it passes it over.
+    /// The time that a server waits for a response before it marks the other node unreachable.
     pub timeout: Time,
-    /// How often it tries those again that it passes over; never, if that is not given.
+    /// The interval between pings to unreachable nodes, or `None` to disable them.
     #[serde(default)]
     pub probe: Option<Time>,
-    /// How long tombstones are kept at least; for ever, if that is not given.
+    /// The minimum time for which tombstones are kept, or `None` to keep them forever.
     #[serde(default)]
     pub grace: Option<Time>,
-    /// Whom a client asks.
+    /// The policy by which clients choose a coordinator.
     #[serde(default)]
     pub coordinator: Coordinator,
-    /// The rule that servers break: for testing the tests.
+    /// The deliberate bug that servers have, if any. Mutants test the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
@@ -62,88 +62,90 @@ fn yes() -> bool {
     true
 }
 
-/// How many nodes must answer.
+/// The quorum sizes of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Quorum {
-    /// A read.
+    /// R: the number of nodes that must respond to a read.
     pub r: u32,
-    /// A write.
+    /// W: the number of nodes that must acknowledge a write.
     pub w: u32,
-    /// How many of those who answer a read must be owners.
+    /// PR: the number of responses to a read that must come from owners (primaries).
     #[serde(default)]
     pub pr: u32,
-    /// How many of those who acknowledge a write must be owners.
+    /// PW: the number of acknowledgements of a write that must come from owners (primaries).
     #[serde(default)]
     pub pw: u32,
-    /// How many of the owners take part; 0: all.
+    /// The number of owners that take part, or 0 for all.
     #[serde(default)]
     pub n: u32,
 }
 
-/// Who keeps what an owner has missed, to hand it off when that can be reached again.
+/// The policy that chooses which node stores the writes for an unreachable owner until it can hand them off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Hints {
-    /// The next node beyond the owners, another one for each; if there are none left, the coordinator.
+    /// The next reachable node after the owners, a different one for each owner. The coordinator if none is
+    /// left.
     #[default]
     Substitute,
-    /// The next node that can be reached, be it an owner itself.
+    /// The next reachable node on the ring, even if it is an owner itself.
     Next,
-    /// All owners that can be reached.
+    /// All reachable owners.
     All,
     /// The coordinator.
     Coordinator,
-    /// Nobody.
+    /// No node: hinted handoff is disabled.
     Off,
 }
 
-/// When a read repairs copies that lack something.
+/// The read repair mode, which determines when a read updates stale replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Repair {
-    /// When it is answered.
+    /// Asynchronous: repairs after responding to the client.
     #[default]
     After,
-    /// Before, so that the result is on as many nodes as a write; the remaining owners afterwards.
+    /// Blocking: responds only when the result is on a write quorum, and repairs the remaining owners
+    /// afterwards.
     Before,
-    /// Never.
+    /// No read repair.
     Off,
 }
 
-/// Whom a client asks.
+/// The policy by which a client chooses the coordinator of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Coordinator {
-    /// The first owner that it can reach.
+    /// The first reachable owner.
     #[default]
     First,
-    /// The one that answered its last read of the key fastest.
+    /// The owner that responded fastest to the client's last read of the key.
     Fastest,
-    /// Any owner that it can reach.
+    /// A random reachable owner.
     Any,
-    /// Any member: one that does not know better than the client hands the request on.
+    /// A random member, as behind a load balancer. A member that cannot coordinate the request forwards it.
     Member,
 }
 
-/// A rule to break. Each names the one line that guards it, by `self.breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the `self.breaks(..)` call next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Forgets a tombstone when its time is over, whoever else has not got it yet.
+    /// Removes a tombstone after the grace period, even if other nodes do not have it yet.
     ReapEarly,
-    /// Counts from 1 again under its old name when it has forgotten what it had given.
+    /// Keeps its actor ID after forgetting issued dots, and so reuses dots.
     SameActor,
-    /// Counts a node twice for a write that has a copy of its own and a hint.
+    /// Counts a node twice toward W if it stores both a replica and a hint.
     CountTwice,
-    /// Takes for seen by a client what the coordinator has seen.
+    /// Uses the coordinator's versions as the context of a write, instead of the client's context.
     OneClock,
-    /// Goes by the new ring as soon as it hears of a change.
+    /// Switches to the new ring as soon as it learns of a membership change.
     HastyRing,
-    /// Drops a hint when it is sent, not when the owner has it.
+    /// Drops a hint when sending it, without waiting for the acknowledgement.
     DropHint,
-    /// Does not mark in its trees what others bring.
+    /// Does not mark changed keys dirty in its Merkle trees.
     Unmarked,
-    /// Acknowledges before its disk has what it acknowledges.
+    /// Acknowledges a write before it is durable.
     AckBeforeSync,
 }

@@ -1,4 +1,4 @@
-//! What survives a crash.
+//! The durable state of a node.
 use std::sync::Arc;
 
 use distlab_components::versions::{Actor, Change, Dot, Siblings, Version};
@@ -8,49 +8,52 @@ use smallvec::smallvec;
 
 use super::members::Facts;
 use super::ring::Place;
-use super::shelves::Shelves;
+use super::sharded_map::ShardedMap;
 
 /// A node's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Disk {
-    /// How often the node has come up.
+    /// The incarnation number: the number of times that the node has started.
     pub lives: u32,
-    /// In which of these lives the disk was blank.
+    /// The incarnation in which the disk was last blank.
     pub blank: u32,
-    /// Under which of its names the node counts new keys: another one whenever it has forgotten what it had given.
+    /// The epoch in which the node issues dots for new keys. It is incremented whenever the node forgets
+    /// issued dots.
     pub turn: u32,
-    /// What it knows of members.
+    /// The node's membership information.
     pub facts: Facts,
-    /// Its copies.
-    pub copies: Shelves<Record>,
-    /// What owners have missed.
+    /// The node's replicas, by key.
+    pub copies: ShardedMap<Record>,
+    /// The hints that the node stores for other nodes, by key.
     #[serde(with = "distlab_data::shared")]
     pub hints: Arc<SortedMap<Place, Hint>>,
-    /// The parts of a server keep nothing.
+    /// The empty disk of the embedded gossip protocol, which persists nothing.
     #[serde(skip)]
     pub nothing: (),
 }
 
-/// A copy of a key.
+/// One node's replica of a key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Record {
-    /// Under which of its names the node counts its writes to this key.
+    /// The epoch in which the node issues dots for this key.
     pub turn: u32,
-    /// How far it has counted, if the versions do not tell: where the last write wins, its own may be gone without a trace.
+    /// The highest count that the node has issued, or 0 if `siblings` shows it. With last write wins, the
+    /// node's own version can disappear without a trace.
     #[serde(default)]
     pub named: u32,
-    /// The versions.
+    /// The stored versions.
     pub siblings: Siblings,
 }
 
 impl Record {
-    /// How many of its writes to this key the node has counted under a name.
+    /// Returns the highest count that the actor `own` has issued for this key.
     pub fn last(&self, own: Actor) -> u32 {
         let named = if own.turn == self.turn { self.named } else { 0 };
         self.siblings.last(own).max(named)
     }
 
-    /// With more versions, on the disk of a node that counts as `own`; none if that changes nothing.
+    /// Returns the record with `siblings` merged in, or `None` if that changes nothing. `own` is the actor of
+    /// this node.
     pub fn with(&self, siblings: &Siblings, own: Actor) -> Option<Self> {
         let merged = self.siblings.merged(siblings);
         let (is_changed, all) = (merged.is_some(), merged.unwrap_or_else(|| self.siblings.clone()));
@@ -60,42 +63,42 @@ impl Record {
     }
 }
 
-/// What owners of a key have missed.
+/// A hint: writes to one key that are stored on behalf of unreachable owners.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hint {
-    /// Who has missed it.
+    /// The owners that have not received the writes yet.
     pub owners: Vec<NodeId>,
-    /// The versions, as a copy has them.
+    /// The versions, in the same form as in a replica.
     pub record: Record,
 }
 
-/// A change of a disk: what is there afterwards.
+/// A write to the disk. Each variant carries the new content, and `None` deletes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// Lives, the blank one among them, and the name for new keys.
+    /// Sets [`Disk::lives`], [`Disk::blank`] and [`Disk::turn`].
     Life(u32, u32, u32),
-    /// What is known of members.
+    /// Sets the membership information.
     Facts(Facts),
-    /// A copy of a key.
+    /// Sets the replica of a key.
     Record(Place, Option<Record>),
-    /// A copy of a key that others own now.
+    /// Sets the replica of a key that the node no longer owns.
     GiveAway(Place, Option<Record>),
-    /// What owners have missed of a key.
+    /// Sets the hint for a key.
     Hint(Place, Option<Hint>),
-    /// What changes of a copy that is there.
+    /// Changes the versions of an existing replica.
     Change(Box<(Place, Change)>),
-    /// The same where one version goes, and one comes.
+    /// Replaces the version with the given dot in an existing replica.
     Replace(Place, Dot, Arc<Version>),
 }
 
 impl Write {
-    /// A change of a copy that is there.
+    /// Creates a write that changes the versions of an existing replica.
     pub fn part(place: Place, change: Change) -> Self {
         Self::Change(Box::new((place, change)))
     }
 
-    /// The key that it is about, if it is about one.
+    /// Returns the key that the write affects, if any.
     pub fn place(&self) -> Option<&Place> {
         match self {
             Self::Life(..) | Self::Facts(_) => None,
@@ -105,7 +108,8 @@ impl Write {
         }
     }
 
-    /// The copy of a key that it would bring back, where there is another one now.
+    /// Treats this write as an undo record, and returns the replica that it would restore from the replica
+    /// `now`.
     pub fn before(&self, now: Option<&Record>) -> Option<Record> {
         let mut back = match self {
             Self::Record(_, before) => return before.clone(),
@@ -114,18 +118,18 @@ impl Write {
             _ => return None,
         };
         let mut before = now?.clone();
-        before.siblings.make(&mut back);
+        before.siblings.apply(&mut back);
         Some(before)
     }
 }
 
 impl Disk {
-    /// Under which name the node counts.
+    /// Returns the actor ID of `node` on this disk in epoch `turn`.
     pub fn actor(&self, node: NodeId, turn: u32) -> Actor {
         Actor { node, disk: self.blank, turn }
     }
 
-    /// The copy of a key.
+    /// Returns the replica of a key.
     pub fn record(&self, place: &Place) -> Option<&Record> {
         self.copies.get(place)
     }
@@ -160,7 +164,7 @@ impl Storage for Disk {
             }
             Write::Change(mut it) => {
                 if let Some(record) = self.copies.get_mut(&it.0) {
-                    record.siblings.make(&mut it.1);
+                    record.siblings.apply(&mut it.1);
                 }
                 Write::Change(it)
             }
@@ -185,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn every_write_can_be_taken_back() {
+    fn every_write_can_be_undone() {
         let places = ["a", "b", "c"].map(|it| Place::of(it.into()));
         let hint = Hint { owners: vec![NodeId(2)], record: record(7) };
         let mut writes: Vec<Write> = places
@@ -200,14 +204,14 @@ mod tests {
             Write::Record(places[1].clone(), Some(record(9))),
             Write::Hint(places[1].clone(), None),
         ]);
-        let there = record(3).siblings;
-        for (node, context) in [(1, Context::default()), (2, there.context())] {
+        let existing = record(3).siblings;
+        for (node, context) in [(1, Context::default()), (2, existing.context())] {
             let actor = Actor::new(NodeId(node));
             let new = Rule::Dotted.version(&Siblings::default(), &context, actor, Some(5.into()), 0);
             let (place, new) = (places[2].clone(), Arc::new(new));
-            writes.push(match there.clone().succeed(&new) {
+            writes.push(match existing.clone().replace_one(&new) {
                 Some(old) => Write::Replace(place, old.dot, new),
-                None => Write::part(place, there.change(&new).unwrap()),
+                None => Write::part(place, existing.change(&new).unwrap()),
             });
         }
         let (mut disk, mut undo) = (Disk::default(), Vec::new());
@@ -223,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_are_found_by_their_places() {
+    fn replicas_are_found_by_key_and_by_hash_range() {
         let mut disk = Disk::default();
         let places: Vec<Place> = (0..300).map(|it| Place::of(format!("k{it}").into())).collect();
         for place in &places {

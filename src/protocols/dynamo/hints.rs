@@ -1,8 +1,8 @@
-//! Who keeps what an owner has missed.
+//! Hint placement: chooses the nodes that store writes for unreachable owners.
 //!
-//! | policy | figure 2.61: owners G H A B C D E of eight nodes, A and B are down |
+//! | policy | example (lecture notes, figure 2.61): owners G H A B C D E of eight nodes; A and B are down |
 //! |---|---|
-//! | [`Hints::Substitute`] | F for A; nobody is left beyond the owners, so the coordinator G for B |
+//! | [`Hints::Substitute`] | F for A; the coordinator G for B, because no other non-owner is left |
 //! | [`Hints::Next`] | C for A, D for B |
 //! | [`Hints::All`] | G H C D E for both |
 //! | [`Hints::Coordinator`] | G for both |
@@ -10,8 +10,9 @@ use distlab_sim::NodeId;
 
 use super::config::Hints;
 
-/// Pairs of who keeps a hint, and for whom. `order` has the `n` owners first, and then all others.
-pub(super) fn stand_ins(
+/// Returns pairs of a hint holder and the unreachable owner that it replaces. `order` is the preference list,
+/// whose first `n` nodes are the owners.
+pub(super) fn hint_holders(
     policy: Hints,
     order: &[NodeId],
     n: usize,
@@ -48,18 +49,18 @@ pub(super) fn stand_ins(
 mod tests {
     use super::*;
 
-    /// Nodes by letters; `down` cannot be reached.
+    /// Returns the pairs of holder and owner as text. Nodes are letters, and those in `down` are unreachable.
     fn chosen(policy: Hints, order: &str, n: usize, coordinator: char, down: &str) -> String {
         let id = |it: char| NodeId(it as u32);
         let order: Vec<NodeId> = order.chars().map(id).collect();
         let is_up = |it: NodeId| !down.chars().any(|other| id(other) == it);
         let letter = |it: NodeId| char::from_u32(it.0).unwrap();
-        let pairs = stand_ins(policy, &order, n, id(coordinator), is_up);
+        let pairs = hint_holders(policy, &order, n, id(coordinator), is_up);
         pairs.iter().map(|(holder, owner)| format!("{}{} ", letter(*holder), letter(*owner))).collect()
     }
 
     #[test]
-    fn figures() {
+    fn policies_choose_the_expected_hint_holders() {
         let ring = "GHABCDEF";
         assert_eq!(chosen(Hints::Next, ring, 7, 'G', "AB"), "CA DB ");
         assert_eq!(chosen(Hints::Substitute, ring, 7, 'G', "AB"), "FA GB ");

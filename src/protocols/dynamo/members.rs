@@ -1,18 +1,20 @@
-//! Who belongs, as far as a node knows, and how all come to go by another ring without two of them going by rings that have
-//! nothing to do with each other.
+//! Membership: each node's view of the ring, and the protocol that changes the ring while quorums keep
+//! intersecting.
 //!
-//! An administrator numbers the changes, and they are made in this order. That there is one, and how far each member is with it,
-//! are facts that [gossip](crate::gossip) spreads. A member goes one step further when all others have done the last one:
+//! An administrator numbers the membership changes, and they are executed in that order.
+//! [Gossip](crate::gossip) spreads the changes and each member's progress. A member takes the next step when
+//! all members have taken the previous one:
 //!
-//! | step | when all are there, a member | so |
+//! | step | when all members have taken it, a member | this is safe because |
 //! |---|---|---|
-//! | 1 | fetches what it will own | every write goes to the owners of both rings |
-//! | 2 | reads from the new ring | every new owner has what was written before |
-//! | 3 | writes to the new ring alone: the change is made | nobody reads from the old one |
+//! | 1 | fetches the data that it will own | every write goes to the owners in both rings |
+//! | 2 | reads from the new ring | every new owner has the earlier writes |
+//! | 3 | writes only to the new ring: the change is complete | no member reads from the old ring |
 //!
-//! A member takes step 1 when its writes to the old ring alone are over, and step 3 when its reads from that are. So any two
-//! members are one step apart at most, and the quorums of two such rings meet. A member that is down holds all changes up, not the
-//! clients. If it is lost for good, the administrator says so: from then on no change waits for it, and nobody listens to it.
+//! A member takes step 1 when its writes to only the old ring have finished, and step 3 when its reads from
+//! that ring have finished. So any two members are at most one step apart, and their quorums intersect. A
+//! member that is down blocks membership changes, but not client requests. If it has failed permanently, the
+//! administrator removes it as *lost*: changes no longer wait for it, and servers ignore its messages.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -21,82 +23,83 @@ use distlab_sim::{NodeId, SortedMap, SortedSet};
 use super::ring::{Member, Ring, Step};
 use crate::gossip::Facts as Gossiped;
 
-/// What is known, by topic.
+/// The gossiped membership information, by topic.
 pub type Facts = Gossiped<Topic, Fact>;
 
-/// What a fact is about.
+/// The key under which a [`Fact`] is gossiped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Topic {
-    /// The change of this number, counted from 1.
+    /// The membership change with this number, from 1.
     Change(u32),
-    /// How far a member is.
+    /// The progress of this member.
     Progress(NodeId),
 }
 
-/// A fact.
+/// An item of gossiped membership information.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fact {
-    /// What an administrator wants.
+    /// A membership change that the administrator has requested.
     Change(Change),
-    /// The change that a member has come to, and its last step in that.
+    /// The number of the change that a member has reached, and the last step that it has taken in that
+    /// change.
     Progress(u32, u32),
 }
 
-/// What an administrator wants.
+/// A membership change: one node joins or leaves.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Change {
-    /// Who comes, or leaves.
+    /// The node that joins or leaves.
     pub member: Member,
-    /// Whether it comes.
+    /// `true` for a join, `false` for a removal.
     pub joins: bool,
-    /// Whether it is lost: no change waits for it, not even an earlier one.
+    /// Whether the node has failed permanently. No change waits for such a node, not even an earlier change.
     #[serde(default)]
     pub lost: bool,
 }
 
-/// The steps of a change.
+/// The number of steps in a membership change.
 pub const STEPS: u32 = 3;
 
-/// What the facts that a node knows mean for it.
+/// A node's view of the membership, derived from its [`Facts`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct View {
-    /// How many changes are made.
+    /// The number of completed membership changes.
     pub made: u32,
-    /// The ring after them.
+    /// The ring after the completed changes.
     #[serde(with = "distlab_data::shared")]
     pub ring: Arc<Ring>,
-    /// The next change, with the ring after that, and the step that all members have taken.
+    /// The change in progress, if any.
     pub next: Option<Next>,
-    /// Who is lost for good.
+    /// The nodes that were removed as permanently failed.
     #[serde(default)]
     pub lost: SortedSet<NodeId>,
 }
 
-/// A change that is under way.
+/// A membership change in progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Next {
-    /// What changes.
+    /// The change that the administrator has requested.
     pub change: Change,
-    /// The ring after it.
+    /// The ring after the change.
     #[serde(with = "distlab_data::shared")]
     pub ring: Arc<Ring>,
-    /// The step that all members have taken.
+    /// The last step that all members have taken, or 0.
     pub step: u32,
 }
 
-/// Who is lost for good, as far as the facts say.
+/// Returns the nodes that were removed as permanently failed.
 fn lost(facts: &Facts) -> SortedSet<NodeId> {
     let changes = facts.values().map_while(|it| match it {
         Fact::Change(change) => Some(change),
-        Fact::Progress(..) => None, // changes come first
+        Fact::Progress(..) => None, // changes sort before progress entries
     });
     changes.filter(|it| it.lost).map(|it| it.member.node).collect()
 }
 
-/// The change and the step that a member has come to.
+/// Returns the number of the change that `node` has reached, and its last step in that change.
 pub fn progress(facts: &Facts, node: NodeId) -> (u32, u32) {
     match facts.get(&Topic::Progress(node)) {
         Some(Fact::Progress(number, step)) => (*number, *step),
@@ -104,7 +107,8 @@ pub fn progress(facts: &Facts, node: NodeId) -> (u32, u32) {
     }
 }
 
-/// The ring after one more change; none if it makes no sense.
+/// Returns the ring after `change`, or `None` if the change is invalid, such as the join of an existing
+/// member.
 pub fn after(ring: &Ring, change: &Change) -> Option<Ring> {
     shared_after(ring, change).map(Arc::unwrap_or_clone)
 }
@@ -121,26 +125,26 @@ fn shared_after(ring: &Ring, change: &Change) -> Option<Arc<Ring>> {
 }
 
 impl View {
-    /// Before any change.
+    /// Creates the view before any membership change.
     pub fn new(ring: Arc<Ring>) -> Self {
         Self { made: 0, ring, next: None, lost: SortedSet::new() }
     }
 
-    /// Makes of it what the facts say.
-    pub fn follow(&mut self, facts: &Facts) {
+    /// Advances the view as far as `facts` allow.
+    pub fn update(&mut self, facts: &Facts) {
         self.lost = lost(facts);
         loop {
             let number = self.made + 1;
             if self.next.is_none() {
                 let Some(Fact::Change(change)) = facts.get(&Topic::Change(number)) else { return };
-                // One that makes no sense changes nothing.
+                // An invalid change leaves the ring as it is.
                 let ring = shared_after(&self.ring, change).unwrap_or_else(|| self.ring.clone());
                 self.next = Some(Next { change: change.clone(), ring, step: 0 });
             }
-            let steps = self.concerned().map(|node| match progress(facts, node) {
-                (there, step) if there == number => step,
-                (there, _) => {
-                    if there > number {
+            let steps = self.participants().map(|node| match progress(facts, node) {
+                (reached, step) if reached == number => step,
+                (reached, _) => {
+                    if reached > number {
                         STEPS
                     } else {
                         0
@@ -158,24 +162,26 @@ impl View {
         }
     }
 
-    /// Who must take part in the next change: all members and whoever joins, but nobody who is lost.
-    pub fn concerned(&self) -> impl Iterator<Item = NodeId> + '_ {
+    /// Iterates over the nodes that must take part in the next change: all members and the joining node,
+    /// except lost nodes.
+    pub fn participants(&self) -> impl Iterator<Item = NodeId> + '_ {
         let joins = self.next.iter().filter(|it| it.change.joins).map(|it| it.change.member.node);
         let members = self.ring.members().iter().map(|it| it.node);
         members.chain(joins).filter(move |it| !self.lost.contains(it))
     }
 
-    /// The ring from which it reads.
+    /// Returns the ring that reads use.
     pub fn reads(&self) -> &Arc<Ring> {
         self.next.as_ref().filter(|it| it.step >= 2).map_or(&self.ring, |it| &it.ring)
     }
 
-    /// The rings whose owners get every write.
+    /// Iterates over the rings whose owners receive every write: two during a membership change, otherwise
+    /// one.
     pub fn writes(&self) -> impl Iterator<Item = &Arc<Ring>> {
         std::iter::once(&self.ring).chain(self.next.as_ref().map(|it| &it.ring))
     }
 
-    /// Everybody who belongs, or will.
+    /// Returns the current members and the joining node, if any.
     pub fn members(&self) -> SortedMap<NodeId, &Member> {
         self.writes().flat_map(|it| it.members()).map(|it| (it.node, it)).collect()
     }

@@ -1,4 +1,4 @@
-//! What servers and clients say, and what they can be asked.
+//! Dynamo's messages, timers, calls and replies.
 use std::borrow::Cow;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -14,24 +14,24 @@ use super::members::{Change, Fact, Facts, Topic};
 use super::ring::Place;
 use crate::gossip;
 
-/// What a client wants.
+/// A client's request to a coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ask {
-    /// The client's name for it.
+    /// The client, lane and sequence number that identify the request.
     pub session: Session,
     /// The key.
     pub place: Place,
-    /// What it is about.
+    /// The operation to execute.
     pub what: What,
-    /// How many nodes must answer.
+    /// The quorum sizes for this request.
     pub quorum: Quorum,
-    /// Whom the client could not reach.
+    /// The nodes at which the request has already timed out.
     pub skip: Vec<NodeId>,
-    /// How many changes of members the client knows of.
+    /// The number of completed membership changes in the client's view.
     pub made: u32,
 }
 
-/// In few words: every input is hashed.
+/// Packs the fields into few words, because the simulator hashes every input.
 impl Hash for Ask {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -51,7 +51,7 @@ impl Hash for Ask {
 }
 
 impl Ask {
-    /// The name of a write, by which everybody knows it again who is asked for it.
+    /// Returns the request ID of a write, by which nodes recognize retries, or `None` for a read.
     #[inline]
     pub fn request(&self) -> Option<Dot> {
         let number = self.what.number();
@@ -59,56 +59,57 @@ impl Ask {
         (number > 0).then_some(Dot { actor, count: number })
     }
 
-    /// What is written, under the name and with the stamp that it was given. Where `made` is just that, it is shared.
+    /// Builds the version that this write creates with `dot` and `stamp`. Reuses `made` if it is that
+    /// version.
     #[inline]
     pub(super) fn version(&self, dot: Dot, stamp: Stamp, made: Option<Arc<Version>>) -> Arc<Version> {
         let (what, request) = (&self.what, self.request());
-        let is_it = |it: &Arc<Version>| {
+        let matches = |it: &Arc<Version>| {
             (it.dot, it.request, &it.stamp, it.value.as_ref()) == (dot, request, &stamp, what.value())
                 && what.is_seen(&it.seen)
         };
-        made.filter(is_it).unwrap_or_else(|| {
+        made.filter(matches).unwrap_or_else(|| {
             Arc::new(Version { dot, value: what.value().cloned(), seen: what.seen(), stamp, request })
         })
     }
 }
 
-/// What a request is about.
+/// The operation that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum What {
-    /// All versions.
+    /// Reads all versions.
     Get,
-    /// A new version.
+    /// Writes a new version.
     Put {
-        /// The value; none: what is there is deleted.
+        /// The value to write, or `None` to delete the key.
         value: Option<Value>,
-        /// What the client has read, and replaces.
+        /// The context: the versions that the client has read and overwrites.
         context: Arc<Context>,
-        /// Which of the writes of this key that the client has asked for in this life, counted from 1.
+        /// The client's write counter for this key in its current incarnation, from 1.
         #[serde(default)]
         number: u32,
     },
-    /// The same where the client has read or written one version: that says all that a context would.
+    /// A compact form of `Put` for a context that consists of a single version.
     Replace {
-        /// The value; none: what is there is deleted.
+        /// The value to write, or `None` to delete the key.
         value: Option<Value>,
-        /// What it replaces.
+        /// The version to overwrite.
         #[serde(with = "distlab_data::shared")]
         last: Arc<Version>,
-        /// Which of the client's writes of this key.
+        /// The client's write counter for this key in its current incarnation, from 1.
         number: u32,
     },
 }
 
 impl What {
-    /// Whether something is to be written.
+    /// Returns `true` if the operation is a write or a deletion.
     #[inline]
     pub fn writes(&self) -> bool {
         !matches!(self, Self::Get)
     }
 
-    /// What is to be written; none also for a deletion.
+    /// Returns the value to write, or `None` for a read or a deletion.
     #[inline]
     pub fn value(&self) -> Option<&Value> {
         match self {
@@ -125,7 +126,7 @@ impl What {
         }
     }
 
-    /// What the client has read, and replaces.
+    /// Returns the context of a write. It is empty for a read.
     pub fn context(&self) -> Cow<'_, Context> {
         match self {
             Self::Get => Cow::Owned(Context::default()),
@@ -134,17 +135,17 @@ impl What {
         }
     }
 
-    /// The writes in that context.
+    /// Returns the set of writes in the context.
     #[inline]
     pub fn seen(&self) -> Seen {
         match self {
             Self::Get => Seen::default(),
             Self::Put { context, .. } => context.seen.clone(),
-            Self::Replace { last, .. } => last.seen_with_it(),
+            Self::Replace { last, .. } => last.causal_history(),
         }
     }
 
-    /// Whether a set is known to be that one, without making it.
+    /// Returns `true` if `seen` is known to equal [`Self::seen`], without building that set.
     #[inline]
     fn is_seen(&self, seen: &Seen) -> bool {
         match self {
@@ -156,7 +157,7 @@ impl What {
         }
     }
 
-    /// The values in that context.
+    /// Returns the values in the context, which the write overwrites.
     #[inline]
     pub fn replaced(&self) -> SmallVec<[Value; 1]> {
         match self {
@@ -167,38 +168,38 @@ impl What {
     }
 }
 
-/// What a client is told.
+/// A coordinator's response to a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// What there is.
+    /// The result of a read.
     Got {
-        /// The versions.
+        /// The versions that were found.
         siblings: Siblings,
-        /// Who answered the coordinator first.
+        /// The node that responded to the coordinator first.
         fastest: NodeId,
     },
-    /// It is written. The client knows what, and what that replaces.
+    /// The acknowledgement of a write. It omits the value and the context, which the client already has.
     Put {
-        /// Under which name.
+        /// The dot that the coordinator assigned.
         dot: Dot,
-        /// And with which stamp.
+        /// The vector clock or timestamp that the coordinator assigned.
         stamp: Stamp,
-        /// The version, so that the client need not make it again. Nothing may hang on it: an exploration keeps one of all
-        /// messages that are equal otherwise.
+        /// The new version, cached so that the client need not rebuild it. Behavior must not depend on it,
+        /// because the model checker merges messages that differ only in this field.
         #[serde(skip)]
         made: Aside<Option<Arc<Version>>>,
     },
-    /// Too few nodes can be reached.
+    /// The quorum was not reached.
     Unavailable {
-        /// How many have answered.
+        /// The number of nodes that responded.
         reached: u32,
-        /// Whether somebody may have what was to be written.
+        /// Whether some node may have stored the write anyway.
         spread: bool,
     },
 }
 
-/// A key and versions of it.
+/// A key and some of its versions, as sent between servers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Packet {
     /// The key.
@@ -208,292 +209,294 @@ pub struct Packet {
 }
 
 impl Packet {
-    /// One to be stored by several.
+    /// Creates a packet that several [`Msg::Store`] messages can share.
     pub fn to_store(place: Place, siblings: Siblings) -> Arc<Hashed<Self>> {
         Arc::new(Self { place, siblings }.into())
     }
 }
 
-/// A node of a tree.
+/// A node of a Merkle tree: its position and its hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Spot {
-    /// The tree: which part of the ring it is about.
+    /// The partition that the tree covers.
     pub part: u32,
-    /// How far below the root.
+    /// The depth of the node. The root has depth 0.
     pub level: u32,
-    /// Which one there, from the left.
+    /// The index of the node within its level, from the left.
     pub index: u32,
-    /// Its hash.
+    /// The first 128 bits of the node's hash.
     pub hash: u128,
 }
 
-/// A message. Who sent it stands on the envelope.
+/// A message between Dynamo nodes. The simulator supplies the sender's ID.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A client asks.
+    /// A client's request.
     Ask(Arc<Ask>),
-    /// The answer to a client.
+    /// The response to a client's request.
     Told {
-        /// On which of its lanes.
+        /// The client's lane that sent the request.
         lane: u32,
-        /// Which of the lane's operations.
+        /// The sequence number of the request on that lane.
         seq: u64,
-        /// The answer.
+        /// The result of the request.
         answer: Answer,
     },
-    /// A member hands a request on to one who coordinates it.
+    /// A request that a member forwards to a coordinator.
     Pass {
-        /// Its number for it.
+        /// The forwarding member's number for the request.
         request: u64,
-        /// The request.
+        /// The client's request.
         ask: Arc<Ask>,
     },
-    /// The answer to that.
+    /// The response to [`Msg::Pass`].
     Passed {
-        /// For which of its requests.
+        /// The forwarding member's number for the request.
         request: u64,
-        /// The answer.
+        /// The result of the request.
         answer: Answer,
     },
-    /// Versions to store.
+    /// A request to store versions.
     Store {
-        /// For which of the sender's requests; 0: none, and no answer.
+        /// The sender's request number, or 0 if no acknowledgement is wanted.
         request: u64,
-        /// The versions.
+        /// The key and the versions to store.
         packet: Arc<Hashed<Packet>>,
-        /// Whether they are for a copy of its own.
+        /// Whether the receiver should store the versions in its own replica.
         copy: bool,
-        /// For whom they are to be kept.
+        /// The owners for which the receiver should store the versions as a hint.
         hints: Option<Arc<[NodeId]>>,
     },
-    /// They are stored.
+    /// The response to [`Msg::Store`].
     Stored {
-        /// For which request.
+        /// The coordinator's request number.
         request: u64,
-        /// Whether there was room.
+        /// Whether the versions were stored. `false` if a hint was refused.
         took: bool,
     },
-    /// A question for all versions.
+    /// A request for all versions of a key.
     Read {
-        /// For which of the sender's requests.
+        /// The sender's request number.
         request: u64,
-        /// Of which key.
+        /// The key to read.
         place: Place,
     },
-    /// The answer to it.
+    /// The response to [`Msg::Read`].
     Holds {
-        /// For which request.
+        /// The coordinator's request number.
         request: u64,
-        /// The versions.
+        /// The versions in the sender's replica and hint.
         siblings: Siblings,
     },
-    /// Whether the other can be reached.
+    /// A probe of a node that is considered unreachable.
     Ping,
-    /// It can.
+    /// The response to [`Msg::Ping`].
     Pong,
-    /// What the other has missed.
+    /// Hinted handoff: writes that the receiver has missed.
     HandOff(Arc<Packet>),
-    /// It has that now.
+    /// The acknowledgement of [`Msg::HandOff`].
     Took(Arc<Packet>),
-    /// Nodes of trees, to be compared.
+    /// Anti-entropy: Merkle tree nodes that the receiver should compare with its own.
     Compare {
-        /// By the ring after how many changes.
+        /// The number of completed membership changes, which identifies the sender's ring.
         made: u32,
-        /// The nodes.
+        /// The tree nodes to compare.
         spots: Arc<[Spot]>,
     },
-    /// The keys below a leaf that differs, each with a hash of its versions.
+    /// Anti-entropy: the keys in a Merkle tree leaf that differs.
     Leaf {
-        /// By the ring after how many changes.
+        /// The number of completed membership changes, which identifies the sender's ring.
         made: u32,
-        /// The tree and the leaf.
+        /// The partition and the index of the leaf.
         leaf: (u32, u32),
-        /// The keys.
+        /// The keys, each with a hash of its versions.
         keys: Arc<[(Place, u128)]>,
     },
-    /// What the sender has of a key on which the two differ.
+    /// Anti-entropy: the sender's versions of a key on which the two replicas differ.
     Differs(Arc<Packet>),
-    /// Whether the other has exactly this tombstone, if it is an owner, and nothing for owners of the key.
+    /// A proposal to remove a tombstone. The receiver agrees if it has no hint for the key and, if it is an
+    /// owner, has exactly this tombstone.
     Bury(Arc<Packet>),
-    /// It has.
+    /// The sender's agreement to [`Msg::Bury`].
     Buried(Arc<Packet>),
-    /// All have it: it may be forgotten.
+    /// An instruction to remove a tombstone, sent when all members have agreed.
     Forget(Arc<Packet>),
-    /// What the sender will own after a change.
+    /// A request for the data that the sender will own after a membership change.
     Fetch {
-        /// Which change.
+        /// The number of the membership change.
         number: u32,
     },
-    /// That.
+    /// The response to [`Msg::Fetch`].
     Contents {
-        /// For which change.
+        /// The number of the membership change.
         number: u32,
-        /// The copies.
+        /// The replicas that the receiver will own.
         packets: Arc<Vec<Packet>>,
     },
-    /// What is known of members, for a client.
+    /// Membership information for a client whose view is outdated.
     Members(Facts),
-    /// Members talk about members.
+    /// Membership gossip between servers.
     Gossip(gossip::Msg<Topic, Fact>),
 }
 
-/// A timer.
+/// A timer of a client or a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A client has waited long for an answer on this lane.
+    /// The client's request on this lane has timed out.
     Retry(u32),
-    /// A server has waited long for answers.
+    /// The server checks for requests that have timed out.
     Wait,
-    /// Nobody waits any more for what a server was asked in an earlier life.
+    /// All client requests that the server may have received before its restart have timed out.
     Sure,
-    /// The time to try those again who could not be reached.
+    /// The node pings the nodes that it considers unreachable.
     Probe,
-    /// The time to hand off more.
+    /// The server hands off the next batch of hints.
     HandOff,
-    /// An owner has been away for longer than hints are kept for it.
+    /// The hint window for this owner has expired.
     Window(NodeId),
-    /// The time to compare trees with somebody.
+    /// The server starts an anti-entropy round.
     Compare,
-    /// Tombstones have become older.
+    /// A tombstone grace period has ended.
     Grace,
-    /// The time to ask again for what it will own.
+    /// The server retransmits its [`Msg::Fetch`] requests.
     Fetch,
-    /// The time to gossip.
+    /// The server starts a gossip round.
     Gossip(gossip::Round),
 }
 
-/// How an operation is to be done, if not as usual.
+/// Per-operation options.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manner {
-    /// How many nodes must answer.
+    /// Quorum sizes that override the configured ones.
     #[serde(default)]
     pub quorum: Option<Quorum>,
-    /// Whom to ask first.
+    /// The coordinator to try first.
     #[serde(default)]
     pub node: Option<NodeId>,
-    /// Whether nobody wants to know what was read but the values.
+    /// Whether the reply omits the context.
     #[serde(default)]
     pub brief: bool,
 }
 
-/// What a node can be asked.
+/// An operation that the user invokes on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Of a client: to read a key.
+    /// Reads a key. Only clients accept this call.
     Get {
-        /// Which.
+        /// The key to read.
         key: Arc<str>,
-        /// How.
+        /// The options for this operation.
         #[serde(default)]
         manner: Manner,
     },
-    /// Of a client: to write a key.
+    /// Writes a key. Only clients accept this call.
     Put {
-        /// Which.
+        /// The key to write.
         key: Arc<str>,
-        /// What; none: to delete what is there.
+        /// The value to write, or `None` to delete the key.
         value: Option<Value>,
-        /// What it replaces; none: what this client has read last.
+        /// The versions to overwrite. `None` stands for the versions that the client has read or written so
+        /// far.
         #[serde(default)]
         context: Option<Arc<Context>>,
-        /// How.
+        /// The options for this operation.
         #[serde(default)]
         manner: Manner,
     },
-    /// Of a client: to read a key, and to write it when it has.
+    /// Reads a key and then overwrites the versions that were read. Only clients accept this call.
     Update {
-        /// Which.
+        /// The key to update.
         key: Arc<str>,
-        /// What; none: all siblings, as one list without repetitions, if there are any.
+        /// The value to write. `None` writes the union of all siblings as a list, if there are any.
         #[serde(default)]
         value: Option<Value>,
-        /// How.
+        /// The options for this operation.
         #[serde(default)]
         manner: Manner,
     },
-    /// Of a member: to spread that others belong.
+    /// Announces a membership change to a server, which spreads it by gossip.
     Change {
-        /// Which change this is.
+        /// The number of the change, from 1.
         number: u32,
-        /// What changes.
+        /// The join or removal.
         change: Change,
     },
-    /// Of a server: to send another one what it has of a key.
+    /// Makes a server send its versions of a key to another server.
     Send {
-        /// Which key.
+        /// The key to send.
         key: Arc<str>,
-        /// To whom.
+        /// The receiving server.
         to: NodeId,
     },
-    /// Of a server: to forget a tombstone, whoever else has it.
+    /// Makes a server remove a tombstone, even if other nodes do not have it yet.
     Reap {
-        /// Of which key.
+        /// The deleted key.
         key: Arc<str>,
     },
-    /// Of a server: to say who owns a key, and who stands in for owners, in this order.
+    /// Returns a server's preference list for a key: the owners, followed by their substitutes.
     Owners {
-        /// Which key.
+        /// The key to look up.
         key: Arc<str>,
     },
-    /// Of a server: to compare all that both own with another one, now.
+    /// Makes a server start anti-entropy for all partitions that it shares with another server.
     Compare {
-        /// With whom.
+        /// The other server.
         with: NodeId,
     },
 }
 
-/// What the asker is told.
+/// The result of a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// The values of a key.
+    /// The result of a read.
     Got {
-        /// All of them; null for a deletion that somebody did not know of who wrote.
+        /// The values of all siblings. Null stands for a deletion that is concurrent with a write.
         values: Vec<Value>,
-        /// What one writes with who has read this.
+        /// The context with which a write overwrites these values.
         context: Option<Arc<Context>>,
-        /// Who coordinated it.
+        /// The coordinator of the read.
         node: NodeId,
     },
-    /// A key is written.
+    /// The acknowledgement of a write.
     Put {
-        /// The name of the write.
+        /// The dot that the coordinator assigned to the write.
         dot: Dot,
-        /// The one that the client has given it.
+        /// The request ID that the client assigned to the write.
         #[serde(default)]
         request: Option<Dot>,
-        /// The value, where the client had to make it.
+        /// The written value, which for a merge was computed by the client.
         value: Option<Value>,
-        /// The values that it replaces; null where there was none.
+        /// The overwritten values, with null if the key had no value.
         replaced: SmallVec<[Value; 1]>,
-        /// What one writes with who has seen this, and no more.
+        /// The context with which a write overwrites exactly this write.
         context: Option<Arc<Context>>,
-        /// Who coordinated it.
+        /// The coordinator of the write.
         node: NodeId,
     },
-    /// Too few nodes could be reached.
+    /// The quorum was not reached.
     Unavailable {
-        /// How many have answered.
+        /// The number of nodes that responded.
         reached: u32,
-        /// Whether somebody may have what was to be written.
+        /// Whether some node may have stored the write anyway.
         spread: bool,
-        /// The values that it replaces.
+        /// The values that the write would have overwritten.
         replaced: SmallVec<[Value; 1]>,
     },
-    /// The owners of a key, and after them all others.
+    /// The preference list of a key.
     Owners {
-        /// All of them.
+        /// The owners, followed by all other members.
         nodes: Vec<NodeId>,
     },
-    /// It is done, or under way.
+    /// The call was executed or started.
     Done,
-    /// The question makes no sense here.
+    /// The call is not valid for this node or key.
     Refused {
-        /// Why.
+        /// The reason for the refusal.
         reason: Label,
     },
 }

@@ -1,51 +1,59 @@
-//! Dynamo: a key-value store that takes every write, and what that costs.
+//! Dynamo: a leaderless, eventually consistent key-value store that stays writable during failures.
 //!
-//! Notes, section 2.12; DeCandia et al., *Dynamo: Amazon's Highly Available Key-value Store* (2007). Cassandra and Riak for what the
-//! paper leaves open.
+//! Sources: DeCandia et al., *Dynamo: Amazon's Highly Available Key-value Store* (2007), and the lecture
+//! notes, section 2.12. Details that the paper leaves open follow Cassandra and Riak.
 //!
 //! ```text
 //!  client --Ask--> coordinator --Store / Read--> the other owners       N owners: 2N messages, 4 delays
 //!         <--Told--            <--Stored / Holds--                      (2 if one answer is enough)
 //! ```
-//! There is no master: every node finds out from the names of the members who owns a key (`ring`), and from silence whom it
-//! cannot reach (`reach`). A write is answered when W nodes have it, a read when R have said what they have. Where owners
-//! cannot be reached, others keep for them what they miss (`hints`). What was written without knowledge of each other stays
-//! side by side until somebody merges it ([`versions`](distlab_components::versions)).
+//! There is no master. Every node computes the N *owners* of a key, the first nodes of its preference list,
+//! by consistent hashing (`ring`), and detects unreachable nodes by timeouts (`reach`). A write is
+//! acknowledged when W nodes have stored it, and a read returns when R nodes have responded. Writes for
+//! unreachable owners are stored on other nodes as hints (`hints`). Concurrent writes are kept as siblings
+//! until a client merges them ([`versions`](distlab_components::versions)).
 //!
 //! # Invariants
-//! | | invariant | |
+//! | | invariant | meaning |
 //! |---|---|---|
-//! | 1 | `OnlyCoveredGo` | a version goes from a copy only when another one is there whose writer had seen it |
-//! | 2 | `HintsKept` | a hint goes only when its owner has what it says, or when it has been away for too long |
-//! | 3 | `TreesEqualStore` | a tree says of every key what the disk says, unless the key is marked |
-//! | 4 | `NamesOnce` | no two writes to a key have one name |
-//! | 5 | `AnsweredKept` | what a client was told is written is on W disks, and stays there when a node crashes |
-//! | 6 | `TombstonesKept` | a deletion is forgotten only when no member has a copy or a hint from before it |
-//! | 7 | `RingsMeet` | from whatever ring one server reads, all others write to that |
+//! | 1 | `OnlyCoveredGo` | a replica drops a version only if it stores another version whose writer had seen it |
+//! | 2 | `HintsKept` | a hint is dropped only if its owner has the data, or the hint window has expired |
+//! | 3 | `TreesEqualStore` | the Merkle trees match the disk for every key that is not marked dirty |
+//! | 4 | `NamesOnce` | no two writes to a key have the same dot |
+//! | 5 | `AnsweredKept` | an acknowledged write is on W disks, and stays there when a node crashes |
+//! | 6 | `TombstonesKept` | a tombstone is removed only if no member has an older version in a replica or hint |
+//! | 7 | `RingsMeet` | every server writes to each ring that another server reads from |
 //!
 //! They hold because:
-//! - a context says exactly what was seen, and a version replaces no more than that            (1: `machines/versions`)
-//! - an owner says what it has taken, and a hint that has changed since stays                   (2: `server/handoff.rs`)
-//! - every write to a copy marks its key                                                        (3: `server/mod.rs`)
-//! - a name is on the disk of who gives it before others hear of it                            (4: `server/writes.rs`)
-//! - a write that its client asks for again is known by its request, whoever has taken it        (1: `machines/versions`)
-//! - a node that forgets which names it has given goes on under another                         (4: `server/mod.rs`)
-//! - a node counts once, and acknowledges what is on its disk                                   (5: `server/writes.rs`)
-//! - a tombstone is forgotten when all owners have it, and no member has a hint for its key     (6: `server/tombstones.rs`)
-//! - a member goes one step further only when all have done the last one                        (7: `members.rs`)
+//! - A context lists exactly the versions that were read, and a write replaces only those (1:
+//!   `components/versions`).
+//! - A retried write is recognized by its request ID, whichever node accepted it (1: `components/versions`).
+//! - An owner acknowledges the versions that it received, and a hint that has changed since is kept (2:
+//!   `server/handoff.rs`).
+//! - Every write to a replica marks its key dirty (3: `server/mod.rs`).
+//! - A dot is durable on the node that issues it before it is sent to other nodes (4: `server/writes.rs`).
+//! - A node that forgets which dots it has issued continues as a new actor (4: `server/mod.rs`).
+//! - A node counts once toward a quorum, and acknowledges only durable writes (5: `server/writes.rs`).
+//! - A tombstone is removed when all owners have it and no member has a hint for its key (6:
+//!   `server/tombstones.rs`).
+//! - A member takes the next step of a membership change only when all members have taken the previous one
+//!   (7: `members.rs`).
 //!
-//! With vector clocks or timestamps the first does not hold: that is what they cost.
+//! Invariant 1 does not hold with vector clocks or timestamps, which can lose updates.
 //!
-//! # A member
+//! # States of a joining member
 //! ```text
-//!  outside --Change--> fetches --all members know--> has a copy --all have theirs--> read from --all read from it--> owns
+//!  outside --Change--> announced --all members know--> fetching --all have fetched--> serving reads
+//!                                                                                          |
+//!                                                  owner <--all read from the new ring-----'
 //! ```
-//! How that goes without two views of the ring that have nothing to do with each other, `members` says.
+//! [`members`] explains how these steps keep the quorums of any two nodes intersecting.
 //!
 //! # Deviations from the paper
-//! - Versions have dots, not vector clocks alone: the paper's clocks lose updates of clients that write through one node.
-//! - Gossip is about members only, as in the paper; the notes also spread failures by it.
-//! - A client knows the ring. It asks a coordinator, and never a quorum itself.
+//! - Versions use dots instead of plain vector clocks, which lose updates of clients that write through the
+//!   same node.
+//! - Gossip spreads only membership, as in the paper. In the lecture notes it also spreads failures.
+//! - Clients know the ring, but always send requests to a coordinator and never contact a quorum themselves.
 mod client;
 pub mod config;
 mod disk;
@@ -53,10 +61,11 @@ mod hints;
 mod invariants;
 pub mod members;
 mod message;
+mod old_names;
 pub mod reach;
 pub mod ring;
 mod server;
-mod shelves;
+mod sharded_map;
 mod table;
 
 pub use client::Client;
@@ -68,23 +77,25 @@ pub use invariants::Monitor;
 pub use message::{Answer, Ask, Call, Manner, Msg, Packet, Reply, Spot, Timer, What};
 pub use ring::{Member, Place, Plan, Ring};
 pub use server::Server;
-pub use shelves::Shelves;
+#[doc(hidden)]
+pub use sharded_map::ShardedMap as Shelves;
+pub use sharded_map::ShardedMap;
 use smallvec::SmallVec;
 pub use table::{Key, Table};
 
 use crate::gossip;
 
-/// Some nodes: of a request, mostly no more than a key has owners.
+/// A short list of nodes, usually no longer than the replication factor.
 pub type Nodes = SmallVec<[NodeId; 4]>;
 
-/// A node.
+/// A Dynamo node: a server or a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(clippy::large_enum_variant)] // there are few nodes, and nearly all are the large ones
+#[allow(clippy::large_enum_variant)] // there are few nodes, and most are servers
 pub enum Node {
-    /// One that keeps copies.
+    /// A node that stores replicas and coordinates requests.
     Server(Server),
-    /// One that asks them.
+    /// A node that sends requests to the servers.
     Client(Client),
 }
 
@@ -125,11 +136,11 @@ impl Protocol for Node {
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let list = |values: &[Value]| values.iter().cloned().collect::<Value>();
-        let (mut result, mut made) = (Value::Null, Value::Null);
+        let (mut result, mut written) = (Value::Null, Value::Null);
         match reply {
             Some(Reply::Got { values, .. }) => result = list(values),
             Some(Reply::Put { replaced, value, .. }) => {
-                (result, made) = (list(replaced), value.clone().unwrap_or_default());
+                (result, written) = (list(replaced), value.clone().unwrap_or_default());
             }
             Some(Reply::Unavailable { replaced, .. }) if !matches!(call, Call::Get { .. }) => {
                 result = list(replaced);
@@ -148,11 +159,11 @@ impl Protocol for Node {
             Call::Get { key, .. } => of("read", key, Value::Null, result),
             Call::Put { key, value: Some(value), .. } => of("write", key, value.clone(), result),
             Call::Put { key, value: None, .. } => of("delete", key, Value::Null, result),
-            // There was nothing to merge.
+            // The update found nothing to merge, so it only read.
             Call::Update { key, .. } if matches!(reply, Some(Reply::Got { .. })) => {
                 of("read", key, Value::Null, result)
             }
-            Call::Update { key, value, .. } => of("write", key, value.clone().unwrap_or(made), result),
+            Call::Update { key, value, .. } => of("write", key, value.clone().unwrap_or(written), result),
             Call::Change { .. }
             | Call::Send { .. }
             | Call::Reap { .. }

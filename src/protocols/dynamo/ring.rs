@@ -1,8 +1,8 @@
-//! Which nodes a key belongs to: whoever knows the same members agrees on everything.
+//! Key placement by consistent hashing. Nodes with the same membership compute the same owners for every key.
 //!
-//! The ring is that of [`distlab_hashing`]: every node has tokens, and a place belongs to the first
-//! token at or after it. Keys fall into equal partitions with fixed borders, each of which goes by its end (Dynamo's second
-//! strategy, section 6.2); without partitions each key goes by its own place (the first).
+//! The ring comes from [`distlab_hashing`]: every node has tokens, and a position belongs to the first token
+//! at or after it. Keys are grouped into equal, fixed partitions, each placed by its last position (strategy
+//! 2 in section 6.2 of the paper). Without partitions, each key is placed by its own position (strategy 1).
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -14,62 +14,62 @@ use distlab_hashing::ring::tokens::Rule;
 use distlab_hashing::ring::{self, HashRing, Placement, Server};
 use distlab_sim::{Invalid, NodeId, SortedSet};
 
-/// A node that may own keys.
+/// A member of the ring.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Member {
-    /// Which.
+    /// The member's node ID.
     pub node: NodeId,
-    /// Its name, from which its tokens are made.
+    /// The member's name, from which its tokens are derived.
     pub name: Arc<str>,
-    /// Where it stands: copies are on different racks, as far as there are any.
+    /// The member's rack. Replicas are placed on different racks as far as possible.
     #[serde(default)]
     pub rack: Option<Arc<str>>,
 }
 
-/// What a ring is made of.
+/// The parameters from which a [`Ring`] is built.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
-    /// The first members.
+    /// The initial members.
     pub members: Arc<[Member]>,
-    /// N: how many nodes own each key.
+    /// N: the replication factor, which is the number of owners of each key.
     pub n: u32,
-    /// Tokens a node.
+    /// The number of tokens (virtual nodes) per member.
     pub tokens: u32,
-    /// Whether tokens are as far apart as they can be, rather than at the hashes of names.
+    /// Whether tokens are evenly spaced instead of placed at the hashes of names.
     #[serde(default)]
     pub even: bool,
-    /// In how many equal partitions keys fall; `None`: each key goes by its own place.
+    /// The number of equal partitions, or `None` to place each key by its own position.
     #[serde(default)]
     pub partitions: Option<u32>,
-    /// Who has come since, and who has left.
+    /// The joins and removals since the start, in order.
     #[serde(default)]
     pub steps: Vec<Step>,
 }
 
-/// A member comes or leaves.
+/// A change to the members of a ring.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Step {
-    /// It comes.
+    /// A member joins.
     Join(Member),
-    /// It leaves.
+    /// A member leaves.
     Leave(NodeId),
 }
 
-/// Where a key is. Written down, it is the key.
+/// A key together with its position on the ring. It is serialized as the key alone.
 #[derive(Clone, Debug, Eq, Serialize, Deserialize)]
 #[serde(from = "Arc<str>", into = "Arc<str>")]
 pub struct Place {
-    /// On the ring.
+    /// The hash of the key, which is its position on the ring.
     pub hash: u64,
     /// The key.
     pub key: Arc<str>,
 }
 
 impl Place {
-    /// The place of a key.
+    /// Hashes `key` to find its position.
     pub fn of(key: Arc<str>) -> Self {
         Self { hash: HashFunction::Xxh3.of_bytes::<u64>(key.as_bytes()), key }
     }
@@ -77,7 +77,7 @@ impl Place {
 impl Ord for Place {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        // Mostly the two are one key that somebody has handed on.
+        // Equal keys usually share one allocation.
         let by_key =
             || if Arc::ptr_eq(&self.key, &other.key) { Ordering::Equal } else { self.key.cmp(&other.key) };
         self.hash.cmp(&other.hash).then_with(by_key)
@@ -95,7 +95,7 @@ impl PartialEq for Place {
         self.hash == other.hash && (Arc::ptr_eq(&self.key, &other.key) || self.key == other.key)
     }
 }
-/// Its place says enough.
+/// Hashes only the position, which already is a hash of the key.
 impl Hash for Place {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -113,19 +113,19 @@ impl From<Place> for Arc<str> {
     }
 }
 
-/// Which nodes a key belongs to. Equal if it is made of the same.
+/// The mapping from keys to their owners. Two rings are equal if their plans are equal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "Plan", into = "Plan")]
 pub struct Ring {
     plan: Plan,
-    /// The members, in the order of their numbers on the ring.
+    /// The members, indexed by their server numbers in `ring`.
     members: Vec<Member>,
     ring: HashRing,
-    /// The last place of each part that belongs to the same nodes.
+    /// The last position of each partition.
     ends: Vec<u64>,
-    /// The token that each part goes by.
+    /// For each partition, the index of the token that determines its owners.
     slots: Vec<usize>,
-    /// Of each part its owners, `n` each.
+    /// The owners of all partitions, `n` consecutive entries for each.
     owners: Vec<NodeId>,
     successor: Successor,
 }
@@ -167,8 +167,8 @@ impl From<Ring> for Plan {
     }
 }
 
-/// More partitions than that nobody needs.
-const MOST_PARTITIONS: u32 = 1 << 16;
+/// The maximum number of partitions.
+const MAX_PARTITIONS: u32 = 1 << 16;
 
 fn invalid(error: ring::Error) -> Invalid {
     match error {
@@ -212,15 +212,15 @@ fn apply(step: &Step, members: &mut Vec<Member>, ring: &mut HashRing) -> Result<
     Ok(())
 }
 
-/// The last place of every part of the ring that has the same owners, and the token that each goes by.
+/// Returns the last position of each partition, and the index of the token that determines its owners.
 fn parts(plan: &Plan, ring: &HashRing) -> Result<(Vec<u64>, Vec<usize>), Invalid> {
     let tokens: Vec<u64> = ring.lasts().into_iter().map(|it| it as u64).collect();
     let Some(count) = plan.partitions else {
-        // What is beyond the last token belongs to the first one.
-        let round = (tokens.last() != Some(&u64::MAX)).then_some((u64::MAX, 0));
-        return Ok(tokens.iter().copied().zip(0..).chain(round).unzip());
+        // Positions after the last token wrap around to the first token.
+        let wraparound = (tokens.last() != Some(&u64::MAX)).then_some((u64::MAX, 0));
+        return Ok(tokens.iter().copied().zip(0..).chain(wraparound).unzip());
     };
-    if !(1..=MOST_PARTITIONS).contains(&count) {
+    if !(1..=MAX_PARTITIONS).contains(&count) {
         return Err(Invalid::new("partitions", count, "from 1 to 65,536, or none"));
     }
     let end = |it: u32| ((u128::from(it + 1) << 64) / u128::from(count) - 1) as u64;
@@ -238,39 +238,39 @@ impl Ring {
         Ok(Self { plan, members, ring, ends, slots, owners, successor: Successor::default() })
     }
 
-    /// What it is made of.
+    /// Returns the parameters from which the ring was built.
     pub fn plan(&self) -> &Plan {
         &self.plan
     }
 
-    /// Everybody who may own keys.
+    /// Returns the current members.
     pub fn members(&self) -> &[Member] {
         &self.members
     }
 
-    /// Whether a node is a member.
+    /// Returns `true` if `node` is a member.
     pub fn has(&self, node: NodeId) -> bool {
         // Until a member leaves, a node's id is usually its index.
         let guess = self.members.get(node.index());
         guess.into_iter().chain(&self.members).any(|it| it.node == node)
     }
 
-    /// N: how many nodes own each key.
+    /// Returns N, the number of owners of each key.
     pub fn n(&self) -> usize {
         self.plan.n as usize
     }
 
-    /// In how many parts the ring falls, each with owners of its own.
+    /// Returns the number of partitions. Without fixed partitions, each range between two tokens is one.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// Never: there are members.
+    /// Always returns `false`, because a ring has at least one member.
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
 
-    /// The part in which a place is.
+    /// Returns the partition that contains the position `hash`.
     pub fn part(&self, hash: u64) -> usize {
         match self.plan.partitions {
             Some(count) => ((u128::from(hash) * u128::from(count)) >> 64) as usize,
@@ -278,24 +278,25 @@ impl Ring {
         }
     }
 
-    /// The first and the last place of a part.
+    /// Returns the first and last position of a partition.
     pub fn span(&self, part: usize) -> (u64, u64) {
         (part.checked_sub(1).map_or(0, |it| self.ends[it].wrapping_add(1)), self.ends[part])
     }
 
-    /// The owners of a part: its preference list's first N.
+    /// Returns the owners of a partition: the first N nodes of its preference list.
     pub fn owners(&self, part: usize) -> &[NodeId] {
         &self.owners[part * self.n()..][..self.n()]
     }
 
-    /// Whether a node is among the owners of a place.
+    /// Returns `true` if `node` is an owner of the key.
     #[inline]
     pub fn is_owner(&self, node: NodeId, place: &Place) -> bool {
-        // All are looked at: which of them it is cannot be foreseen.
+        // Compare with all owners: an early exit would be an unpredictable branch.
         self.owners(self.part(place.hash)).iter().fold(false, |is, it| is | (*it == node))
     }
 
-    /// The owners of a part, and after them all others in the order in which they stand in for those.
+    /// Returns the preference list of a partition: the owners, then all other members in the order in which
+    /// they substitute.
     pub fn order(&self, part: usize) -> Vec<NodeId> {
         self.preference(part).collect()
     }
@@ -304,8 +305,9 @@ impl Ring {
     pub(super) fn preference(&self, part: usize) -> impl Iterator<Item = NodeId> {
         let owners = self.owners(part);
         let (before, after) = self.ring.owners().split_at(self.slots[part]);
-        let mut met = SortedSet::new();
-        let members = after.iter().chain(before).filter(move |it| met.insert(**it)).take(self.members.len());
+        let mut visited = SortedSet::new();
+        let members =
+            after.iter().chain(before).filter(move |it| visited.insert(**it)).take(self.members.len());
         let others = members.map(|it| self.members[*it as usize].node).filter(|it| !owners.contains(it));
         owners.iter().copied().chain(others)
     }
@@ -356,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn an_even_ring_goes_round_in_order() {
+    fn an_even_ring_assigns_consecutive_owners() {
         let ring = Ring::try_from(plan(5, true, Some(5))).unwrap();
         for part in 0..5 {
             let first = ring.owners(part)[0].0;
@@ -365,18 +367,18 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_where_the_ring_of_hashing_has_it() {
+    fn owners_match_the_preference_list_of_the_hash_ring() {
         let ring = Ring::try_from(plan(7, false, None)).unwrap();
         for key in 0..500 {
             let key: Arc<str> = format!("key {key}").into();
-            let theirs = ring.ring.preference(ring::Key::Bytes(key.as_bytes()), 3, false).unwrap();
-            let ours = ring.owners(ring.part(Place::of(key).hash));
-            assert_eq!(ours, theirs.iter().map(|it| NodeId(*it)).collect::<Vec<_>>());
+            let expected = ring.ring.preference(ring::Key::Bytes(key.as_bytes()), 3, false).unwrap();
+            let actual = ring.owners(ring.part(Place::of(key).hash));
+            assert_eq!(actual, expected.iter().map(|it| NodeId(*it)).collect::<Vec<_>>());
         }
     }
 
     #[test]
-    fn who_leaves_again_was_never_there() {
+    fn a_join_and_a_leave_restore_the_owners() {
         let before = Ring::try_from(plan(4, false, Some(64))).unwrap();
         let steps = vec![Step::Join(member(9)), Step::Leave(NodeId(9))];
         let after = Ring::try_from(Plan { steps, ..plan(4, false, Some(64)) }).unwrap();

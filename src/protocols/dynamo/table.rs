@@ -13,9 +13,9 @@ use smallvec::SmallVec;
 
 use super::ring::Place;
 
-/// What says where it is in a table.
+/// A key of a [`Table`].
 pub trait Key: Ord {
-    /// A number that few others have, and whose first and last bits are spread evenly.
+    /// Returns a hash of the key whose highest and lowest bits are evenly distributed.
     fn spot(&self) -> u64;
 }
 
@@ -29,11 +29,12 @@ impl Key for u64 {
 impl Key for Place {
     #[inline]
     fn spot(&self) -> u64 {
-        self.hash.rotate_left(32) // the places that a node has may all begin alike
+        self.hash.rotate_left(32) // the hashes in one shard share their top bits
     }
 }
 
-/// Values by keys. It is gone through, compares, hashes, prints and is saved in their order, so nothing hangs on where they lie.
+/// A hash map that is iterated, compared, hashed, printed and serialized in key order, so its layout is never
+/// observable.
 #[derive(Clone)]
 pub struct Table<K, V>(HashTable<(K, V)>);
 
@@ -44,59 +45,59 @@ impl<K, V> Default for Table<K, V> {
 }
 
 impl<K: Key, V> Table<K, V> {
-    /// The value of a key.
+    /// Returns a reference to the value of `key`.
     #[inline]
     pub fn get(&self, key: &K) -> Option<&V> {
         self.0.find(key.spot(), |it| it.0 == *key).map(|it| &it.1)
     }
 
-    /// The value of a key, to be changed.
+    /// Returns a mutable reference to the value of `key`.
     #[inline]
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.0.find_mut(key.spot(), |it| it.0 == *key).map(|it| &mut it.1)
     }
 
-    /// A key and its value, to be changed or taken out.
+    /// Returns the entry of `key`, for modification or removal.
     #[inline]
     pub(super) fn entry(&mut self, key: &K) -> Option<OccupiedEntry<'_, (K, V)>> {
         self.0.find_entry(key.spot(), |it| it.0 == *key).ok()
     }
 
-    /// Adds a key that is not there.
+    /// Inserts a key that must not be present yet.
     #[inline]
     pub fn add(&mut self, key: K, value: V) -> &mut V {
         &mut self.0.insert_unique(key.spot(), (key, value), |it| it.0.spot()).into_mut().1
     }
 
-    /// Takes a key out; returns its value.
+    /// Removes `key` and returns its value.
     pub fn remove(&mut self, key: &K) -> Option<V> {
         self.entry(key).map(|it| it.remove().0.1)
     }
 
-    /// The entries of some keys, in their order.
+    /// Iterates in key order over the entries whose keys satisfy `wanted`.
     pub fn select(&self, wanted: impl Fn(&K) -> bool) -> impl Iterator<Item = (&K, &V)> {
         let mut found: SmallVec<[&(K, V); 4]> = self.0.iter().filter(|it| wanted(&it.0)).collect();
         found.sort_unstable_by_key(|it| &it.0);
         found.into_iter().map(|(key, value)| (key, value))
     }
 
-    /// All entries, in their order.
+    /// Iterates over all entries in key order.
     #[inline(never)]
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.select(|_| true)
     }
 
-    /// Whether something is true of any entry.
-    pub fn any(&self, is_true: impl Fn(&K, &V) -> bool) -> bool {
-        self.0.iter().any(|(key, value)| is_true(key, value))
+    /// Returns `true` if any entry satisfies `predicate`.
+    pub fn any(&self, predicate: impl Fn(&K, &V) -> bool) -> bool {
+        self.0.iter().any(|(key, value)| predicate(key, value))
     }
 
-    /// How many keys there are.
+    /// Returns the number of keys.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if the table has no keys.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -168,7 +169,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn is_what_a_plain_map_is(steps in prop::collection::vec((0u64..40, prop::option::of(0u8..2)), 0..200), cut in 0usize..4) {
+        fn behaves_like_a_plain_map(steps in prop::collection::vec((0u64..40, prop::option::of(0u8..2)), 0..200), cut in 0usize..4) {
             let ((table, plain), (other, other_plain)) = (both(&steps), both(&steps[..steps.len().saturating_sub(cut)]));
             prop_assert_eq!((table == other, table.cmp(&other)), (plain == other_plain, plain.cmp(&other_plain)));
             prop_assert_eq!((format!("{table:?}"), Fingerprint::of(&table)), (format!("{plain:?}"), Fingerprint::of(&plain)));

@@ -1,11 +1,12 @@
-//! How soon all members know that somebody comes.
+//! Tests how fast gossip spreads a join to all members.
 use super::*;
 use crate::shared::some_seeds;
 use distlab::protocols::dynamo::members::Topic;
 use distlab::sim::{Distribution, Network};
 use std::cell::Cell;
 
-/// Demers et al. (1987): both ways, 100 nodes know after 6.5 rounds on average; a round is a second.
+/// According to Demers et al. (1987), push-pull gossip reaches 100 nodes in 6.5 rounds on average. A round
+/// takes one second.
 #[test]
 fn a_join_is_known_to_100_nodes_after_six_rounds_and_a_half() {
     let (rounds, runs) = (Cell::new(0), Cell::new(0));

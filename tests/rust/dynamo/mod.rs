@@ -1,7 +1,7 @@
-//! Dynamo under storms: whatever happens, no write is lost, nothing comes back that was replaced, and copies become alike.
+//! Tests of Dynamo under faults: no write is lost, no overwritten value returns, and replicas converge.
+mod fault_injection;
 mod joining;
 mod mutants;
-mod storm;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use distlab::sim::{self, Error, Invariants, NodeId, OpId, Time, World};
 
 pub const MS: Time = 1_000_000;
 
-/// Servers from node 0 on, which own all keys or some, and do everything as often as a short run needs it.
+/// Returns a configuration for the servers `0..servers`, with intervals that suit a short run.
 pub fn config(servers: u32) -> Config {
     let members = (0..servers).map(member).collect();
     let plan = Plan { members, n: 3, tokens: 4, even: false, partitions: Some(8), steps: Vec::new() };
@@ -45,14 +45,14 @@ pub fn member(id: u32) -> Member {
     Member { node: NodeId(id), name: format!("n{id}").into(), rack: None }
 }
 
-/// Servers, and clients after them.
+/// A test cluster. Its nodes are the servers, then the clients.
 pub struct Cluster {
     pub world: World<Node>,
     pub config: Arc<Config>,
-    /// Also those that have come or gone since.
+    /// All servers, including those that have joined or left.
     pub servers: Vec<NodeId>,
     pub clients: Vec<NodeId>,
-    /// What an administrator has asked for.
+    /// The membership changes that were requested.
     pub changes: Vec<Change>,
 }
 
@@ -86,7 +86,7 @@ impl Cluster {
         }
     }
 
-    /// Asks for one more change of members. Who comes is a node of its own.
+    /// Requests a membership change. For a join, also spawns the new server.
     pub fn change(&mut self, member: Member, joins: bool) {
         if joins {
             let server = Node::Server(Server::new(self.config.clone()));
@@ -97,7 +97,7 @@ impl Cluster {
         self.spread();
     }
 
-    /// Tells somebody who is up of all changes.
+    /// Announces all membership changes to one server that is up.
     pub fn spread(&mut self) {
         let Some(asked) = self.servers.iter().copied().find(|it| self.server(*it).is_some()) else { return };
         for (number, change) in (1..).zip(self.changes.clone()) {
@@ -105,7 +105,7 @@ impl Cluster {
         }
     }
 
-    /// The ring by which everybody goes, if no change is under way.
+    /// Returns the ring that all servers use, or `None` during a membership change.
     pub fn ring(&self) -> Option<Arc<Ring>> {
         let view = |id: &NodeId| self.server(*id)?.view.as_ref();
         let ring = &view(&self.servers[0])?.ring;
@@ -118,16 +118,16 @@ impl Cluster {
         self.world.node(server).disk().record(place).map(|it| it.siblings.clone()).unwrap_or_default()
     }
 
-    /// Every key of which somebody has a copy.
+    /// Returns all keys of which any server has a replica.
     pub fn places(&self) -> BTreeSet<Place> {
         let copies = |id: &NodeId| self.world.node(*id).disk().copies.between(0, u64::MAX);
         self.servers.iter().flat_map(copies).map(|(place, _)| place.clone()).collect()
     }
 
-    /// Whether nothing is under way, and all owners of each key have the same of it.
-    pub fn rests(&self) -> bool {
+    /// Returns `true` if no request is in flight and the owners of each key have equal replicas.
+    pub fn has_converged(&self) -> bool {
         let Some(ring) = self.ring() else { return false };
-        // An administrator is not answered by who crashes then.
+        // A membership call gets no reply if its server crashes.
         let answers = |op: &sim::Op<Node>| op.answer.is_some() || matches!(op.call, Call::Change { .. });
         let answered = self.world.history().ops().iter().all(answers);
         let idle = |id: &NodeId| {
@@ -141,7 +141,7 @@ impl Cluster {
         answered && self.servers.iter().all(idle) && self.places().iter().all(alike)
     }
 
-    /// All versions that servers have of a key.
+    /// Returns the versions of a key on all servers.
     pub fn held(&self, place: &Place) -> Vec<Arc<Version>> {
         self.servers.iter().flat_map(|it| self.copy(*it, place).versions().to_vec()).collect()
     }
@@ -159,7 +159,7 @@ pub fn get(key: &str) -> Call {
     Call::Get { key: key.into(), manner: Manner::default() }
 }
 
-/// What a write was answered: its client's name for it, and what its writer had seen.
+/// Returns the request ID and the causal history of an acknowledged write.
 pub fn written(
     reply: &Reply,
 ) -> Option<(distlab::components::versions::Dot, &distlab::components::versions::Seen)> {

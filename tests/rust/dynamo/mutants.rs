@@ -1,33 +1,36 @@
-//! Servers that break one rule each: the test of the tests.
-use super::storm::Storm;
+//! Mutation tests: the invariants must detect each deliberate bug.
+use super::fault_injection::FaultRun;
 use super::*;
 use distlab::protocols::dynamo::Mutant;
 
-/// Each breaks the invariant that its rule is for, in a storm that everybody survives who keeps the rule.
+/// Each mutant violates the invariant that its rule protects, under faults that the correct protocol
+/// survives.
 #[test]
-fn storms_find_who_breaks_a_rule() {
-    let usual = Storm::default();
-    let deletes = Storm { deletes: true, window: 100 * MS, grace: Some(150 * MS), keys: 2, ..usual };
-    let storms = [
+fn fault_injection_catches_every_mutant() {
+    let usual = FaultRun::default();
+    let deletes = FaultRun { deletes: true, window: 100 * MS, grace: Some(150 * MS), keys: 2, ..usual };
+    let scenarios = [
         (Mutant::ReapEarly, deletes, "TombstonesKept"),
         (Mutant::SameActor, deletes, "NamesOnce"),
-        (Mutant::CountTwice, Storm { servers: 3, hints: Hints::Next, w: 3, ..usual }, "AnsweredKept"),
+        (Mutant::CountTwice, FaultRun { servers: 3, hints: Hints::Next, w: 3, ..usual }, "AnsweredKept"),
         (Mutant::OneClock, usual, "OnlyCoveredGo"),
-        (Mutant::HastyRing, Storm { changes: true, ..usual }, "RingsMeet"),
+        (Mutant::HastyRing, FaultRun { changes: true, ..usual }, "RingsMeet"),
         (Mutant::DropHint, usual, "HintsKept"),
         (Mutant::Unmarked, usual, "TreesEqualStore"),
-        (Mutant::AckBeforeSync, Storm { servers: 3, w: 3, ..usual }, "AnsweredKept"),
+        (Mutant::AckBeforeSync, FaultRun { servers: 3, w: 3, ..usual }, "AnsweredKept"),
     ];
     let mut missed = Vec::new();
-    for (mutant, storm, breaks) in storms {
+    for (mutant, scenario, breaks) in scenarios {
         let broken = |seed: &u64| {
-            (Storm { mutant: Some(mutant), ..storm }).play(*seed).is_err_and(|why| why.starts_with(breaks))
+            (FaultRun { mutant: Some(mutant), ..scenario })
+                .execute(*seed)
+                .is_err_and(|why| why.starts_with(breaks))
         };
         match (0..400).find(broken) {
             Some(seed) => {
                 println!("{mutant:?}: seed {seed}: {breaks}");
-                let kept = storm.play(seed).err();
-                assert_eq!(kept, None, "{mutant:?}: seed {seed} breaks without it, too");
+                let kept = scenario.execute(seed).err();
+                assert_eq!(kept, None, "{mutant:?}: seed {seed} also fails without the mutant");
             }
             None => missed.push((mutant, breaks)),
         }

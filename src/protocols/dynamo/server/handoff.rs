@@ -1,17 +1,18 @@
-//! Hints: what owners have missed, kept in a store of its own and handed off when they can be reached again.
+//! Hinted handoff: writes for unreachable owners are kept in a separate store, and delivered when the owners
+//! are back.
 //!
 //! ```text
-//!  Store for others [keep_hint] --> HandOff [hand_off] --> Took [on_took]: it may go, and only now
-//!                                     ^      '--no answer: the owner is passed over
-//!                                     '--it is heard of again
-//!  the owner is away for longer than hints are kept [give_up]: they go, and no more are taken
+//!  Store as hint [keep_hint] --> HandOff [hand_off] --> Took [on_handoff_ack]: only now the hint is dropped
+//!                                  ^      '--timeout: the owner is marked unreachable
+//!                                  '--a message from the owner arrives
+//!  the hint window expires [on_window_expired]: the owner's hints are dropped, and new ones are refused
 //! ```
 use super::*;
 use crate::dynamo::disk::Hint;
 use crate::dynamo::ring::Ring;
 
 impl Server {
-    /// Keeps versions for owners who cannot be reached. Whether there is room.
+    /// Stores versions as a hint for unreachable owners. Returns `false` if the hint is refused.
     pub(super) fn keep_hint(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet, owners: &[NodeId]) -> bool {
         self.keep_hint_within(cx, packet, owners, self.config.most_hints as usize)
     }
@@ -47,55 +48,56 @@ impl Server {
         hint.owners.dedup();
         cx.write(Write::Hint(packet.place.clone(), Some(hint)));
         for owner in owners {
-            self.expect_back(cx, owner);
+            self.start_hint_window(cx, owner);
         }
-        self.hand_off_soon(cx);
+        self.schedule_handoff(cx);
         true
     }
 
-    /// Hints for an owner are kept for so long.
-    fn expect_back(&mut self, cx: &mut Cx<'_, Node>, owner: NodeId) {
+    /// Starts the hint window for `owner`, unless it has already started.
+    fn start_hint_window(&mut self, cx: &mut Cx<'_, Node>, owner: NodeId) {
         if !self.away.contains_key(&owner) {
             self.away.insert(owner, false);
             cx.arm(Timer::Window(owner), Span::exactly(self.config.window));
         }
     }
 
-    /// It has come up, and finds hints on its disk.
-    pub(super) fn mind_old_hints(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Resumes the handoff of the hints that are on the disk after a restart.
+    pub(super) fn resume_handoff(&mut self, cx: &mut Cx<'_, Node>) {
         let hints = cx.disk().hints.clone();
         for owner in hints.values().flat_map(|it| &it.owners) {
-            self.expect_back(cx, *owner);
+            self.start_hint_window(cx, *owner);
         }
-        self.hand_off_soon(cx);
+        self.schedule_handoff(cx);
     }
 
-    /// How long it waits for an owner that should have taken hints.
-    fn patience(&self) -> u64 {
+    /// Returns the time that the server waits for an owner to acknowledge hints.
+    fn handoff_timeout(&self) -> u64 {
         self.config.timeout.saturating_mul(2)
     }
 
-    /// The time from one hand-off to the next, in which at least one hint is allowed.
-    fn pause(&self) -> u64 {
-        self.patience().max(1_000_000_000 / u64::from(self.config.hint_rate.max(1)))
+    /// Returns the interval between two batches of hints, which is long enough for the rate limit to allow
+    /// one hint.
+    fn handoff_interval(&self) -> u64 {
+        self.handoff_timeout().max(1_000_000_000 / u64::from(self.config.hint_rate.max(1)))
     }
 
-    /// Sees to it that hints are handed off.
-    pub(super) fn hand_off_soon(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Arms the handoff timer if there are hints and it is not armed yet.
+    pub(super) fn schedule_handoff(&mut self, cx: &mut Cx<'_, Node>) {
         if self.handing.is_none() && !cx.disk().hints.is_empty() {
             self.handing = Some(SortedSet::new());
-            cx.arm(Timer::HandOff, Span::exactly(self.pause()));
+            cx.arm(Timer::HandOff, Span::exactly(self.handoff_interval()));
         }
     }
 
-    /// Hands off to all owners that can be reached, as much as is allowed at a time. Those who were sent some the last time and
-    /// have taken none are passed over.
+    /// Sends the next batch of hints to the reachable owners, within the rate limit. First marks the owners
+    /// that acknowledged nothing of the previous batch as unreachable.
     pub(super) fn hand_off(&mut self, cx: &mut Cx<'_, Node>) {
         for owner in self.handing.take().into_iter().flatten() {
-            self.pass_over(cx, owner);
+            self.mark_unreachable(cx, owner);
         }
         let hints = cx.disk().hints.clone();
-        let rate = u128::from(self.config.hint_rate) * u128::from(self.pause()) / 1_000_000_000;
+        let rate = u128::from(self.config.hint_rate) * u128::from(self.handoff_interval()) / 1_000_000_000;
         let (mut left, mut sent) = (rate.max(1), SortedSet::new());
         for (place, hint) in hints.iter() {
             for owner in hint.owners.iter().filter(|it| !self.down.has(**it)) {
@@ -118,25 +120,26 @@ impl Server {
         }
         if !sent.is_empty() {
             self.handing = Some(sent);
-            cx.arm(Timer::HandOff, Span::exactly(self.pause()));
+            cx.arm(Timer::HandOff, Span::exactly(self.handoff_interval()));
         }
     }
 
-    /// Another node brings what this one has missed. Whether it is kept.
-    pub(super) fn take_over(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
+    /// Stores versions that another node hands off. Returns `true` if they were stored.
+    pub(super) fn accept_handoff(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
         let view = self.view();
         let owners = |ring: &Ring| ring.owners(ring.part(packet.place.hash)).to_vec();
         let (now, next) = (owners(&view.ring), view.next.as_ref().map(|it| owners(&it.ring)));
-        // Who will own it may have fetched all that there was before this came.
+        // A future owner may have finished fetching before these versions arrived, so it needs a hint.
         let new = |it: &NodeId| *it != cx.id && !now.contains(it);
         let late: Vec<NodeId> = next.into_iter().flatten().filter(new).collect();
         // The limit does not apply: nodes with full stores would refuse each other's hints, and the change would never end.
-        self.take_copy(cx, packet)
+        self.accept_replica(cx, packet)
             && (late.is_empty() || self.keep_hint_within(cx, packet, &late, usize::MAX))
     }
 
-    /// Stores a copy if this node owns the key, and otherwise a hint for the owners. Returns `false` if there is no room.
-    pub(super) fn take_copy(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
+    /// Stores a replica if this node owns the key, and otherwise a hint for the owners. Returns `false` if
+    /// the hint is refused.
+    pub(super) fn accept_replica(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) -> bool {
         let (own, view) = (cx.id, self.view());
         let owns = |ring: &Ring| ring.is_owner(own, &packet.place);
         let will_own = view.next.as_ref().is_some_and(|it| owns(&it.ring));
@@ -149,56 +152,57 @@ impl Server {
         self.keep_hint(cx, packet, &owners)
     }
 
-    /// An owner has what it had missed.
-    pub(super) fn on_took(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, packet: &Packet) {
+    /// Handles an owner's acknowledgement of a hint.
+    pub(super) fn on_handoff_ack(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, packet: &Packet) {
         if let Some(handing) = &mut self.handing {
             handing.remove(&from);
         }
         let Some(hint) = cx.disk().hints.get(&packet.place) else { return };
         if packet.siblings.merged(&hint.record.siblings).is_some() {
-            return; // more has come since
+            return; // the hint has gained versions since it was sent
         }
         let mut hint = hint.clone();
         hint.owners.retain(|it| *it != from);
-        self.keep_or_forget(cx, &packet.place, hint);
-        self.hand_off_soon(cx);
+        self.write_or_drop_hint(cx, &packet.place, hint);
+        self.schedule_handoff(cx);
     }
 
-    /// Keeps a hint as long as somebody needs it.
-    fn keep_or_forget(&self, cx: &mut Cx<'_, Node>, place: &Place, hint: Hint) {
+    /// Writes the hint back, or deletes it if no owner needs it anymore.
+    fn write_or_drop_hint(&self, cx: &mut Cx<'_, Node>, place: &Place, hint: Hint) {
         if !hint.owners.is_empty() {
             return cx.write(Write::Hint(place.clone(), Some(hint)));
         }
         cx.write(Write::Hint(place.clone(), None));
         let (disk, hint) = (cx.disk(), hint.record);
         match disk.record(place).map(|it| (it, disk.actor(cx.id, it.turn))) {
-            None if hint.last(disk.actor(cx.id, hint.turn)) > 0 => self.forget(cx, hint.turn),
-            // Writes that it named while it stood in for others are not in its own copy.
+            None if hint.last(disk.actor(cx.id, hint.turn)) > 0 => self.advance_epoch(cx, hint.turn),
+            // Dots that this node issued as a substitute are not in its own replica.
             Some((copy, own)) if hint.last(own) > copy.last(own) => {
-                self.forget(cx, own.turn);
-                self.rename(cx, place);
+                self.advance_epoch(cx, own.turn);
+                self.move_to_current_epoch(cx, place);
             }
             _ => {}
         }
     }
 
-    /// An owner has been away for too long, unless it is back and only has not taken everything yet.
-    pub(super) fn give_up(&mut self, cx: &mut Cx<'_, Node>, owner: NodeId) {
+    /// Drops the hints for `owner` if it is still unreachable. If it is back and has hints left, restarts the
+    /// window.
+    pub(super) fn on_window_expired(&mut self, cx: &mut Cx<'_, Node>, owner: NodeId) {
         let hints = cx.disk().hints.clone();
-        let concerned = |(_, hint): &(&Place, &Hint)| hint.owners.contains(&owner);
+        let is_for_owner = |(_, hint): &(&Place, &Hint)| hint.owners.contains(&owner);
         if !self.down.has(owner) {
             self.away.remove(&owner);
-            if hints.iter().any(|it| concerned(&it)) {
-                self.expect_back(cx, owner);
+            if hints.iter().any(|it| is_for_owner(&it)) {
+                self.start_hint_window(cx, owner);
             }
             return;
         }
         self.away.insert(owner, true);
         let mut count = 0;
-        for (place, hint) in hints.iter().filter(concerned) {
+        for (place, hint) in hints.iter().filter(is_for_owner) {
             let mut hint = hint.clone();
             hint.owners.retain(|it| *it != owner);
-            self.keep_or_forget(cx, place, hint);
+            self.write_or_drop_hint(cx, place, hint);
             count += 1;
         }
         if count > 0 {
@@ -208,14 +212,16 @@ impl Server {
         }
     }
 
-    /// Whether it may drop what an owner has missed: that has been away for too long, or owns the key no more.
-    pub fn lets_go(&self, owner: NodeId, place: &Place) -> bool {
+    /// Returns `true` if the server may drop an undelivered hint: the hint window has expired, or `owner` no
+    /// longer owns the key.
+    pub fn may_drop_hint(&self, owner: NodeId, place: &Place) -> bool {
         let owns =
             self.view.as_ref().is_some_and(|it| it.ring.owners(it.ring.part(place.hash)).contains(&owner));
         !owns || self.away.get(&owner) == Some(&true)
     }
 
-    /// Hints for those who own a key no more are for those who do. Nobody takes them from one who is lost.
+    /// Redirects hints for former owners to the current owners. A lost node drops its hints, because no node
+    /// would accept them.
     pub(super) fn readdress_hints(&mut self, cx: &mut Cx<'_, Node>) {
         let (ring, hints) = (self.view().ring.clone(), cx.disk().hints.clone());
         let is_lost = self.view().lost.contains(&cx.id);
@@ -234,7 +240,7 @@ impl Server {
                 hint.owners = owners.iter().copied().filter(|it| *it != cx.id).collect();
                 hint.owners.sort_unstable();
             }
-            self.keep_or_forget(cx, place, hint);
+            self.write_or_drop_hint(cx, place, hint);
         }
     }
 }

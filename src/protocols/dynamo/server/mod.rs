@@ -1,101 +1,106 @@
-//! A server: its copies, and the way from an input to the part that deals with it.
-mod copying;
+//! The server: its state, the dispatch of inputs to the submodules, and updates of its replicas.
+mod anti_entropy;
+mod fast_writes;
 mod handoff;
-mod moving;
 mod reads;
+mod rebalancing;
 mod requests;
 mod tombstones;
-mod trees;
 mod writes;
 
 use std::sync::Arc;
 
+pub use anti_entropy::PartitionTree;
 use distlab_components::answered::Answered;
 use distlab_components::versions::{Dot, Rule, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
-pub use moving::Fetching;
-pub use requests::{Asker, Home, Request, Work};
+pub use rebalancing::Fetching;
+pub use requests::{Placement, Request, Requester, Work};
 pub use tombstones::Tombstones;
-pub use trees::Grown;
 
-use super::client::PATIENCE;
+use super::client::CLIENT_TIMEOUT_FACTOR;
 use super::config::{Config, Mutant};
 use super::disk::{Disk, Record, Write};
 use super::members::{Fact, Topic, View};
 use super::message::{Call, Msg, Packet, Reply, Timer};
-use super::reach::Silent;
+use super::reach::Unreachable;
 use super::ring::Place;
 use super::{GOSSIP, Node, Nodes, Table};
 use crate::gossip::{self, Style};
 
-/// So many versions of one key are noted: somebody writes without having read.
-const MANY: usize = 100;
+/// A key with at least this many siblings is noted in the trace, because clients are writing it without
+/// reading.
+const MANY_SIBLINGS: usize = 100;
 
-/// A server. All but `config` is volatile: a new one needs nothing else.
+/// A Dynamo server. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Server {
-    /// How it is set up.
+    /// The cluster's configuration.
     pub config: Arc<Config>,
-    /// Who belongs, as far as it knows; nothing before it has come up.
+    /// The server's view of the membership, or `None` before it has started.
     #[serde(default)]
     pub view: Option<View>,
-    /// What spreads that.
+    /// The gossip protocol that spreads membership information.
     #[serde(default)]
     pub gossip: gossip::Node<Topic, Fact>,
-    /// Who did not answer it.
+    /// The nodes that timed out.
     #[serde(default)]
-    pub down: Silent,
-    /// What it coordinates, or has handed on.
+    pub down: Unreachable,
+    /// The requests that the server coordinates or has forwarded, by request number.
     #[serde(default)]
     pub requests: Table<u64, Request>,
-    /// How many requests there were.
+    /// The last request number issued.
     #[serde(default)]
     count: u64,
-    /// Where it waits for answers: how many requests there were when it began to.
+    /// The value of `count` when [`Timer::Wait`] was armed, or `None` if that timer is not armed.
     #[serde(default)]
     waits: Option<u64>,
-    /// The last write that it has taken of each lane of a client: one that comes twice is taken once.
+    /// The last accepted write of each client lane, used to ignore duplicates.
     #[serde(default)]
     taken: Answered<()>,
-    /// Whether a request may have come in an earlier life already, and be carried out: a message can arrive twice.
+    /// Whether the server restarted so recently that a request may be a duplicate of one that it executed
+    /// before the crash.
     #[serde(default)]
     unsure: bool,
-    /// Owners for whom it has hints, and whether they have been away for too long to get any more.
+    /// The owners for which the server has hints. The value is `true` once the owner's hint window has
+    /// expired.
     #[serde(default)]
     away: SortedMap<NodeId, bool>,
-    /// Whether the time to hand off is set, and to whom something is on its way.
+    /// The owners that have not acknowledged any hint of the last batch, or `None` if [`Timer::HandOff`] is
+    /// not armed.
     #[serde(default)]
     handing: Option<SortedSet<NodeId>>,
-    /// The trees of the parts that it owns, as far as they were needed.
+    /// The Merkle trees of the server's partitions, built on first use.
     #[serde(default)]
-    trees: SortedMap<u32, Arc<Grown>>,
-    /// With whom it has compared last.
+    trees: SortedMap<u32, Arc<PartitionTree>>,
+    /// A counter that selects the next anti-entropy peer, round robin.
     #[serde(default)]
     compared: u32,
-    /// Tombstones, by age.
+    /// The state of tombstone garbage collection.
     #[serde(default)]
     tombstones: Tombstones,
-    /// What it will own after a change, and does not have yet.
+    /// The data transfer for the current membership change, if any.
     #[serde(default)]
     fetching: Option<Fetching>,
-    /// How many requests there were when it began to go by the rings that it goes by.
+    /// The value of `count` when the server last switched the rings that it uses.
     #[serde(default)]
     since: u64,
-    /// The last write that it has told a client of, by its client's name, and on how many nodes it had to be.
+    /// The last write that the server acknowledged: its key, request ID and W. Only the invariant monitor
+    /// reads it.
     #[serde(default)]
     pub told: Option<(Place, Dot, u32)>,
 }
 
 impl Server {
-    /// A server before its first start.
+    /// Creates a server that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self {
             config,
             view: None,
             gossip: gossip::Node::default(),
-            down: Silent::default(),
+            down: Unreachable::default(),
             requests: Table::default(),
             count: 0,
             waits: None,
@@ -113,54 +118,55 @@ impl Server {
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        let kept = cx.disk();
-        // A disk that was wiped has forgotten which life this is; where nobody counts lives, nothing is wiped.
-        let lives = cx.boots().max(kept.lives + 1);
-        let blank = if kept.lives == 0 { lives } else { kept.blank };
-        let turn = kept.turn.max(1);
+        let disk = cx.disk();
+        // A wiped disk has lost the incarnation number, so also use the boot count. A backend that does not
+        // count boots never wipes disks.
+        let lives = cx.boots().max(disk.lives + 1);
+        let blank = if disk.lives == 0 { lives } else { disk.blank };
+        let turn = disk.turn.max(1);
         self.gossip = gossip::Node::new(self.config.gossip, Style::Both, Vec::new());
-        self.gossip.facts = kept.facts.clone();
-        self.find_old_tombstones(cx.disk());
-        self.count = u64::from(lives) << 32; // answers to what it asked in an earlier life may still come
+        self.gossip.facts = disk.facts.clone();
+        self.load_tombstones(cx.disk());
+        self.count = u64::from(lives) << 32; // responses to an earlier incarnation may still arrive
         cx.write(Write::Life(lives, blank, turn));
         if lives > 1 {
             self.unsure = true;
-            // Half as long again, since clocks differ.
-            let patience = self.config.timeout.saturating_mul(PATIENCE);
-            cx.arm(Timer::Sure, Span::exactly(patience.saturating_add(patience / 2)));
+            // Add 50 % to allow for clock drift.
+            let client_timeout = self.config.timeout.saturating_mul(CLIENT_TIMEOUT_FACTOR);
+            cx.arm(Timer::Sure, Span::exactly(client_timeout.saturating_add(client_timeout / 2)));
         }
-        self.come_to_know(cx);
+        self.update_membership(cx);
         cx.lift(&GOSSIP, |cx| self.gossip.on_start(cx));
         if let Some(every) = self.config.compare {
             cx.arm(Timer::Compare, Span::exactly(every));
         }
-        self.mind_tombstones(cx);
-        self.mind_old_hints(cx);
+        self.arm_grace_timer(cx);
+        self.resume_handoff(cx);
     }
 
-    /// What it takes itself for part of.
+    /// Returns the server's view of the membership.
     fn view(&self) -> &View {
-        self.view.as_ref().expect("it looked at it when the input came")
+        self.view.as_ref().expect("every handler initializes the view first")
     }
 
-    /// Whatever was changed from outside, it knows a ring.
-    fn wake(&mut self) {
+    /// Initializes the view if it is missing, which can also happen after the state was edited from outside.
+    fn ensure_view(&mut self) {
         if self.view.is_none() {
             self.view = Some(View::new(self.config.ring.clone()));
         }
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
-        if self.hears(cx, from, &msg) {
+        if self.accept_sender(cx, from, &msg) {
             self.handle(cx, from, msg);
         }
     }
 
     /// Marks the sender as reachable. Returns `false` if it was removed as lost, so that its message must be ignored.
-    fn hears(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: &Msg) -> bool {
-        self.wake();
+    fn accept_sender(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: &Msg) -> bool {
+        self.ensure_view();
         if self.view().lost.contains(&from) {
-            // It may have been away for so long that it would bring back what is deleted.
+            // A lost node may have been down for so long that it would resurrect deleted values.
             if !matches!(msg, Msg::Gossip(gossip::Msg::Rest(_))) {
                 cx.send(from, Msg::Gossip(gossip::Msg::Rest(self.gossip.facts.clone())));
             }
@@ -168,71 +174,71 @@ impl Server {
         }
         if self.down.remove(cx, from) {
             self.away.remove(&from);
-            self.hand_off_soon(cx);
+            self.schedule_handoff(cx);
         }
         true
     }
 
     fn handle(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
-            Msg::Ask(ask) => self.on_ask(cx, ask),
+            Msg::Ask(ask) => self.on_request(cx, ask),
             Msg::Store { request, packet, copy, hints } => {
                 self.on_store(cx, from, request, &packet, copy, hints.as_deref());
             }
             Msg::Stored { request, took } => self.on_stored(cx, from, request, took),
-            Msg::Pass { request, ask } => self.on_pass(cx, from, request, ask),
-            Msg::Passed { request, answer } => self.on_passed(cx, request, answer),
+            Msg::Pass { request, ask } => self.on_forwarded(cx, from, request, ask),
+            Msg::Passed { request, answer } => self.on_forwarded_response(cx, request, answer),
             Msg::Read { request, place } => {
                 let siblings = held(cx.disk(), &place);
                 cx.send(from, Msg::Holds { request, siblings });
             }
-            Msg::Holds { request, siblings } => self.on_holds(cx, from, request, siblings),
+            Msg::Holds { request, siblings } => self.on_read_response(cx, from, request, siblings),
             Msg::Ping => cx.send(from, Msg::Pong),
             Msg::Pong => {}
             Msg::HandOff(packet) => {
-                if self.take_over(cx, &packet) {
+                if self.accept_handoff(cx, &packet) {
                     cx.send(from, Msg::Took(packet));
                 }
             }
-            Msg::Took(packet) => self.on_took(cx, from, &packet),
+            Msg::Took(packet) => self.on_handoff_ack(cx, from, &packet),
             Msg::Compare { made, spots } => self.on_compare(cx, from, made, &spots),
             Msg::Leaf { made, leaf, keys } => self.on_leaf(cx, from, made, leaf, &keys),
             Msg::Differs(packet) => self.on_differs(cx, from, &packet),
-            Msg::Bury(packet) => self.on_bury(cx, from, packet),
-            Msg::Buried(packet) => self.on_buried(cx, from, &packet),
-            Msg::Forget(packet) => self.forget_tombstone(cx, &packet),
+            Msg::Bury(packet) => self.on_reap_proposal(cx, from, packet),
+            Msg::Buried(packet) => self.on_reap_ack(cx, from, &packet),
+            Msg::Forget(packet) => self.remove_tombstone(cx, &packet),
             Msg::Fetch { number } => self.on_fetch(cx, from, number),
             Msg::Contents { number, packets } => self.on_contents(cx, from, number, &packets),
             Msg::Gossip(msg) => {
                 cx.lift(&GOSSIP, |cx| self.gossip.on_message(cx, from, msg));
-                self.come_to_know(cx);
+                self.update_membership(cx);
             }
             Msg::Told { .. } | Msg::Members(_) => cx.note("answer to a server", 0),
         }
     }
 
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
-        self.wake();
+        self.ensure_view();
         match timer {
-            Timer::Wait => self.look_who_is_silent(cx),
+            Timer::Wait => self.on_timeout(cx),
             Timer::Sure => self.unsure = false,
             Timer::Probe => self.down.probe(cx, self.config.probe),
             Timer::HandOff => self.hand_off(cx),
-            Timer::Window(owner) => self.give_up(cx, owner),
+            Timer::Window(owner) => self.on_window_expired(cx, owner),
             Timer::Compare => self.compare_with_next(cx),
-            Timer::Grace => self.tombstones_age(cx),
-            Timer::Fetch => self.fetch_again(cx),
+            Timer::Grace => self.on_grace_expired(cx),
+            Timer::Fetch => self.send_fetches(cx),
             Timer::Gossip(timer) => cx.lift(&GOSSIP, |cx| self.gossip.on_timer(cx, timer)),
-            Timer::Retry(_) => {} // fired by hand at the wrong node
+            Timer::Retry(_) => {} // a client's timer, fired manually on a server
         }
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
-        self.wake();
+        self.ensure_view();
         let reply = match call {
             Call::Change { number, change } => {
                 self.gossip.learn(Topic::Change(number), Fact::Change(change));
-                self.come_to_know(cx);
+                self.update_membership(cx);
                 Reply::Done
             }
             Call::Send { key, to } => {
@@ -244,7 +250,7 @@ impl Server {
             }
             Call::Reap { key } => self.reap(cx, Place::of(key)),
             Call::Owners { key } => {
-                Reply::Owners { nodes: Home::of(self.view().reads(), &Place::of(key), 0).order() }
+                Reply::Owners { nodes: Placement::of(self.view().reads(), &Place::of(key), 0).order() }
             }
             Call::Compare { with } => {
                 self.compare(cx, with);
@@ -269,9 +275,9 @@ impl Server {
         ]
     }
 
-    // -- copies ---------------------------------------------------------------------------------------
+    // -- replicas -------------------------------------------------------------------------------------
 
-    /// Adds versions to its copy of a key.
+    /// Merges the versions in `packet` into the server's replica of the key.
     ///
     /// Fast path: a version that replaces exactly one other is swapped in place. Without it, the default workload of
     /// `dl.Dynamo()` executes 9 % more instructions, and 16 clients that only write 31 % more.
@@ -280,27 +286,28 @@ impl Server {
         let succeeds = |new: &Arc<Version>| {
             cx.write_in_place(|disk| {
                 let siblings = &mut disk.copies.get_mut(&packet.place)?.siblings;
-                let old = siblings.succeed(new)?;
+                let old = siblings.replace_one(new)?;
                 count = siblings.versions().len();
                 Some(move || Write::Replace(packet.place.clone(), new.dot, old))
             })
         };
         if self.only_value(packet).is_some_and(succeeds) {
-            return self.changed(cx, &packet.place, count);
+            return self.on_replica_changed(cx, &packet.place, count);
         }
         self.merge(cx, packet);
     }
 
-    /// Its copy of a key has changed, and has so many versions now.
+    /// Marks a key dirty after its replica has changed. `count` is the new number of siblings.
     #[inline]
-    fn changed(&mut self, cx: &mut Cx<'_, Node>, place: &Place, count: usize) {
-        if count >= MANY {
+    fn on_replica_changed(&mut self, cx: &mut Cx<'_, Node>, place: &Place, count: usize) {
+        if count >= MANY_SIBLINGS {
             cx.note("siblings", count as u64);
         }
-        self.mark(place);
+        self.mark_dirty(place);
     }
 
-    /// The one version of a packet, if those that it does not replace can stay as they are, and need not be copied.
+    /// Returns the packet's only version if it can be applied in place: it is not a tombstone, and the rule
+    /// is not last write wins.
     fn only_value<'a>(&self, packet: &'a Packet) -> Option<&'a Arc<Version>> {
         match packet.siblings.versions() {
             [new] if new.value.is_some() && self.config.versions != Rule::Timestamp => Some(new),
@@ -308,8 +315,8 @@ impl Server {
         }
     }
 
-    /// Merges a packet into its copy of the key. A single version is written as a change rather than as a new list of
-    /// siblings; without that, a workload of 16 clients executes 10 % more instructions.
+    /// Merges a packet into the replica of its key. A single version is written as a change rather than as a
+    /// new list of siblings; without that, a workload of 16 clients executes 10 % more instructions.
     fn merge(&mut self, cx: &mut Cx<'_, Node>, packet: &Packet) {
         let Packet { place, siblings } = packet;
         if siblings.is_empty() {
@@ -318,7 +325,8 @@ impl Server {
         let disk = cx.disk();
         let known = disk.record(place);
         let change = known.zip(self.only_value(packet)).and_then(|(record, new)| {
-            // A name that this node has given stays on its disk, though the write may have come from elsewhere before.
+            // A dot that this node issued must be recorded on its disk, even if the version is already
+            // superseded.
             record.siblings.change(new).filter(|it| !it.is_none() || new.dot.actor.node != cx.id)
         });
         let (write, count) = match (change, known) {
@@ -337,28 +345,28 @@ impl Server {
                     },
                 };
                 if record.siblings.is_deleted() {
-                    self.bear_in_mind(cx, place);
+                    self.track_tombstone(cx, place);
                 }
                 let count = record.siblings.versions().len();
                 (Write::Record(place.clone(), Some(record)), count)
             }
         };
         cx.write(write);
-        self.changed(cx, place, count);
+        self.on_replica_changed(cx, place, count);
     }
 
-    /// It forgets versions, and with them which names it has given to writes of that key. Where it may have given some under
-    /// the name that it uses now, it goes on under another.
-    fn forget(&self, cx: &mut Cx<'_, Node>, turn: u32) {
+    /// Starts a new epoch if `turn` is the current one. Call this after dropping versions with dots from
+    /// epoch `turn`, so that those dots are never reissued.
+    fn advance_epoch(&self, cx: &mut Cx<'_, Node>, turn: u32) {
         let Disk { lives, blank, turn: now, .. } = *cx.disk();
         if turn == now && !self.breaks(Mutant::SameActor) {
             cx.write(Write::Life(lives, blank, now + 1));
         }
     }
 
-    /// It has forgotten some of the names that it has given to writes of a key, but not all that it has of the key: from now on it
-    /// counts there, too, under the name that it uses now.
-    fn rename(&self, cx: &mut Cx<'_, Node>, place: &Place) {
+    /// Moves the remaining replica and hint of a key to the current epoch, after some of the key's dots were
+    /// forgotten.
+    fn move_to_current_epoch(&self, cx: &mut Cx<'_, Node>, place: &Place) {
         let disk = cx.disk();
         let turn = disk.turn;
         let copy = disk.record(place).filter(|it| it.turn != turn).cloned();
@@ -372,8 +380,8 @@ impl Server {
         }
     }
 
-    /// Another node has not answered in time: it is passed over until it is heard of.
-    fn pass_over(&mut self, cx: &mut Cx<'_, Node>, node: NodeId) {
+    /// Marks a node that timed out as unreachable, until a message from it arrives.
+    fn mark_unreachable(&mut self, cx: &mut Cx<'_, Node>, node: NodeId) {
         self.down.add(cx, node, self.config.probe);
     }
 
@@ -382,12 +390,12 @@ impl Server {
     }
 }
 
-/// All that a node has of a key: its copy, and what it keeps for others.
+/// Returns all versions of a key that a node stores, in its replica and in its hint.
 pub(super) fn held(disk: &Disk, place: &Place) -> Siblings {
-    together([disk.record(place), disk.hints.get(place).map(|it| &it.record)])
+    merge_records([disk.record(place), disk.hints.get(place).map(|it| &it.record)])
 }
 
-fn together([own, hint]: [Option<&Record>; 2]) -> Siblings {
+fn merge_records([own, hint]: [Option<&Record>; 2]) -> Siblings {
     let own = own.map(|it| it.siblings.clone()).unwrap_or_default();
     match hint {
         Some(hint) => own.merged(&hint.siblings).unwrap_or(own),

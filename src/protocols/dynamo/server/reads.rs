@@ -1,24 +1,25 @@
-//! Reads: all owners are asked, R of them are waited for, and whoever lacks something is repaired.
-use super::writes::Writing;
+//! Reads: the coordinator queries all owners, waits for R responses, and repairs stale replicas.
+use super::writes::PendingWrite;
 use super::*;
 use crate::dynamo::config::Repair;
 use crate::dynamo::message::{Answer, Ask};
 
-/// A read on its way.
+/// A read that the server coordinates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Reading {
-    /// Where the key belongs.
-    pub home: Home,
-    /// Who was asked.
+#[serde(rename = "Reading")]
+pub struct PendingRead {
+    /// The placement of the key.
+    pub home: Placement,
+    /// The nodes that have been queried.
     pub asked: Vec<NodeId>,
-    /// What they have, in the order in which they answered.
+    /// The responses, in order of arrival.
     pub answers: Vec<(NodeId, Siblings)>,
-    /// Whether it is answered.
+    /// Whether the read has produced its result for the client.
     pub told: bool,
 }
 
-impl Reading {
-    /// All that was found.
+impl PendingRead {
+    /// Returns the merged versions of all responses.
     fn found(&self) -> Siblings {
         let mut all = Siblings::default();
         for (_, siblings) in &self.answers {
@@ -43,15 +44,15 @@ impl Reading {
 
 impl Server {
     /// Coordinates a read.
-    pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
-        let home = Home::of(self.view().reads(), &ask.place, ask.quorum.n);
-        let reading = Reading { home, asked: Vec::new(), answers: Vec::new(), told: false };
+    pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
+        let home = Placement::of(self.view().reads(), &ask.place, ask.quorum.n);
+        let reading = PendingRead { home, asked: Vec::new(), answers: Vec::new(), told: false };
         self.count += 1;
         let request = Request { asker, ask, work: Work::Read(Box::new(reading)), waits: Nodes::new() };
         self.read_from_others(cx, self.count, request);
     }
 
-    /// Asks all that can be reached and have not been asked.
+    /// Queries the reachable owners and substitutes that have not been queried yet.
     pub(super) fn read_from_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
         let Work::Read(reading) = &mut request.work else { return };
         let mut involved = self.involved(cx.id, std::slice::from_ref(&reading.home));
@@ -70,30 +71,37 @@ impl Server {
                 request.waits.push(node);
             }
         }
-        self.see_if_read(cx, number, request);
+        self.advance_read(cx, number, request);
     }
 
-    pub(super) fn on_holds(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, siblings: Siblings) {
+    pub(super) fn on_read_response(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        from: NodeId,
+        number: u64,
+        siblings: Siblings,
+    ) {
         let Some(request) = self.requests.get_mut(&number) else { return };
         let Request { work: Work::Read(reading), waits, ask, .. } = request else { return };
         if !waits.contains(&from) {
-            return; // it came twice
+            return; // a duplicate
         }
         waits.retain(|it| *it != from);
         reading.answers.push((from, siblings));
         if (waits.is_empty() || !reading.told && reading.is_enough(ask))
             && let Some(request) = self.requests.remove(&number)
         {
-            self.see_if_read(cx, number, request);
+            self.advance_read(cx, number, request);
         }
     }
 
-    /// Answers a read when enough nodes have said what they have, and repairs copies when all have.
-    fn see_if_read(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
+    /// Responds to the client once the quorum is reached, and starts read repair once all nodes have
+    /// responded.
+    fn advance_read(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
         let Work::Read(reading) = &mut request.work else { return };
         let enough = reading.is_enough(&request.ask);
         if !enough && !request.waits.is_empty() {
-            return self.keep(cx, number, request);
+            return self.await_responses(cx, number, request);
         }
         if !reading.told {
             reading.told = true;
@@ -109,39 +117,46 @@ impl Server {
             }
         }
         if !request.waits.is_empty() {
-            return self.keep(cx, number, request);
+            return self.await_responses(cx, number, request);
         }
-        // Nobody asks who has left what it was told long ago: it may be deleted, and forgotten.
+        // A node that has left must not repair. Tombstone removal no longer consults it, so it could
+        // resurrect deleted values.
         if self.config.repair != Repair::Off && !self.has_left(cx.id) {
             self.repair(cx, &request.ask, reading);
         }
-        self.one_less(cx);
+        self.on_request_finished(cx);
     }
 
-    /// Answers a read once its result is on as many nodes as a write, so that no later read sees less. The read itself stays open:
-    /// owners outside its quorum are repaired afterwards, or they would stay behind for good.
-    fn repair_before(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>, reading: &mut Reading) {
+    /// Responds to a read once its result is on a write quorum, so that no later read returns older data. The
+    /// read stays open, so that owners outside its quorum are repaired afterwards.
+    fn repair_before(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        asker: Requester,
+        ask: Arc<Ask>,
+        reading: &mut PendingRead,
+    ) {
         let (siblings, fastest) = (reading.found(), reading.fastest(cx.id));
         let have = reading.answers.iter().filter(|it| it.1 == siblings).map(|it| it.0);
         let stored: Nodes = have.collect();
         let answer = Answer::Got { siblings: siblings.clone(), fastest };
         let homes = self.homes(&ask);
-        // Hints will go: only owners count here.
-        if siblings.is_empty() || self.count(&ask).is_enough(&homes, &[], &stored) {
+        // Hints are temporary, so only owners count here.
+        if siblings.is_empty() || self.quorum_rule(&ask).is_enough(&homes, &[], &stored) {
             return self.answer(cx, asker, &ask, answer);
         }
-        // The write below repairs those that have answered.
+        // The write below repairs the nodes that have responded.
         reading.answers.iter_mut().for_each(|it| it.1 = siblings.clone());
         let packet = Packet::to_store(ask.place.clone(), siblings);
         let involved = self.involved(cx.id, &homes);
         let stands = involved.stands.iter().copied().filter(|it| stored.contains(&it.0)).collect();
         let (copies, answer) = (stored.clone(), Some(answer));
-        let writing = Writing { packet, homes, copies, stands, stored, answer };
-        self.begin_writing(cx, asker, ask, writing, involved);
+        let writing = PendingWrite { packet, homes, copies, stands, stored, answer };
+        self.start_write(cx, asker, ask, writing, involved);
     }
 
-    /// Sends those owners what they lack who have answered.
-    fn repair(&mut self, cx: &mut Cx<'_, Node>, ask: &Ask, reading: &Reading) {
+    /// Sends the merged versions to each owner whose response was stale.
+    fn repair(&mut self, cx: &mut Cx<'_, Node>, ask: &Ask, reading: &PendingRead) {
         let packet = Packet::to_store(ask.place.clone(), reading.found());
         let owners = reading.home.owners();
         for (node, siblings) in reading.answers.iter().filter(|it| owners.contains(&it.0)) {

@@ -1,10 +1,10 @@
-//! Requests: who coordinates them, and who is passed over because it does not answer.
+//! Request routing and timeouts: chooses the coordinator, and replaces nodes that do not respond.
 //!
 //! ```text
-//!  Ask [on_ask] --a write to an owner that can reach all others--> copied [copy]
-//!               --it is an owner, or among the first N that can be reached--> coordinated [coordinate]
-//!               --another one is--> Pass --> Passed [on_passed] --> Told
-//!  some do not answer [look_who_is_silent] --> they are passed over, and others asked in their place
+//!  Ask [on_request] --a write at an owner that can reach all nodes--> fast path [write_fast]
+//!                   --this node is an owner, or among the first N reachable nodes--> [coordinate]
+//!                   --otherwise--> Pass --> Passed [on_forwarded_response] --> Told
+//!  timeout [on_timeout] --> the silent nodes are marked unreachable, and substitutes are contacted
 //! ```
 use std::borrow::Cow;
 
@@ -12,40 +12,40 @@ use distlab_components::answered::{Memory, Session};
 
 use super::*;
 use crate::dynamo::config::Hints;
-use crate::dynamo::hints::stand_ins;
+use crate::dynamo::hints::hint_holders;
 use crate::dynamo::message::{Answer, Ask};
 use crate::dynamo::ring::Ring;
-use crate::dynamo::server::copying::Copying;
-use crate::dynamo::server::reads::Reading;
-use crate::dynamo::server::writes::{Homes, Writing};
+use crate::dynamo::server::fast_writes::FastWrite;
+use crate::dynamo::server::reads::PendingRead;
+use crate::dynamo::server::writes::{PendingWrite, Placements};
 
-/// Something that a server does for a client.
+/// A client request in progress on a server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Request {
-    /// Who is told what comes of it.
-    pub asker: Asker,
-    /// What is wanted.
+    /// The node that receives the response.
+    pub asker: Requester,
+    /// The client's request.
     pub ask: Arc<Ask>,
-    /// How far it is.
+    /// The server's role in the request, and its progress.
     pub work: Work,
-    /// Who has not answered yet.
+    /// The nodes that have not responded yet.
     pub waits: Nodes,
 }
 
-/// Who is told what comes of a request.
+/// The node that receives the response to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Asker {
+#[serde(rename = "Asker", rename_all = "snake_case")]
+pub enum Requester {
     /// The client.
     Client,
-    /// A member that has handed it on, by its number for it.
+    /// The member that forwarded the request, and its number for the request.
     Member(NodeId, u64),
 }
 
-impl Asker {
-    /// Tells it what has come of a request.
+impl Requester {
+    /// Sends the response to this requester.
     #[inline]
-    pub(super) fn tell(self, cx: &mut Cx<'_, Node>, ask: &Ask, answer: Answer) {
+    pub(super) fn respond(self, cx: &mut Cx<'_, Node>, ask: &Ask, answer: Answer) {
         match self {
             Self::Client => {
                 let Session { client, lane, seq } = ask.session;
@@ -56,22 +56,22 @@ impl Asker {
     }
 }
 
-/// How far a request is.
+/// A server's role in a request, with the state for that role.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Work {
-    /// Another member coordinates it.
+    /// The server has forwarded the request to another member.
     Pass,
-    /// A write that it coordinates.
-    Write(Box<Writing>),
-    /// A read that it coordinates.
-    Read(Box<Reading>),
-    /// A write that it coordinates, as long as all is well.
-    Copy(Copying),
+    /// The server coordinates a write.
+    Write(Box<PendingWrite>),
+    /// The server coordinates a read.
+    Read(Box<PendingRead>),
+    /// The server coordinates a write on the fast path.
+    Copy(FastWrite),
 }
 
 impl Work {
-    /// What is written, if anything is.
+    /// Returns the versions that are being written, if any.
     pub fn packet(&self) -> Option<&Packet> {
         match self {
             Self::Write(it) => Some(&it.packet),
@@ -81,35 +81,37 @@ impl Work {
     }
 }
 
-/// Where a key belongs by a ring.
+/// The placement of a key on one ring.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Home {
+#[serde(rename = "Home")]
+pub struct Placement {
     /// The ring.
     #[serde(with = "distlab_data::shared")]
     pub ring: Arc<Ring>,
-    /// The part.
+    /// The key's partition.
     pub part: u32,
-    /// How many owners count.
+    /// The number of owners that take part in the request.
     pub n: u32,
 }
 
-impl Home {
-    /// Where a place belongs, if so many owners take part; 0: all.
+impl Placement {
+    /// Returns the placement of a key with at most `n` owners, or with all owners if `n` is 0.
     pub fn of(ring: &Arc<Ring>, place: &Place, n: u32) -> Self {
-        Self { ring: ring.clone(), part: ring.part(place.hash) as u32, n: taking_part(ring, n) }
+        Self { ring: ring.clone(), part: ring.part(place.hash) as u32, n: owner_count(ring, n) }
     }
 
-    /// Its owners.
+    /// Returns the owners that take part.
     pub fn owners(&self) -> &[NodeId] {
         &self.ring.owners(self.part as usize)[..self.n as usize]
     }
 
-    /// Its owners, and after them all others.
+    /// Returns the preference list: the owners, followed by all other members.
     pub fn order(&self) -> Vec<NodeId> {
         self.ring.order(self.part as usize)
     }
 
-    /// Returns the prefix of [`order`](Self::order) that has a reachable stand-in for every owner, or all of it.
+    /// Returns the shortest prefix of [`order`](Self::order) that has a reachable substitute for every owner,
+    /// or else the whole list.
     fn candidates(&self, is_up: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
         let mut order = self.ring.preference(self.part as usize);
         let mut found: Vec<NodeId> = order.by_ref().take(self.n as usize).collect();
@@ -124,13 +126,14 @@ impl Home {
     }
 }
 
-/// How many owners take part in what asks for so many; 0: all.
-fn taking_part(ring: &Ring, n: u32) -> u32 {
-    let most = ring.n() as u32;
-    if n == 0 { most } else { n.min(most) }
+/// Returns the number of owners that take part in a request for `n` owners, where 0 means all.
+fn owner_count(ring: &Ring, n: u32) -> u32 {
+    let max = ring.n() as u32;
+    if n == 0 { max } else { n.min(max) }
 }
 
-/// Whom a request is about to involve: who gets or has a copy, and who stands in for whom.
+/// The nodes that a request contacts: the reachable owners, and pairs of a substitute and the owner that it
+/// replaces.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Involved {
     pub copies: Nodes,
@@ -138,7 +141,7 @@ pub(super) struct Involved {
 }
 
 impl Involved {
-    /// All of them, each once.
+    /// Returns the owners and substitutes, without duplicates.
     pub fn all(&self) -> Cow<'_, [NodeId]> {
         if self.stands.is_empty() {
             return Cow::Borrowed(&self.copies);
@@ -154,50 +157,51 @@ impl Involved {
 }
 
 impl Server {
-    pub(super) fn on_ask(&mut self, cx: &mut Cx<'_, Node>, ask: Arc<Ask>) {
+    pub(super) fn on_request(&mut self, cx: &mut Cx<'_, Node>, ask: Arc<Ask>) {
         let is_lost = self.view().lost.contains(&cx.id);
         if is_lost || ask.made < self.view().made {
             cx.send(ask.session.client, Msg::Members(self.gossip.facts.clone()));
         }
         if !is_lost {
-            self.take(cx, Asker::Client, ask);
+            self.accept(cx, Requester::Client, ask);
         }
     }
 
-    /// Another member hands a request on.
-    pub(super) fn on_pass(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, request: u64, ask: Arc<Ask>) {
-        self.take(cx, Asker::Member(from, request), ask);
+    /// Handles a request that another member has forwarded.
+    pub(super) fn on_forwarded(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, request: u64, ask: Arc<Ask>) {
+        self.accept(cx, Requester::Member(from, request), ask);
     }
 
-    /// Takes a request, but no write twice.
-    fn take(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
+    /// Starts a request, unless it is a duplicate of a write.
+    fn accept(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
         if ask.what.writes() {
             let mut is_new = false;
             self.taken.once(0, &ask.session, Memory::All, || is_new = true);
             if !is_new {
                 return;
             }
-            if let Some(home) = self.calm_home(cx.id, &ask) {
-                return self.copy(cx, asker, ask, home);
+            if let Some(home) = self.fast_path_placement(cx.id, &ask) {
+                return self.write_fast(cx, asker, ask, home);
             }
         }
         self.dispatch(cx, asker, ask);
     }
 
-    /// Coordinates a request, or hands it on to one who should.
-    fn dispatch(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
+    /// Coordinates a request, or forwards it to the first reachable node of the preference list.
+    fn dispatch(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
         let own = cx.id;
         let n = ask.quorum.n;
         let owns = |ring: &Arc<Ring>| {
-            ring.owners(ring.part(ask.place.hash))[..taking_part(ring, n) as usize].contains(&own)
+            ring.owners(ring.part(ask.place.hash))[..owner_count(ring, n) as usize].contains(&own)
         };
         if self.view().writes().any(owns) {
             return self.coordinate(cx, asker, ask);
         }
-        let home = Home::of(self.view().reads(), &ask.place, n);
+        let home = Placement::of(self.view().reads(), &ask.place, n);
         let is_up = |node: &NodeId| *node == own || !self.down.has(*node) && !ask.skip.contains(node);
-        let stands_in = self.config.sloppy && self.config.hints != Hints::Off && self.view().ring.has(own);
-        let order = if stands_in { home.candidates(|it| is_up(&it)) } else { home.owners().to_vec() };
+        let may_substitute =
+            self.config.sloppy && self.config.hints != Hints::Off && self.view().ring.has(own);
+        let order = if may_substitute { home.candidates(|it| is_up(&it)) } else { home.owners().to_vec() };
         let mut reachable = order.into_iter().filter(is_up).take(home.n as usize);
         let Some(first) = reachable.next() else {
             return self.answer(cx, asker, &ask, Answer::Unavailable { reached: 0, spread: false });
@@ -208,48 +212,50 @@ impl Server {
         self.count += 1;
         cx.send(first, Msg::Pass { request: self.count, ask: ask.clone() });
         let request = Request { asker, ask, work: Work::Pass, waits: Nodes::from_elem(first, 1) };
-        self.keep(cx, self.count, request);
+        self.await_responses(cx, self.count, request);
     }
 
-    fn coordinate(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
+    fn coordinate(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
         if ask.what.writes() { self.write(cx, asker, ask) } else { self.read(cx, asker, ask) }
     }
 
-    /// The one who coordinates it has an answer.
-    pub(super) fn on_passed(&mut self, cx: &mut Cx<'_, Node>, request: u64, answer: Answer) {
+    /// Relays the coordinator's response to a forwarded request.
+    pub(super) fn on_forwarded_response(&mut self, cx: &mut Cx<'_, Node>, request: u64, answer: Answer) {
         if let Some(it) = self.requests.remove(&request) {
             self.answer(cx, it.asker, &it.ask, answer);
-            self.one_less(cx);
+            self.on_request_finished(cx);
         }
     }
 
-    /// A request is over: perhaps it was the last one by an old ring.
-    pub(super) fn one_less(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Resumes a membership change, which may have been waiting for the request that has just finished.
+    pub(super) fn on_request_finished(&mut self, cx: &mut Cx<'_, Node>) {
         if self.view().next.is_some() {
-            self.come_to_know(cx);
+            self.update_membership(cx);
         }
     }
 
-    /// Tells whoever has asked.
-    pub(super) fn answer(&self, cx: &mut Cx<'_, Node>, asker: Asker, ask: &Ask, mut answer: Answer) {
+    /// Sends the response to the requester.
+    pub(super) fn answer(&self, cx: &mut Cx<'_, Node>, asker: Requester, ask: &Ask, mut answer: Answer) {
         if let Answer::Unavailable { spread, .. } = &mut answer {
-            // Whoever was asked before may have done it, and be silent since; or this node, and has forgotten it.
+            // The write may have been executed by a node that timed out earlier, or by this node before a
+            // crash.
             *spread |= self.unsure || !ask.skip.is_empty();
         }
-        asker.tell(cx, ask, answer);
+        asker.respond(cx, ask, answer);
     }
 
-    /// Where a write belongs.
-    pub(super) fn homes(&self, ask: &Ask) -> Homes {
-        let mut homes = Homes::new();
+    /// Returns the placement of the key on each ring that receives writes.
+    pub(super) fn homes(&self, ask: &Ask) -> Placements {
+        let mut homes = Placements::new();
         for ring in self.view().writes() {
-            homes.push(Home::of(ring, &ask.place, ask.quorum.n));
+            homes.push(Placement::of(ring, &ask.place, ask.quorum.n));
         }
         homes
     }
 
-    /// Whom a request for a key involves, as far as this node can reach them. Whom the client cannot reach, it tries itself.
-    pub(super) fn involved(&self, own: NodeId, homes: &[Home]) -> Involved {
+    /// Returns the owners and substitutes to contact, according to this node's own failure detector. Nodes
+    /// that only the client could not reach are included.
+    pub(super) fn involved(&self, own: NodeId, homes: &[Placement]) -> Involved {
         let is_up = |node: NodeId| node == own || !self.down.has(node);
         let mut found = Involved::default();
         for home in homes {
@@ -261,17 +267,17 @@ impl Server {
             }
             if !owners.iter().all(|it| is_up(*it)) {
                 let order = home.candidates(is_up);
-                found.stands.extend(stand_ins(self.config.hints, &order, owners.len(), own, is_up));
+                found.stands.extend(hint_holders(self.config.hints, &order, owners.len(), own, is_up));
             }
         }
         found.stands.dedup();
         found
     }
 
-    // -- waiting ----------------------------------------------------------------------------------------
+    // -- timeouts ---------------------------------------------------------------------------------------
 
-    /// Keeps a request until everybody has answered, or has not for too long.
-    pub(super) fn keep(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Request) {
+    /// Stores a request until all nodes have responded or timed out.
+    pub(super) fn await_responses(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Request) {
         self.requests.add(number, request);
         if self.waits.is_none() {
             self.waits = Some(self.count);
@@ -279,16 +285,17 @@ impl Server {
         }
     }
 
-    /// Those who have not answered what was asked before the timer was set are passed over.
-    pub(super) fn look_who_is_silent(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Times out the requests that began before the timer was armed: marks their silent nodes unreachable,
+    /// and contacts others.
+    pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(until) = self.waits.take() else { return };
         let late = || self.requests.select(|number| *number <= until);
         let silent: SortedSet<_> = late().flat_map(|it| &it.1.waits).copied().collect();
         let late: Vec<u64> = late().map(|it| *it.0).collect();
-        silent.into_iter().for_each(|node| self.pass_over(cx, node));
+        silent.into_iter().for_each(|node| self.mark_unreachable(cx, node));
         for number in late {
             let Some(mut request) = self.requests.remove(&number) else { continue };
-            request.note_all();
+            request.leave_fast_path();
             let silent = std::mem::take(&mut request.waits);
             match request.work {
                 Work::Pass => {
@@ -303,6 +310,6 @@ impl Server {
             self.waits = Some(self.count);
             cx.arm(Timer::Wait, Span::exactly(self.config.timeout));
         }
-        self.one_less(cx);
+        self.on_request_finished(cx);
     }
 }

@@ -1,52 +1,59 @@
-//! Writes: a version is made, goes to all owners, and is answered when W nodes have it.
+//! Writes: the coordinator creates a version, sends it to all owners, and acknowledges it when W nodes have
+//! stored it.
 //!
-//! While members change, it goes to the owners by both rings, and W of each must have it. Whoever stands in for an owner counts in
-//! its place, but nobody counts twice.
+//! During a membership change the version goes to the owners in both rings, and needs a quorum in each. In a
+//! sloppy quorum a substitute counts in place of an owner, but no node counts twice.
 use std::borrow::Cow;
 
 use distlab_components::versions::{Rule, Stamp, Version};
 use distlab_sim::{Aside, Hashed};
 use smallvec::SmallVec;
 
-use super::copying::told;
+use super::fast_writes::acknowledged;
 use super::requests::Involved;
 use super::*;
 use crate::dynamo::config::Quorum;
 use crate::dynamo::message::{Answer, Ask};
 
-/// Where a write belongs: by one ring, or by two while members change.
-pub type Homes = SmallVec<[Home; 1]>;
+/// The placements of a key: one, or two during a membership change.
+pub type Placements = SmallVec<[Placement; 1]>;
 
-/// A write on its way.
+/// A write that the server coordinates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Writing {
-    /// What is written.
+#[serde(rename = "Writing")]
+pub struct PendingWrite {
+    /// The key and the versions to store.
     pub packet: Arc<Hashed<Packet>>,
-    /// Where it belongs, by each ring.
-    pub homes: Homes,
-    /// Who was sent a copy.
+    /// The placement of the key on each ring.
+    pub homes: Placements,
+    /// The owners to which the write was sent.
     pub copies: Nodes,
-    /// Who was sent it for whom.
+    /// The hints that were sent, as pairs of a substitute and the owner that it replaces.
     pub stands: Vec<(NodeId, NodeId)>,
-    /// Who has it.
+    /// The nodes that have stored the write.
     pub stored: Nodes,
-    /// The answer, until it is given.
+    /// The response for the client, or `None` once it has been sent.
     pub answer: Option<Answer>,
 }
 
-/// By which rule nodes count for a write.
+/// The rule that decides whether a set of nodes is a write quorum.
 #[derive(Clone, Copy)]
-pub(super) struct Count {
+pub(super) struct QuorumRule {
     quorum: Quorum,
-    /// Whether those count who stand in for owners.
+    /// Whether substitutes count toward W.
     sloppy: bool,
-    /// Whether a node counts for its own copy and for a hint: a mistake, to be found.
+    /// Whether a node with both a replica and a hint counts twice. Only a mutant sets this.
     twice: bool,
 }
 
-impl Count {
-    /// Whether a write is on enough nodes, if it is on those that are `stored`.
-    pub(super) fn is_enough(self, homes: &[Home], stands: &[(NodeId, NodeId)], stored: &[NodeId]) -> bool {
+impl QuorumRule {
+    /// Returns `true` if the nodes in `stored` form a write quorum on every ring.
+    pub(super) fn is_enough(
+        self,
+        homes: &[Placement],
+        stands: &[(NodeId, NodeId)],
+        stored: &[NodeId],
+    ) -> bool {
         let Self { quorum, sloppy, twice } = self;
         if stored.len() < quorum.w as usize && !twice {
             return false;
@@ -58,7 +65,7 @@ impl Count {
             if stands.is_empty() {
                 return primaries >= quorum.w.max(quorum.pw) as usize;
             }
-            // Who stands in for an owner that has it will give it up: the two are one.
+            // A substitute does not count if its owner has the write too, because it will drop its hint.
             let missing = |owner: &NodeId| owners.contains(owner) && !stored.contains(owner);
             let stands = |node: &&NodeId| {
                 sloppy && stands.iter().any(|(holder, owner)| holder == *node && missing(owner))
@@ -72,32 +79,33 @@ impl Count {
 
 impl Server {
     /// Coordinates a write.
-    pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, ask: Arc<Ask>) {
+    pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
         let homes = self.homes(&ask);
         let mut involved = self.involved(cx.id, &homes);
         if !involved.all().contains(&cx.id) {
-            // Whoever gives a name to a write must remember it.
+            // The node that issues a dot must store it, so the coordinator keeps a hint.
             let owner = homes[0].owners().iter().find(|it| !involved.copies.contains(it)).copied();
             involved.stands.push((cx.id, owner.unwrap_or(homes[0].owners()[0])));
         }
-        if !self.count(&ask).is_enough(&homes, &involved.stands, &involved.all()) {
+        if !self.quorum_rule(&ask).is_enough(&homes, &involved.stands, &involved.all()) {
             return self.answer(cx, asker, &ask, Answer::Unavailable { reached: 0, spread: false });
         }
-        let (packet, answer) = self.name(cx, &ask);
+        let (packet, answer) = self.prepare_write(cx, &ask);
         let (copies, stands, stored) = Default::default();
-        let writing = Writing { packet, homes, copies, stands, stored, answer: Some(answer) };
-        self.begin_writing(cx, asker, ask, writing, involved);
+        let writing = PendingWrite { packet, homes, copies, stands, stored, answer: Some(answer) };
+        self.start_write(cx, asker, ask, writing, involved);
     }
 
-    /// What is to be stored of a write, and what its client is told then.
-    pub(super) fn name(&self, cx: &Cx<'_, Node>, ask: &Ask) -> (Arc<Hashed<Packet>>, Answer) {
+    /// Assigns a dot to a write, unless it already has one. Returns the versions to store and the response
+    /// for the client.
+    pub(super) fn prepare_write(&self, cx: &Cx<'_, Node>, ask: &Ask) -> (Arc<Hashed<Packet>>, Answer) {
         let disk = cx.disk();
         let held = [disk.record(&ask.place), disk.hints.get(&ask.place).map(|it| &it.record)];
         let has_seen =
             |request: &Dot| held.iter().any(|it| it.is_some_and(|it| it.siblings.has_seen(*request)));
         let (dot, stamp, siblings, made) = match ask.request().filter(has_seen) {
             Some(request) => {
-                let (dot, stamp, siblings) = self.known(held, request, ask);
+                let (dot, stamp, siblings) = self.existing_version(held, request, ask);
                 (dot, stamp, siblings, None)
             }
             None => {
@@ -109,14 +117,19 @@ impl Server {
         (Packet::to_store(ask.place.clone(), siblings), Answer::Put { dot, stamp, made: Aside(made) })
     }
 
-    /// What there is already of a write that comes again, or late, with its name. It must not get another name here: of one
-    /// node's writes an earlier one has never seen a later one.
-    fn known(&self, held: [Option<&Record>; 2], request: Dot, ask: &Ask) -> (Dot, Stamp, Siblings) {
-        let held = together(held);
+    /// Returns the existing dot, stamp and versions for a duplicate or late write. It must not get a second
+    /// dot here, because a node's earlier write must never have seen one of its later writes.
+    fn existing_version(
+        &self,
+        held: [Option<&Record>; 2],
+        request: Dot,
+        ask: &Ask,
+    ) -> (Dot, Stamp, Siblings) {
+        let held = merge_records(held);
         if let Some(it) = held.versions().iter().find(|it| it.request == Some(request)) {
             return (it.dot, it.stamp.clone(), it.clone().into());
         }
-        // Somebody has replaced it since, and nobody remembers its other name.
+        // The write has been superseded since, and its dot is no longer known.
         let stamp = match self.config.versions {
             Rule::Vector { .. } => Stamp::Clock(Arc::new(ask.what.context().clock.clone())),
             _ => Stamp::Seen,
@@ -124,12 +137,12 @@ impl Server {
         (request, stamp, held)
     }
 
-    /// Names a write, and says what it replaces.
+    /// Creates the version for a new write, with the next dot of this node.
     fn version(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask) -> Arc<Version> {
         let (disk, [copy, hint], seen) = (cx.disk(), held, ask.what.seen());
         let actor = disk.actor(cx.id, copy.or(hint).map_or(disk.turn, |it| it.turn));
-        let given = copy.map_or(0, |it| it.last(actor)).max(hint.map_or(0, |it| it.last(actor)));
-        let dot = Dot { actor, count: given.max(seen.last(actor)).saturating_add(1) };
+        let issued = copy.map_or(0, |it| it.last(actor)).max(hint.map_or(0, |it| it.last(actor)));
+        let dot = Dot { actor, count: issued.max(seen.last(actor)).saturating_add(1) };
         if self.config.versions != Rule::Dotted || self.breaks(Mutant::OneClock) {
             return Arc::new(self.stamped(cx, held, ask, dot));
         }
@@ -137,33 +150,34 @@ impl Server {
         Arc::new(Version { dot, value, seen, stamp: Stamp::Seen, request: ask.request() })
     }
 
-    /// A write of which more is said than what its writer had seen.
+    /// Creates a version with a vector clock or a timestamp, or with the wrong context of
+    /// [`Mutant::OneClock`].
     fn stamped(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask, dot: Dot) -> Version {
         let rule = self.config.versions;
         let now = if rule == Rule::Timestamp { cx.now() } else { 0 };
         let context = if self.breaks(Mutant::OneClock) {
-            Cow::Owned(together(held).context())
+            Cow::Owned(merge_records(held).context())
         } else {
             ask.what.context()
         };
         Version { request: ask.request(), ..rule.named(dot, &context, ask.what.value().cloned(), now) }
     }
 
-    /// Sends what is to be written to all who are involved.
-    pub(super) fn begin_writing(
+    /// Registers a write request, and sends it to all involved nodes.
+    pub(super) fn start_write(
         &mut self,
         cx: &mut Cx<'_, Node>,
-        asker: Asker,
+        asker: Requester,
         ask: Arc<Ask>,
-        writing: Writing,
+        writing: PendingWrite,
         involved: Involved,
     ) {
         self.count += 1;
         let request = Request { asker, ask, work: Work::Write(Box::new(writing)), waits: Nodes::new() };
-        self.go_on_writing(cx, self.count, request, involved);
+        self.continue_write(cx, self.count, request, involved);
     }
 
-    fn go_on_writing(
+    fn continue_write(
         &mut self,
         cx: &mut Cx<'_, Node>,
         number: u64,
@@ -171,20 +185,22 @@ impl Server {
         involved: Involved,
     ) {
         let Request { work: Work::Write(writing), waits, .. } = &mut request else { return };
-        self.send_on(cx, number, waits, writing, involved);
-        self.see_if_written(cx, number, request);
+        self.send_write(cx, number, waits, writing, involved);
+        self.advance_write(cx, number, request);
     }
 
-    /// Sends a write to those who have not been sent it, or not for all for whom they stand in.
-    fn send_on(
+    /// Sends the write to each involved node that has not been sent it yet, or that substitutes for
+    /// additional owners.
+    fn send_write(
         &mut self,
         cx: &mut Cx<'_, Node>,
         number: u64,
         waits: &mut Nodes,
-        writing: &mut Writing,
+        writing: &mut PendingWrite,
         involved: Involved,
     ) {
-        // A write is on the disk of who has named it before others hear of it: else a crash would free its name.
+        // Store locally first: the dot must be durable before it is sent, or it could be reissued after a
+        // crash.
         let (all, own) = (involved.all(), cx.id);
         for &node in all.iter().filter(|it| **it == own).chain(all.iter().filter(|it| **it != own)) {
             let copy = involved.copies.contains(&node);
@@ -200,9 +216,9 @@ impl Server {
                 }
                 let took = owners.is_empty() || self.keep_hint(cx, &writing.packet, &owners);
                 if !(copy || took) {
-                    // It has named a write, and nothing on its disk says so.
-                    self.forget(cx, cx.disk().turn);
-                    self.rename(cx, &writing.packet.place);
+                    // The node has issued a dot that is not recorded on its disk.
+                    self.advance_epoch(cx, cx.disk().turn);
+                    self.move_to_current_epoch(cx, &writing.packet.place);
                 } else if !writing.stored.contains(&node) {
                     writing.stored.push(node);
                 }
@@ -220,12 +236,12 @@ impl Server {
         }
     }
 
-    /// Some have not answered: others stand in for them.
+    /// Continues a write after a timeout, by sending it to substitutes.
     pub(super) fn write_to_others(&mut self, cx: &mut Cx<'_, Node>, number: u64, request: Request) {
         let Work::Write(writing) = &request.work else { return };
         let left = self.has_left(cx.id);
         let involved = if left { Involved::default() } else { self.involved(cx.id, &writing.homes) };
-        self.go_on_writing(cx, number, request, involved);
+        self.continue_write(cx, number, request, involved);
     }
 
     pub(super) fn on_store(
@@ -237,7 +253,7 @@ impl Server {
         copy: bool,
         hints: Option<&[NodeId]>,
     ) {
-        let copied = copy && self.take_copy(cx, packet);
+        let copied = copy && self.accept_replica(cx, packet);
         let kept = hints.is_some_and(|owners| self.keep_hint(cx, packet, owners));
         if request == 0 {
             return;
@@ -246,8 +262,8 @@ impl Server {
         if self.breaks(Mutant::AckBeforeSync) { cx.send_at_once(from, stored) } else { cx.send(from, stored) }
     }
 
-    /// Counts a node that has a write, or had no room for it.
-    pub(super) fn count_in(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, took: bool) {
+    /// Records a node's acknowledgement or refusal of a write on the general path.
+    pub(super) fn record_ack(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, took: bool) {
         let request = self.requests.get_mut(&number);
         let Some(Request { work: Work::Write(writing), waits, .. }) = request else { return };
         waits.retain(|it| *it != from);
@@ -255,25 +271,27 @@ impl Server {
             writing.stored.push(from);
         }
         if let Some(request) = self.requests.remove(&number) {
-            self.see_if_written(cx, number, request);
+            self.advance_write(cx, number, request);
         }
     }
 
-    pub(super) fn count(&self, ask: &Ask) -> Count {
-        Count { quorum: ask.quorum, sloppy: self.config.sloppy, twice: self.breaks(Mutant::CountTwice) }
+    pub(super) fn quorum_rule(&self, ask: &Ask) -> QuorumRule {
+        QuorumRule { quorum: ask.quorum, sloppy: self.config.sloppy, twice: self.breaks(Mutant::CountTwice) }
     }
 
-    /// Answers a write that enough nodes have, and keeps it until all have it, or somebody in their place.
-    fn see_if_written(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
+    /// Responds to the client once the quorum is reached or cannot be reached. Keeps the request while
+    /// responses are pending.
+    fn advance_write(&mut self, cx: &mut Cx<'_, Node>, number: u64, mut request: Request) {
         let Work::Write(writing) = &mut request.work else { return };
-        let enough = self.count(&request.ask).is_enough(&writing.homes, &writing.stands, &writing.stored);
+        let enough =
+            self.quorum_rule(&request.ask).is_enough(&writing.homes, &writing.stands, &writing.stored);
         if !enough && !request.waits.is_empty() {
-            return self.keep(cx, number, request);
+            return self.await_responses(cx, number, request);
         }
         match writing.answer.take() {
             None => {}
             Some(answer) if enough => {
-                self.told = told(&request.ask, &writing.packet);
+                self.told = acknowledged(&request.ask, &writing.packet);
                 self.answer(cx, request.asker, &request.ask, answer);
             }
             Some(_) => {
@@ -283,9 +301,9 @@ impl Server {
             }
         }
         if request.waits.is_empty() {
-            self.one_less(cx);
+            self.on_request_finished(cx);
         } else {
-            self.keep(cx, number, request);
+            self.await_responses(cx, number, request);
         }
     }
 }

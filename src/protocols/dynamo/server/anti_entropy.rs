@@ -1,10 +1,12 @@
-//! Anti-entropy: two owners find the keys on which they differ by comparing Merkle trees, one for each part of the ring.
+//! Anti-entropy: two owners find the keys on which they differ by comparing Merkle trees, one for each
+//! partition.
 //!
-//! Notes, definition 12.5. A tree says of each key which versions there are, with tombstones. It is made when it is first needed.
-//! From then on a write only marks its key, and the next comparison hashes what is marked, and what is above.
+//! A tree holds the dots of each key's versions, including tombstones (lecture notes, definition 12.5). It is
+//! built on first use. After that, a write only marks its key dirty, and the next comparison rehashes the
+//! dirty keys and their ancestors.
 //!
 //! ```text
-//!  Compare (roots) --> Compare (below those that differ, from the other one) --> ... --> Leaf (its keys) --> Differs --> Store
+//!  Compare (roots) --> Compare (children of differing nodes) --> ... --> Leaf (keys) --> Differs --> Store
 //! ```
 use distlab_components::versions::Stamp;
 use distlab_hashing::merkle::{Builder, Encoding, Hash, Key, Scheme, Shape, Tree};
@@ -13,15 +15,16 @@ use distlab_hashing::ring;
 use super::*;
 use crate::dynamo::message::Spot;
 
-/// The tree of a part, and what has changed since.
+/// The Merkle tree of a partition, and the keys that have changed since its last update.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Grown {
+#[serde(rename = "Grown")]
+pub struct PartitionTree {
     tree: Tree,
     marked: SortedSet<Place>,
 }
 
-/// What a tree says of a key: the names of its versions.
-fn names(siblings: &Siblings) -> Vec<u8> {
+/// Encodes the dots and timestamps of a key's versions, as the key's value in the tree.
+fn encode_versions(siblings: &Siblings) -> Vec<u8> {
     let mut bytes = Vec::new();
     for version in siblings.by_dot() {
         let (dot, actor) = (version.dot, version.dot.actor);
@@ -35,8 +38,8 @@ fn names(siblings: &Siblings) -> Vec<u8> {
     bytes
 }
 
-/// The first half of a hash says enough.
-fn short(hash: &[u8]) -> u128 {
+/// Truncates a hash to its first 128 bits.
+fn truncate(hash: &[u8]) -> u128 {
     hash.iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))
 }
 
@@ -44,46 +47,46 @@ fn key(place: &Place) -> Key {
     Key::from(place.key.as_ref())
 }
 
-impl Grown {
-    /// An empty tree over some places.
+impl PartitionTree {
+    /// Creates an empty tree for the ring positions `first..=last`.
     fn new(leaves: u32, (first, last): (u64, u64)) -> Option<Self> {
         let scheme = Scheme::new(Hash::Blake3, Encoding::Framed).ok()?;
         let shape = Shape::hashed(leaves.into(), ring::Hash::Xxh3, 64, first.into(), last.into()).ok()?;
         Some(Self { tree: Tree::new(scheme, shape).ok()?, marked: SortedSet::new() })
     }
 
-    /// Brings it up to date with what is on the disk.
-    fn catch_up(&mut self, disk: &Disk) {
+    /// Updates the dirty keys from the disk.
+    fn refresh(&mut self, disk: &Disk) {
         let marked = std::mem::take(&mut self.marked);
         let (scheme, shape) = (*self.tree.scheme(), self.tree.shape().clone());
         let Ok(mut builder) = Builder::new(scheme, &shape) else { return };
         for place in marked {
-            // A key that is not there can neither be added nor taken out: there is nothing to do.
+            // Errors can be ignored: they mean that the key is not in the tree and needs no update.
             let _ = match disk.record(&place) {
-                Some(record) => builder.push(key(&place), names(&record.siblings)[..].into()),
+                Some(record) => builder.push(key(&place), encode_versions(&record.siblings)[..].into()),
                 None => self.tree.delete(key(&place)),
             };
         }
         self.tree.extend(builder.finish());
     }
 
-    /// Whether it says of a key what the disk says; of one that is marked, it will.
+    /// Returns `true` if the key is marked dirty, or if its entry in the tree matches `record`.
     pub fn agrees(&self, place: &Place, record: Option<&Record>) -> bool {
         if self.marked.contains(place) {
             return true;
         }
         let Some(mut other) = Self::new(1, (0, u64::MAX)) else { return true };
         if let Some(record) = record {
-            let _ = other.tree.put(key(place), names(&record.siblings)[..].into());
+            let _ = other.tree.put(key(place), encode_versions(&record.siblings)[..].into());
         }
         self.tree.pair(&key(place)).ok() == other.tree.pair(&key(place)).ok()
     }
 }
 
 impl Server {
-    /// A key has changed.
+    /// Marks a key dirty in its partition's tree, if that tree exists.
     #[inline]
-    pub(super) fn mark(&mut self, place: &Place) {
+    pub(super) fn mark_dirty(&mut self, place: &Place) {
         if !self.trees.is_empty() {
             self.mark_in_tree(place);
         }
@@ -94,19 +97,20 @@ impl Server {
             return;
         }
         let part = self.view().ring.part(place.hash) as u32;
-        if let Some(grown) = self.trees.get_mut(&part) {
-            Arc::make_mut(grown).marked.insert(place.clone());
+        if let Some(cached) = self.trees.get_mut(&part) {
+            Arc::make_mut(cached).marked.insert(place.clone());
         }
     }
 
-    /// What the tree of a part says of a key, if there is one.
+    /// Returns `true` unless the key's Merkle tree exists and has an entry that is neither dirty nor equal to
+    /// `record`.
     pub fn tree_agrees(&self, place: &Place, record: Option<&Record>) -> bool {
         let Some(view) = &self.view else { return true };
         let part = view.ring.part(place.hash) as u32;
         self.trees.get(&part).is_none_or(|it| it.agrees(place, record))
     }
 
-    /// The tree of a part, up to date.
+    /// Returns the up-to-date tree of a partition, and builds it if necessary.
     fn tree(&mut self, disk: &Disk, part: u32) -> Option<&Tree> {
         let ring = self.view().ring.clone();
         if part as usize >= ring.len() {
@@ -114,18 +118,18 @@ impl Server {
         }
         let (first, last) = ring.span(part as usize);
         if !self.trees.contains_key(&part) {
-            let mut grown = Grown::new(self.config.leaves, (first, last))?;
-            grown.marked = disk.copies.between(first, last).map(|(place, _)| place.clone()).collect();
-            self.trees.insert(part, Arc::new(grown));
+            let mut cached = PartitionTree::new(self.config.leaves, (first, last))?;
+            cached.marked = disk.copies.between(first, last).map(|(place, _)| place.clone()).collect();
+            self.trees.insert(part, Arc::new(cached));
         }
-        let grown = self.trees.get_mut(&part)?;
-        if !grown.marked.is_empty() {
-            Arc::make_mut(grown).catch_up(disk);
+        let cached = self.trees.get_mut(&part)?;
+        if !cached.marked.is_empty() {
+            Arc::make_mut(cached).refresh(disk);
         }
-        Some(&grown.tree)
+        Some(&cached.tree)
     }
 
-    /// The time to compare with the next one of the others who can be reached.
+    /// Starts anti-entropy with the next reachable member, and schedules the next round.
     pub(super) fn compare_with_next(&mut self, cx: &mut Cx<'_, Node>) {
         let members = self.view().ring.members().iter().map(|it| it.node);
         let others: Vec<NodeId> = members.filter(|it| *it != cx.id && !self.down.has(*it)).collect();
@@ -138,7 +142,7 @@ impl Server {
         }
     }
 
-    /// Compares all parts that both own.
+    /// Starts anti-entropy for all partitions that both nodes own.
     pub(super) fn compare(&mut self, cx: &mut Cx<'_, Node>, with: NodeId) {
         let ring = self.view().ring.clone();
         let both = |part: &usize| ring.owners(*part).contains(&cx.id) && ring.owners(*part).contains(&with);
@@ -151,7 +155,7 @@ impl Server {
     }
 
     fn spot(&mut self, disk: &Disk, part: u32, level: u32, index: u32) -> Option<Spot> {
-        let hash = short(self.tree(disk, part)?.node(level as usize, index as usize)?);
+        let hash = truncate(self.tree(disk, part)?.node(level as usize, index as usize)?);
         Some(Spot { part, level, index, hash })
     }
 
@@ -164,13 +168,13 @@ impl Server {
 
     pub(super) fn on_compare(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, made: u32, spots: &[Spot]) {
         if made != self.view().made {
-            return; // they cut the ring in other parts
+            return; // the two nodes use different rings
         }
         let mut below = Vec::new();
         for Spot { part, level, index, hash } in spots {
             let Some(tree) = self.tree(cx.disk(), *part) else { continue };
             let Some(own) = tree.node(*level as usize, *index as usize) else { continue };
-            if short(own) == *hash {
+            if truncate(own) == *hash {
                 continue;
             }
             if *level < tree.shape().depth() {
@@ -180,14 +184,15 @@ impl Server {
                 continue;
             }
             let keys =
-                tree.keys(*index, index + 1).filter_map(|(key, hash)| Some((place(key)?, short(hash))));
+                tree.keys(*index, index + 1).filter_map(|(key, hash)| Some((place(key)?, truncate(hash))));
             let (keys, leaf) = (keys.collect(), (*part, *index));
             cx.send(from, Msg::Leaf { made, leaf, keys });
         }
         self.send_spots(cx, from, below);
     }
 
-    /// Another owner lists the keys of a leaf that differs.
+    /// Compares the keys of a differing leaf with the local ones, and sends the versions of each key that
+    /// differs.
     pub(super) fn on_leaf(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -199,24 +204,24 @@ impl Server {
         if made != self.view().made {
             return;
         }
-        let theirs: SortedMap<&Place, u128> = keys.iter().map(|(place, hash)| (place, *hash)).collect();
+        let remote: SortedMap<&Place, u128> = keys.iter().map(|(place, hash)| (place, *hash)).collect();
         let Some(tree) = self.tree(cx.disk(), part).filter(|it| (leaf as usize) < it.shape().leaves()) else {
             return;
         };
-        let own = tree.keys(leaf, leaf + 1).filter_map(|(key, hash)| Some((place(key)?, short(hash))));
+        let own = tree.keys(leaf, leaf + 1).filter_map(|(key, hash)| Some((place(key)?, truncate(hash))));
         let own: SortedMap<Place, u128> = own.collect();
-        let unlike = own.iter().filter(|(place, hash)| theirs.get(place) != Some(hash)).map(|it| it.0);
-        let lacking = theirs.keys().copied().filter(|it| !own.contains_key(it));
-        for place in unlike.chain(lacking) {
+        let differing = own.iter().filter(|(place, hash)| remote.get(place) != Some(hash)).map(|it| it.0);
+        let lacking = remote.keys().copied().filter(|it| !own.contains_key(it));
+        for place in differing.chain(lacking) {
             let siblings = cx.disk().record(place).map(|it| it.siblings.clone()).unwrap_or_default();
             cx.remark("differs", 0);
             cx.send(from, Msg::Differs(Arc::new(Packet { place: place.clone(), siblings })));
         }
     }
 
-    /// What another owner has of a key on which the two differ.
+    /// Merges another owner's versions of a key, and sends the result back if that owner lacks any of it.
     pub(super) fn on_differs(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, packet: &Packet) {
-        self.take_copy(cx, packet);
+        self.accept_replica(cx, packet);
         let Some(record) = cx.disk().record(&packet.place) else { return };
         if packet.siblings.merged(&record.siblings).is_some() {
             let siblings = record.siblings.clone();
@@ -226,7 +231,7 @@ impl Server {
     }
 }
 
-/// The place of a key of a tree.
+/// Converts a tree key back into a [`Place`].
 fn place(key: &Key) -> Option<Place> {
     match key {
         Key::Bytes(bytes, _) => std::str::from_utf8(bytes).ok().map(|it| Place::of(it.into())),

@@ -1,7 +1,7 @@
 //! A copy-on-write map from keys to values: [`Table`]s, sharded by ring position. A write after a fork copies one shard.
 //!
-//! It is no [`SharedMap`](distlab_sim::SharedMap) because hashing is faster than searching: with sorted maps for keys
-//! and requests, a write to Dynamo takes 13 to 21 % longer.
+//! It is used instead of [`SharedMap`](distlab_sim::SharedMap) because hashing is faster than searching: with
+//! sorted maps for keys and requests, a write to Dynamo takes 13 to 21 % longer.
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -16,72 +16,73 @@ use triomphe::Arc;
 use super::ring::Place;
 use super::table::Table;
 
-/// So many keys are all on one shelf.
-const FEW: usize = 512;
-/// More are on so many, by the first byte of their places.
-const SHELVES: usize = 256;
+/// A map with up to this many keys uses a single shard.
+const MAX_UNSHARDED: usize = 512;
+/// The number of shards in a larger map. The top byte of a key's hash selects the shard.
+const SHARDS: usize = 256;
 
-/// Something about each key. It compares, hashes, prints and is saved as one map, in the order of places.
+/// A copy-on-write map from keys to values. It is compared, hashed, printed and serialized as one map in ring
+/// order.
 #[derive(Clone)]
-pub struct Shelves<V>(SmallVec<[Shelf<V>; 1]>);
+pub struct ShardedMap<V>(SmallVec<[Shard<V>; 1]>);
 
-type Shelf<V> = Arc<Table<Place, V>>;
+type Shard<V> = Arc<Table<Place, V>>;
 
-impl<V> Default for Shelves<V> {
+impl<V> Default for ShardedMap<V> {
     fn default() -> Self {
         Self(SmallVec::new())
     }
 }
 
-impl<V> Shelves<V> {
-    /// On which shelf a place is, if there are any.
+impl<V> ShardedMap<V> {
+    /// Returns the index of the shard for `hash`. The index is out of range if the map has no shards.
     #[inline]
-    fn shelf(&self, hash: u64) -> usize {
+    fn shard(&self, hash: u64) -> usize {
         (hash >> 56) as usize & self.0.len().wrapping_sub(1)
     }
 
-    /// What there is about a key.
+    /// Returns a reference to the value of a key.
     #[inline]
     pub fn get(&self, place: &Place) -> Option<&V> {
-        self.0.get(self.shelf(place.hash))?.get(place)
+        self.0.get(self.shard(place.hash))?.get(place)
     }
 
-    /// Everything between two places, both included, in their order.
+    /// Iterates in ring order over the entries whose positions are in `first..=last`.
     pub fn between(&self, first: u64, last: u64) -> impl Iterator<Item = (&Place, &V)> {
-        let shelves = self.0.get(self.shelf(first)..=self.shelf(last)).unwrap_or_default();
-        shelves.iter().flat_map(move |it| it.select(move |it| (first..=last).contains(&it.hash)))
+        let shards = self.0.get(self.shard(first)..=self.shard(last)).unwrap_or_default();
+        shards.iter().flat_map(move |it| it.select(move |it| (first..=last).contains(&it.hash)))
     }
 
     fn all(&self) -> impl Iterator<Item = (&Place, &V)> {
         self.between(0, u64::MAX)
     }
 
-    /// How many keys there are.
+    /// Returns the number of keys.
     pub fn len(&self) -> usize {
         self.0.iter().map(|it| it.len()).sum()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if the map has no keys.
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(|it| it.is_empty())
     }
 }
 
-impl<V: Data> Shelves<V> {
-    /// What there is about a key, to be changed.
+impl<V: Data> ShardedMap<V> {
+    /// Returns a mutable reference to the value of a key.
     #[inline]
     pub fn get_mut(&mut self, place: &Place) -> Option<&mut V> {
-        let at = self.shelf(place.hash);
+        let at = self.shard(place.hash);
         own(self.0.get_mut(at)?).get_mut(place)
     }
 
-    /// Replaces what there is about a key; returns that.
+    /// Sets the value of a key, or removes the key if `value` is `None`. Returns the previous value.
     pub fn put(&mut self, place: Place, value: Option<V>) -> Option<V> {
-        let at = self.shelf(place.hash);
-        let there = self.0.get_mut(at).and_then(|it| own(it).entry(&place));
-        match (there, value) {
-            (Some(there), Some(value)) => Some(std::mem::replace(&mut there.into_mut().1, value)),
-            (Some(there), None) => Some(there.remove().0.1),
+        let at = self.shard(place.hash);
+        let entry = self.0.get_mut(at).and_then(|it| own(it).entry(&place));
+        match (entry, value) {
+            (Some(entry), Some(value)) => Some(std::mem::replace(&mut entry.into_mut().1, value)),
+            (Some(entry), None) => Some(entry.remove().0.1),
             (None, Some(value)) => {
                 self.add(place, value);
                 None
@@ -90,55 +91,55 @@ impl<V: Data> Shelves<V> {
         }
     }
 
-    /// Adds a key that is not there.
+    /// Inserts a key that must not be present yet.
     #[inline(never)]
     pub fn add(&mut self, place: Place, value: V) -> &mut V {
         match &mut self.0[..] {
             [] => self.0.push(Arc::default()),
-            [only] if only.len() == FEW => {
+            [only] if only.len() == MAX_UNSHARDED => {
                 let all = only.clone();
-                self.0 = SmallVec::from_elem(Arc::default(), SHELVES);
+                self.0 = SmallVec::from_elem(Arc::default(), SHARDS);
                 for (place, value) in all.iter() {
                     self.add(place.clone(), value.clone());
                 }
             }
             _ => {}
         }
-        let at = self.shelf(place.hash);
+        let at = self.shard(place.hash);
         own(&mut self.0[at]).add(place, value)
     }
 }
 
-impl<V: PartialEq> PartialEq for Shelves<V> {
+impl<V: PartialEq> PartialEq for ShardedMap<V> {
     fn eq(&self, other: &Self) -> bool {
         let differs = |place: &Place, value: &V| other.get(place) != Some(value);
         self.len() == other.len() && !self.0.iter().any(|it| it.any(differs))
     }
 }
-impl<V: Eq> Eq for Shelves<V> {}
-impl<V: Ord> PartialOrd for Shelves<V> {
+impl<V: Eq> Eq for ShardedMap<V> {}
+impl<V: Ord> PartialOrd for ShardedMap<V> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
-impl<V: Ord> Ord for Shelves<V> {
+impl<V: Ord> Ord for ShardedMap<V> {
     fn cmp(&self, other: &Self) -> Ordering {
         self.all().cmp(other.all())
     }
 }
-impl<V: Hash> Hash for Shelves<V> {
+impl<V: Hash> Hash for ShardedMap<V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.len().hash(state);
         self.all().for_each(|it| it.hash(state));
     }
 }
-impl<V: fmt::Debug> fmt::Debug for Shelves<V> {
+impl<V: fmt::Debug> fmt::Debug for ShardedMap<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_map().entries(self.all()).finish()
     }
 }
 
-impl<V: Serialize> Serialize for Shelves<V> {
+impl<V: Serialize> Serialize for ShardedMap<V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(Some(self.len()))?;
         self.all().try_for_each(|(place, value)| map.serialize_entry(place, value))?;
@@ -146,7 +147,7 @@ impl<V: Serialize> Serialize for Shelves<V> {
     }
 }
 
-impl<'de, V: Data> Deserialize<'de> for Shelves<V> {
+impl<'de, V: Data> Deserialize<'de> for ShardedMap<V> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut all = Self::default();
         for (place, value) in SortedMap::<Place, V>::deserialize(deserializer)? {
@@ -172,32 +173,32 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(100))]
 
-        /// With few keys, and with so many that they are spread over all shelves.
+        /// Covers maps with a single shard and maps with all shards.
         #[test]
-        fn hold_what_a_plain_map_would(
-            first in prop::sample::select(vec![0, FEW - 20, 2 * FEW]),
-            steps in prop::collection::vec((0..2 * FEW, prop::option::of(0u8..9)), 0..300),
+        fn behaves_like_a_plain_map(
+            first in prop::sample::select(vec![0, MAX_UNSHARDED - 20, 2 * MAX_UNSHARDED]),
+            steps in prop::collection::vec((0..2 * MAX_UNSHARDED, prop::option::of(0u8..9)), 0..300),
             (low, high) in any::<(u64, u64)>(),
         ) {
-            let (mut shelves, mut plain) = (Shelves::default(), BTreeMap::new());
+            let (mut shards, mut plain) = (ShardedMap::default(), BTreeMap::new());
             for (number, value) in (0..first).map(|it| (it, Some(9))).chain(steps) {
-                let (place, fork) = (place(number), shelves.clone());
+                let (place, fork) = (place(number), shards.clone());
                 let before = match value {
                     Some(value) => plain.insert(place.clone(), value),
                     None => plain.remove(&place),
                 };
-                prop_assert_eq!(shelves.put(place.clone(), value), before);
-                prop_assert_eq!((shelves.get(&place), fork.get(&place)), (value.as_ref(), before.as_ref()));
-                prop_assert!(number < first || (shelves == fork) == (value == before));
+                prop_assert_eq!(shards.put(place.clone(), value), before);
+                prop_assert_eq!((shards.get(&place), fork.get(&place)), (value.as_ref(), before.as_ref()));
+                prop_assert!(number < first || (shards == fork) == (value == before));
             }
-            prop_assert!(shelves.between(low, high).eq(plain.iter().filter(|it| (low..=high).contains(&it.0.hash))));
-            prop_assert_eq!((shelves.len(), shelves.is_empty()), (plain.len(), plain.is_empty()));
-            let saved = distlab_data::write(&shelves).unwrap();
+            prop_assert!(shards.between(low, high).eq(plain.iter().filter(|it| (low..=high).contains(&it.0.hash))));
+            prop_assert_eq!((shards.len(), shards.is_empty()), (plain.len(), plain.is_empty()));
+            let saved = distlab_data::write(&shards).unwrap();
             prop_assert_eq!(&saved, &distlab_data::write(&plain).unwrap());
-            let again: Shelves<u8> = distlab_data::read(&saved).unwrap();
-            prop_assert!(again == shelves && again.cmp(&shelves).is_eq());
+            let again: ShardedMap<u8> = distlab_data::read(&saved).unwrap();
+            prop_assert!(again == shards && again.cmp(&shards).is_eq());
             prop_assert_eq!(Fingerprint::of(&again), Fingerprint::of(&plain));
-            prop_assert_eq!(Fingerprint::of(&shelves), Fingerprint::of(&plain));
+            prop_assert_eq!(Fingerprint::of(&shards), Fingerprint::of(&plain));
         }
     }
 }

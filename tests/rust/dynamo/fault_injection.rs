@@ -1,4 +1,5 @@
-//! Crashes, returns, cuts and weather at random, members that come and go, and then the question what came of the writes.
+//! Randomized fault injection: crashes, partitions, lossy links and membership changes, followed by a check
+//! of all writes.
 use super::*;
 use crate::shared::{calm_down, dice, each_seed, strike};
 use distlab::check::consistency::judge::{Objects, judge_and_shrink};
@@ -6,9 +7,9 @@ use distlab::check::consistency::{Budget, History, Model};
 use distlab::protocols::dynamo::Mutant;
 use distlab::sim::{DiskModel, Distribution, Network, Rng};
 
-/// What a storm is like.
+/// The parameters of a run with random faults.
 #[derive(Clone, Copy, Debug)]
-pub struct Storm {
+pub struct FaultRun {
     pub servers: u32,
     pub rounds: u32,
     pub keys: u64,
@@ -17,19 +18,19 @@ pub struct Storm {
     pub repair: Repair,
     pub coordinator: Coordinator,
     pub w: u32,
-    /// How many of those who acknowledge a write must own the key.
+    /// PW: the number of acknowledgements of a write that must come from owners.
     pub pw: u32,
-    /// How long hints are kept: shorter than some crashes last, or for ever.
+    /// The hint window. It is either shorter than some crashes, or longer than the run.
     pub window: Time,
-    /// Whether keys are deleted, and how long that is remembered at least.
+    /// Whether clients delete keys. `grace` is the minimum lifetime of the tombstones.
     pub deletes: bool,
     pub grace: Option<Time>,
-    /// Whether members come and go.
+    /// Whether members join and leave.
     pub changes: bool,
     pub mutant: Option<Mutant>,
 }
 
-impl Default for Storm {
+impl Default for FaultRun {
     fn default() -> Self {
         Self {
             servers: 4,
@@ -50,10 +51,11 @@ impl Default for Storm {
     }
 }
 
-impl Storm {
-    /// Lets it rage, then calm down. Afterwards all copies are alike, every answered write is there or was replaced by somebody
-    /// who had seen it, nothing is back that was replaced, and all clients read the same; or the first thing that is not so.
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+impl FaultRun {
+    /// Runs requests under faults, then repairs the faults. Returns the first violation of these properties:
+    /// replicas converge, every acknowledged write is present or was overwritten by a client that had seen
+    /// it, no overwritten value returns, and all clients read the same values.
+    pub fn execute(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let mut cluster = self.cluster(seed, &mut dice);
         let say = |error: Error| error.to_string();
@@ -84,7 +86,7 @@ impl Storm {
             }
         }
         cluster.run(100 * MS).map_err(say)?;
-        judge(&cluster, since)?;
+        check_convergence(&cluster, since)?;
         Ok(cluster)
     }
 
@@ -114,13 +116,13 @@ impl Storm {
             0..=2 => Call::Get { key, manner },
             3 => Call::Update { key, value: Some(value.into()), manner },
             4 if self.deletes => Call::Put { key, value: None, context: None, manner },
-            // Who has read nothing replaces nothing.
+            // A write with an empty context replaces nothing.
             5 => Call::Put { key, value: Some(value.into()), context: Some(Arc::default()), manner },
             _ => Call::Put { key, value: Some(value.into()), context: None, manner },
         }
     }
 
-    /// Somebody comes, or one of the first members leaves, as long as there are enough.
+    /// Adds a member, or removes one of the initial members if enough remain.
     fn change(&self, cluster: &mut Cluster, dice: &mut Rng) {
         let left = cluster.changes.iter().filter(|it| !it.joins).count() as u32;
         if dice.below(2) == 0 && left + 3 < self.servers {
@@ -133,16 +135,16 @@ impl Storm {
     fn settle(&self, cluster: &mut Cluster) -> Result<(), String> {
         for _ in 0..400 {
             cluster.run(50 * MS).map_err(|error| error.to_string())?;
-            if cluster.rests() {
+            if cluster.has_converged() {
                 return Ok(());
             }
         }
-        Err(format!("20 s after the storm something is under way:\n{}", cluster.describe()))
+        Err(format!("20 s after the repair, work is still in progress:\n{}", cluster.describe()))
     }
 
     fn check_writes(&self, cluster: &Cluster) -> Result<(), String> {
         let ops = cluster.world.history().ops();
-        // What is deleted may be forgotten, and with it what the deletion had replaced.
+        // A tombstone may be garbage collected, together with the record of the versions that it replaced.
         let deleted: BTreeSet<&str> = ops
             .iter()
             .filter_map(|op| match &op.call {
@@ -150,25 +152,25 @@ impl Storm {
                 _ => None,
             })
             .collect();
-        // What only hints had is gone when these are kept no longer, be it a value or a deletion; what W owners had is not,
-        // unless these change.
+        // A write or deletion that was stored only in hints is lost when they expire. One that W owners
+        // stored is not, unless the owners change.
         let notes = &cluster.world.metrics().notes;
         let expired = notes.iter().any(|(note, _)| *note == "hints dropped");
         let may_lose = expired && (self.pw < self.w || self.changes);
         for op in ops.iter() {
             let (Call::Put { key, .. } | Call::Update { key, .. }) = &op.call else { continue };
             let held = cluster.held(&Place::of(key.clone()));
-            once(key, &held)?;
+            check_no_duplicates(key, &held)?;
             let Some((name, seen)) = op.reply().and_then(written).filter(|_| !may_lose) else { continue };
             let is_old = |it: &Version| seen.has(it.dot) || it.request.is_some_and(|it| seen.has(it));
             if let Some(back) = held.iter().find(|it| !it.is_named(name) && is_old(it)) {
-                return Err(format!("back: {:?} of {key}, which {name:?} had replaced", back.dot));
+                return Err(format!("resurrected: {:?} of {key}, which {name:?} had replaced", back.dot));
             }
             let Some(Reply::Put { replaced, .. }) = op.reply() else { continue };
             if let Some(back) =
                 held.iter().find(|it| it.value.as_ref().is_some_and(|it| replaced.contains(it)))
             {
-                return Err(format!("back: {:?} of {key}, which {name:?} had replaced", back.value));
+                return Err(format!("resurrected: {:?} of {key}, which {name:?} had replaced", back.value));
             }
             if !deleted.contains(&**key) && !held.iter().any(|it| it.is_named(name) || it.seen.has(name)) {
                 return Err(format!("lost: {name:?} of {key}"));
@@ -178,8 +180,8 @@ impl Storm {
     }
 }
 
-/// However often a client has sent a write, it is one. No two writes are of one value.
-fn once(key: &str, held: &[Arc<Version>]) -> Result<(), String> {
+/// Checks that a retried write created only one version. All writes have distinct values.
+fn check_no_duplicates(key: &str, held: &[Arc<Version>]) -> Result<(), String> {
     let mut named = BTreeMap::new();
     for version in held.iter().filter(|it| it.value.is_some()) {
         let dot = *named.entry(&version.value).or_insert(version.dot);
@@ -194,8 +196,9 @@ fn key(number: u64) -> String {
     format!("k{number}")
 }
 
-/// Whether all clients read the same in the end. What was read earlier may have been read before copies were alike.
-fn judge(cluster: &Cluster, since: Time) -> Result<(), String> {
+/// Checks that all clients read the same values in the end. Reads before `since` may precede convergence and
+/// are ignored.
+fn check_convergence(cluster: &Cluster, since: Time) -> Result<(), String> {
     let asked = cluster.world.history().ops().iter().filter(|op| match op.call {
         Call::Get { .. } => op.called_at >= since,
         Call::Put { .. } | Call::Update { .. } => true,
@@ -207,41 +210,41 @@ fn judge(cluster: &Cluster, since: Time) -> Result<(), String> {
     judged.verdict.flaw.map_or(Ok(()), |flaw| Err(format!("eventual: {}", flaw.reason)))
 }
 
-/// All ways in which a cluster may be set up and must hold.
-pub fn ways() -> Vec<Storm> {
-    let usual = Storm::default();
-    let deletes = Storm { deletes: true, window: 300 * MS, grace: Some(500 * MS), ..usual };
+/// Returns all configurations that must pass.
+pub fn configurations() -> Vec<FaultRun> {
+    let usual = FaultRun::default();
+    let deletes = FaultRun { deletes: true, window: 300 * MS, grace: Some(500 * MS), ..usual };
     vec![
         usual,
-        Storm { servers: 3, keys: 2, ..usual },
-        Storm { servers: 6, hints: Hints::Next, coordinator: Coordinator::Any, ..usual },
-        Storm { hints: Hints::All, repair: Repair::Before, ..usual },
-        Storm { sloppy: false, hints: Hints::Coordinator, coordinator: Coordinator::Member, ..usual },
-        Storm { sloppy: false, hints: Hints::Off, repair: Repair::Off, w: 3, ..usual },
-        Storm { pw: 2, ..deletes },
-        Storm { deletes: true, coordinator: Coordinator::Fastest, ..usual },
-        Storm { changes: true, ..usual },
-        Storm { changes: true, servers: 5, coordinator: Coordinator::Member, ..deletes },
+        FaultRun { servers: 3, keys: 2, ..usual },
+        FaultRun { servers: 6, hints: Hints::Next, coordinator: Coordinator::Any, ..usual },
+        FaultRun { hints: Hints::All, repair: Repair::Before, ..usual },
+        FaultRun { sloppy: false, hints: Hints::Coordinator, coordinator: Coordinator::Member, ..usual },
+        FaultRun { sloppy: false, hints: Hints::Off, repair: Repair::Off, w: 3, ..usual },
+        FaultRun { pw: 2, ..deletes },
+        FaultRun { deletes: true, coordinator: Coordinator::Fastest, ..usual },
+        FaultRun { changes: true, ..usual },
+        FaultRun { changes: true, servers: 5, coordinator: Coordinator::Member, ..deletes },
     ]
 }
 
 #[test]
-fn no_write_is_lost_in_any_storm() {
-    // Each seed in one of them.
-    let ways = ways();
+fn no_write_is_lost_under_faults() {
+    // Each seed uses one of the configurations.
+    let configurations = configurations();
     each_seed(200, |seed| {
-        let storm = ways[seed as usize % ways.len()];
-        storm.play(seed).unwrap_or_else(|error| panic!("{storm:?}: {error}"));
+        let scenario = configurations[seed as usize % configurations.len()];
+        scenario.execute(seed).unwrap_or_else(|error| panic!("{scenario:?}: {error}"));
     });
 }
 
-/// A storm in which nobody is ever passed over, or comes, would show nothing.
+/// Guards against vacuous runs: nodes must become unreachable, and members must join.
 #[test]
-fn storms_reach_what_they_should() {
+fn fault_runs_exercise_the_recovery_paths() {
     let mut noted = std::collections::BTreeMap::<String, u64>::new();
     for seed in 0..3 {
-        for storm in ways() {
-            for (note, count) in &storm.play(seed).unwrap().world.metrics().notes {
+        for scenario in configurations() {
+            for (note, count) in &scenario.execute(seed).unwrap().world.metrics().notes {
                 *noted.entry(note.to_string()).or_default() += count;
             }
         }

@@ -1,18 +1,19 @@
-//! Members come and go: what changes for this one, step by step. [`members`](crate::dynamo::members) says why so.
+//! A server's steps in a membership change, including the transfer of data.
+//! [`members`](crate::dynamo::members) describes the protocol.
 use super::*;
 use crate::dynamo::disk::Hint;
 use crate::dynamo::members::{self, STEPS, progress};
 use crate::dynamo::ring::{Ring, Step};
 
-/// What a node will own after a change, and does not have yet.
+/// The transfer of the data that a node will own after a membership change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Fetching {
     number: u32,
-    /// Who has not sent it yet.
+    /// The members that have not sent their data yet.
     waits: SortedSet<NodeId>,
 }
 
-/// Whether a node owns something by one ring that it does not own by another.
+/// Returns `true` if `node` owns a range in `after` that it does not own in `before`.
 fn gains(before: &Ring, after: &Ring, node: NodeId) -> bool {
     let ends = |ring: &Ring| (0..ring.len()).map(|it| ring.span(it).1).collect::<Vec<_>>();
     let owns = |ring: &Ring, hash| ring.owners(ring.part(hash)).contains(&node);
@@ -20,20 +21,21 @@ fn gains(before: &Ring, after: &Ring, node: NodeId) -> bool {
 }
 
 impl Server {
-    /// Goes by what it knows of members, which may be news.
-    pub(super) fn come_to_know(&mut self, cx: &mut Cx<'_, Node>) {
-        self.wake();
+    /// Persists the gossiped membership information, updates the view, and takes any step that has become
+    /// possible.
+    pub(super) fn update_membership(&mut self, cx: &mut Cx<'_, Node>) {
+        self.ensure_view();
         if cx.disk().facts != self.gossip.facts {
             cx.write(Write::Facts(self.gossip.facts.clone()));
         }
         let Some(mut view) = self.view.take() else { return };
         let before = (view.made, view.next.as_ref().map(|it| it.step >= 2));
-        view.follow(&self.gossip.facts);
+        view.update(&self.gossip.facts);
         while self.breaks(Mutant::HastyRing)
             && let Some(next) = view.next.take()
         {
             (view.ring, view.made) = (next.ring, view.made + 1);
-            view.follow(&self.gossip.facts);
+            view.update(&self.gossip.facts);
         }
         let now = (view.made, view.next.as_ref().map(|it| it.step >= 2));
         let is_lost = view.lost.contains(&cx.id);
@@ -47,53 +49,55 @@ impl Server {
         }
         self.view = Some(view);
         if now != before {
-            // Other rings count from now on.
+            // Requests from now on use the new rings.
             self.since = self.count;
             cx.note("ring", (2 * now.0 + u32::from(now.1 == Some(true))).into());
         }
         if now.0 != before.0 {
-            self.give_away(cx);
+            self.drop_unowned_keys(cx);
         }
-        self.go_on(cx);
+        self.take_next_step(cx);
     }
 
-    /// Takes the next step of a change, if it may.
-    fn go_on(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Takes the next step of the current membership change, if its conditions hold.
+    fn take_next_step(&mut self, cx: &mut Cx<'_, Node>) {
         let view = self.view();
         let Some(next) = &view.next else { return };
-        if !view.concerned().any(|it| it == cx.id) {
+        if !view.participants().any(|it| it == cx.id) {
             return;
         }
         let (number, step) = (view.made + 1, next.step);
-        let (there, mine) = progress(&self.gossip.facts, cx.id);
-        let mine = if there == number { mine } else { 0 };
-        let is_over = !self.requests.any(|number, _| *number <= self.since);
-        // Nobody asks who has left what it keeps for others: it must not bring that back when it is deleted.
+        let (reached, own_step) = progress(&self.gossip.facts, cx.id);
+        let own_step = if reached == number { own_step } else { 0 };
+        let is_drained = !self.requests.any(|number, _| *number <= self.since);
+        // A leaving node must first hand off its hints. Tombstone removal no longer consults it, so its hints
+        // could resurrect deleted values.
         let leaves = !next.change.joins && next.change.member.node == cx.id;
         let keeps = |it: &Hint| it.owners.iter().any(|owner| !view.lost.contains(owner));
-        let has_nothing = !leaves || !cx.disk().hints.values().any(keeps);
-        let may = match mine {
-            0 => is_over,
+        let has_no_hints = !leaves || !cx.disk().hints.values().any(keeps);
+        let is_ready = match own_step {
+            0 => is_drained,
             1 => step >= 1 && self.has_fetched(cx, number),
-            2 => step >= 2 && is_over && has_nothing,
+            2 => step >= 2 && is_drained && has_no_hints,
             _ => false,
         };
-        if may {
-            self.gossip.learn(Topic::Progress(cx.id), Fact::Progress(number, mine + 1));
-            self.come_to_know(cx);
+        if is_ready {
+            self.gossip.learn(Topic::Progress(cx.id), Fact::Progress(number, own_step + 1));
+            self.update_membership(cx);
         }
     }
 
-    /// Whether it is a member no more, or has taken the last step to that.
+    /// Returns `true` if the node has left the ring, or has taken the last step of leaving.
     pub(super) fn has_left(&self, own: NodeId) -> bool {
         let view = self.view();
-        let is_about_to = |it: &members::Next| !it.change.joins && it.change.member.node == own;
+        let is_leaving = |it: &members::Next| !it.change.joins && it.change.member.node == own;
         view.ring.plan().steps.contains(&Step::Leave(own))
-            || view.next.as_ref().is_some_and(is_about_to)
+            || view.next.as_ref().is_some_and(is_leaving)
                 && progress(&self.gossip.facts, own) == (view.made + 1, STEPS)
     }
 
-    /// Whether it has all that it will own; if not, it asks for it.
+    /// Returns `true` if the node has all data that it will own after change `number`. Starts the transfer on
+    /// the first call.
     fn has_fetched(&mut self, cx: &mut Cx<'_, Node>, number: u32) -> bool {
         if let (Some(view), Some(fetching)) = (&self.view, &mut self.fetching)
             && fetching.number == number
@@ -105,16 +109,16 @@ impl Server {
         let Some(next) = &view.next else { return true };
         let mut waits = SortedSet::new();
         if gains(&view.ring, &next.ring, cx.id) {
-            waits = view.concerned().filter(|it| view.ring.has(*it) && *it != cx.id).collect();
+            waits = view.participants().filter(|it| view.ring.has(*it) && *it != cx.id).collect();
         }
-        let is_there = waits.is_empty();
+        let is_complete = waits.is_empty();
         self.fetching = Some(Fetching { number, waits });
-        self.fetch_again(cx);
-        is_there
+        self.send_fetches(cx);
+        is_complete
     }
 
-    /// Asks those who have not sent what they have.
-    pub(super) fn fetch_again(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Sends a fetch request to each member that has not sent its data yet.
+    pub(super) fn send_fetches(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(Fetching { number, waits }) = &self.fetching else { return };
         waits.iter().for_each(|node| cx.send(*node, Msg::Fetch { number: *number }));
         if !waits.is_empty() {
@@ -122,11 +126,11 @@ impl Server {
         }
     }
 
-    /// Another member will own some of what this one has.
+    /// Sends `from` the replicas that it gains in membership change `number`.
     pub(super) fn on_fetch(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u32) {
         let view = self.view();
         let Some(next) = view.next.as_ref().filter(|it| view.made + 1 == number && it.step >= 1) else {
-            return; // it will ask again
+            return; // the sender will retry
         };
         let owns = |ring: &Ring, place: &Place| ring.owners(ring.part(place.hash)).contains(&from);
         let records = cx.disk().copies.between(0, u64::MAX);
@@ -147,12 +151,12 @@ impl Server {
         let waits = |it: &mut Fetching| it.number == number && it.waits.remove(&from);
         if self.fetching.as_mut().is_some_and(waits) {
             packets.iter().for_each(|it| self.store(cx, it));
-            self.come_to_know(cx);
+            self.update_membership(cx);
         }
     }
 
-    /// A change is made: what others own now, it does not keep.
-    fn give_away(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Drops the replicas that the node no longer owns after a completed membership change.
+    fn drop_unowned_keys(&mut self, cx: &mut Cx<'_, Node>) {
         let (ring, lost) = (self.view().ring.clone(), self.view().lost.clone());
         self.down.0.retain(|it| ring.has(*it));
         let own = cx.id;
@@ -164,7 +168,7 @@ impl Server {
                 let owners = ring.owners(ring.part(place.hash)).iter().copied();
                 let (missing, others): (Vec<NodeId>, Vec<NodeId>) = owners.partition(|it| lost.contains(it));
                 if !missing.is_empty() {
-                    // An owner that is lost will never have it: this may be one of few copies.
+                    // A lost owner will never receive the key, so this may be one of few replicas.
                     if others.is_empty() {
                         continue;
                     }
@@ -173,13 +177,13 @@ impl Server {
                 }
                 cx.write(Write::GiveAway(place.clone(), None));
             }
-            self.forget(cx, cx.disk().turn);
-            gone.iter().for_each(|place| self.rename(cx, place));
+            self.advance_epoch(cx, cx.disk().turn);
+            gone.iter().for_each(|place| self.move_to_current_epoch(cx, place));
         }
-        // Parts with fixed borders keep their trees.
+        // Fixed partitions keep their bounds, so their Merkle trees stay valid.
         let fixed = ring.plan().partitions.is_some();
         self.trees.retain(|part, _| fixed && ring.owners(*part as usize).contains(&cx.id));
         self.readdress_hints(cx);
-        self.hand_off_soon(cx);
+        self.schedule_handoff(cx);
     }
 }
