@@ -1,14 +1,17 @@
-//! Locks: shared and exclusive, with queues, upgrades, and what to do about deadlocks.
+//! A lock manager with shared and exclusive locks, wait queues, upgrades, and deadlock prevention and
+//! detection.
 //!
-//! Notes, section 2.6.1, as the alternative that "proceeds without locking" leaves out; Gray and Reuter,
-//! *Transaction Processing* (1993); Rosenkrantz, Stearns and Lewis, *System Level Concurrency Control* (1978), for
-//! wound-wait and wait-die.
+//! Sources: Gray and Reuter, *Transaction Processing* (1993); Rosenkrantz, Stearns and Lewis, *System Level
+//! Concurrency Control* (1978), for wound-wait and wait-die. Section 2.6.1 of the lecture notes covers only
+//! the optimistic alternative.
 //!
-//! - [`LockTable`] is the table of one server. Nobody overtakes anybody in a queue who would have to wait for
-//!   him, so nobody starves; only who already shares a lock and wants it alone goes first.
-//! - [`WaitGraph`] is what a detector collects from all servers: who waits for whom, and who has to die.
+//! - [`LockTable`] holds the locks of one server. Requests are granted in queue order, so none starves. An
+//!   upgrade from shared to exclusive goes to the front of the queue.
+//! - [`WaitGraph`] is the wait-for graph that a deadlock detector collects from all servers. It selects the
+//!   victims.
 //!
-//! Owners are ordered by seniority: the lesser one is the older.
+//! Owners are ordered by age: the smaller owner is the older one.
+mod old_names;
 mod table;
 mod waits;
 

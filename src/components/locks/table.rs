@@ -8,45 +8,46 @@ use distlab_sim::Aside;
 /// Up to this many waiters, the wait-for graph has all pairs of a queue.
 const SHORT_QUEUE: usize = 8;
 
-/// What a lock allows.
+/// The mode of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// To read: others may share it.
+    /// A read lock, which several owners can hold at once.
     Shared,
-    /// To write: nobody else may have it.
+    /// A write lock, which excludes all other owners.
     Exclusive,
 }
 
 impl Mode {
-    /// Whether two owners cannot have these at once.
+    /// Returns `true` if two owners cannot hold a lock in these two modes at once.
     pub fn conflicts(self, other: Self) -> bool {
         self == Self::Exclusive || other == Self::Exclusive
     }
 }
 
-/// What keeps deadlocks from coming up.
+/// The deadlock prevention scheme.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Prevention {
-    /// Nothing.
+    /// No prevention: deadlocks can occur.
     #[default]
     Nothing,
-    /// Who would make an older one wait dies: only the young wait for the old. Queues are by seniority.
+    /// An owner that blocks an older one is aborted, so only younger owners wait for older ones. Queues are
+    /// sorted by age.
     WoundWait,
-    /// Who would have to wait for an older one dies: only the old wait for the young.
+    /// An owner that would wait for an older one is aborted, so only older owners wait for younger ones.
     WaitDie,
 }
 
-/// Locks, who has them, and who waits for them.
+/// The locks of one server, with their holders and wait queues.
 ///
 /// ```
 /// use distlab_components::locks::{LockTable, Mode, Prevention};
 /// let mut table = LockTable::default();
 /// let mut ask = |who: u32, mode| table.request(who, &"x".into(), mode, Prevention::WoundWait);
 /// assert_eq!(ask(2, Mode::Shared).granted.len(), 1);
-/// assert_eq!(ask(3, Mode::Exclusive).granted, []);       // the younger waits
-/// let changes = ask(1, Mode::Exclusive);                 // the older does not
+/// assert_eq!(ask(3, Mode::Exclusive).granted, []);       // the younger owner waits
+/// let changes = ask(1, Mode::Exclusive);                 // the older one wounds
 /// assert_eq!((changes.killed, changes.granted.len()), (vec![2], 1));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -54,7 +55,7 @@ pub enum Prevention {
 #[serde(from = "Saved<T>")]
 pub struct LockTable<T> {
     locks: BTreeMap<Arc<str>, Lock<T>>,
-    /// Those who can no longer be killed: they wait for nothing here.
+    /// The owners that can no longer be aborted. They wait for no lock in this table.
     pinned: BTreeSet<T>,
     #[serde(skip)]
     index: Aside<Index<T>>,
@@ -85,7 +86,7 @@ impl<T> Default for Index<T> {
     }
 }
 
-/// A table as it is saved, without its indexes.
+/// The serialized form of a table, without its indexes.
 #[derive(Deserialize)]
 #[serde(bound(deserialize = "T: Ord + Deserialize<'de>"))]
 struct Saved<T> {
@@ -126,12 +127,13 @@ struct Lock<T> {
     queue: Vec<(T, Mode)>,
 }
 
-/// What a change of the table has brought about.
+/// The consequences of an operation on a [`LockTable`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changes<T> {
-    /// Who has got which lock, in order.
+    /// The locks that were granted, in order, as pairs of owner and key.
     pub granted: Vec<(T, Arc<str>)>,
-    /// Who was killed, to prevent a deadlock: it has lost every lock and waits for none.
+    /// The owners that were aborted to prevent a deadlock. They have lost all their locks and queued
+    /// requests.
     pub killed: Vec<T>,
 }
 
@@ -142,21 +144,23 @@ impl<T> Default for Changes<T> {
 }
 
 impl<T: Ord + Copy> Lock<T> {
-    /// Whom somebody who wants `mode`, with `ahead` before him in the queue, has to wait for.
+    /// Iterates over the owners that block a request by `owner` for `mode`, which has `ahead` requests before
+    /// it in the queue.
     fn blockers(&self, owner: T, mode: Mode, ahead: usize) -> impl Iterator<Item = T> + '_ {
         let waiting = self.queue[..ahead].iter().map(|(owner, mode)| (owner, mode));
         let all = self.holders.iter().chain(waiting);
         all.filter(move |(other, held)| **other != owner && mode.conflicts(**held)).map(|(other, _)| *other)
     }
 
-    /// Who waits for whom.
+    /// Iterates over all pairs of a waiter and an owner that blocks it.
     fn pairs(&self) -> impl Iterator<Item = (T, T)> + '_ {
         let waiting = self.queue.iter().enumerate();
         waiting
             .flat_map(|(at, &(owner, mode))| self.blockers(owner, mode, at).map(move |other| (owner, other)))
     }
 
-    /// Returns the edges of the wait-for graph: all pairs of a short queue, and of a long one those that are needed.
+    /// Returns the edges of the wait-for graph: all pairs for a short queue, and a sufficient subset for a
+    /// long one.
     fn edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
         let is_short = self.queue.len() <= SHORT_QUEUE;
         let (all, needed) = (is_short.then(|| self.pairs()), (!is_short).then(|| self.needed_edges()));
@@ -165,9 +169,10 @@ impl<T: Ord + Copy> Lock<T> {
 
     /// Returns enough edges of the wait-for graph to find every deadlock: see [`LockTable::edges`].
     fn needed_edges(&self) -> impl Iterator<Item = (T, T)> + '_ {
-        let alone = self.holders.values().any(|held| *held == Mode::Exclusive);
+        let is_exclusive = self.holders.values().any(|held| *held == Mode::Exclusive);
         self.queue.iter().enumerate().flat_map(move |(at, &(owner, mode))| {
-            let behind_head = at > 0 && (self.holders.contains_key(&owner) || mode == Mode::Shared && !alone);
+            let behind_head =
+                at > 0 && (self.holders.contains_key(&owner) || mode == Mode::Shared && !is_exclusive);
             let head = behind_head.then(|| self.queue[0].0);
             let holders = (!behind_head).then(|| self.blockers(owner, mode, 0));
             head.into_iter().chain(holders.into_iter().flatten()).map(move |other| (owner, other))
@@ -196,8 +201,8 @@ impl<T: Ord + Copy> Lock<T> {
         None
     }
 
-    /// Where somebody new goes in the queue: who upgrades goes before all who do not.
-    fn place(&self, owner: T, prevention: Prevention) -> usize {
+    /// Returns the queue position for a new request. Upgrades go before all other requests.
+    fn queue_position(&self, owner: T, prevention: Prevention) -> usize {
         let upgrades = |owner: &T| self.holders.contains_key(owner);
         let first = self.queue.iter().position(|(it, _)| !upgrades(it)).unwrap_or(self.queue.len());
         match prevention {
@@ -212,7 +217,7 @@ impl<T: Ord + Copy> Lock<T> {
 }
 
 impl<T: Ord + Copy> LockTable<T> {
-    /// Somebody wants a lock, or, if he shares it, wants it alone. Asking again changes nothing.
+    /// Requests a lock on `key`, or an upgrade of a shared lock. Repeating a request has no effect.
     pub fn request(&mut self, owner: T, key: &Arc<str>, mode: Mode, prevention: Prevention) -> Changes<T> {
         let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
         let lock = self.locks.entry(key.clone()).or_insert_with(fresh);
@@ -221,18 +226,18 @@ impl<T: Ord + Copy> LockTable<T> {
         if !is_new && (!upgrades || lock.queue.iter().any(|(it, _)| *it == owner)) {
             return Changes::default();
         }
-        let at = lock.place(owner, prevention);
+        let at = lock.queue_position(owner, prevention);
         lock.queue.insert(at, (owner, mode));
         self.settle([key.clone()].into(), prevention)
     }
 
-    /// Somebody gives back all his locks, and waits for none.
+    /// Releases all locks of `owner`, and cancels its queued requests.
     pub fn release(&mut self, owner: T, prevention: Prevention) -> Changes<T> {
         let touched = self.remove(owner);
         self.settle(touched, prevention)
     }
 
-    /// Somebody gives back a lock that he shares. Two-phase locking does that only at the end.
+    /// Releases one shared lock early, which strict two-phase locking does not allow.
     pub fn release_shared(&mut self, owner: T, key: &Arc<str>, prevention: Prevention) -> Changes<T> {
         if let Some(lock) = self.locks.get_mut(key)
             && lock.holders.get(&owner) == Some(&Mode::Shared)
@@ -250,7 +255,8 @@ impl<T: Ord + Copy> LockTable<T> {
         self.settle([key.clone()].into(), prevention)
     }
 
-    /// Somebody has a lock whoever else has it, as the disk says after a crash.
+    /// Grants a lock without checking for conflicts. Used to restore the locks of prepared transactions after
+    /// a crash.
     pub fn restore(&mut self, owner: T, key: &Arc<str>, mode: Mode) {
         let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
         let held = self.locks.entry(key.clone()).or_insert_with(fresh).holders.entry(owner).or_insert(mode);
@@ -262,7 +268,8 @@ impl<T: Ord + Copy> LockTable<T> {
         }
     }
 
-    /// Starts a new record of changes. Call it before each step of a node: an invariant then need not check the whole table.
+    /// Starts a new record of changes. Call it before each step of a node, so that invariants need not check
+    /// the whole table.
     pub fn track(&mut self) {
         *self.recent = Some(Recent { keys: Vec::new(), released: Vec::new(), contended: false });
     }
@@ -272,23 +279,24 @@ impl<T: Ord + Copy> LockTable<T> {
         self.recent.as_ref()
     }
 
-    /// From now on nobody may kill him: he has all his locks, and others have to wait.
+    /// Protects `owner` from being aborted. It must already hold all its locks; conflicting requests will
+    /// wait for it.
     pub fn pin(&mut self, owner: T) {
         self.pinned.insert(owner);
     }
 
-    /// What somebody has of a lock.
+    /// Returns the mode in which `owner` holds the lock on `key`, if it does.
     pub fn held(&self, owner: T, key: &str) -> Option<Mode> {
         self.locks.get(key)?.holders.get(&owner).copied()
     }
 
-    /// Who has a lock alone.
-    pub fn alone(&self, key: &str) -> Option<T> {
+    /// Returns the owner that holds the lock on `key` exclusively, if any.
+    pub fn exclusive_holder(&self, key: &str) -> Option<T> {
         let (owner, mode) = self.locks.get(key)?.holders.first_key_value()?;
         (*mode == Mode::Exclusive).then_some(*owner)
     }
 
-    /// How many locks somebody has.
+    /// Returns the number of locks that `owner` holds.
     pub fn count(&self, owner: T) -> usize {
         self.keys_of(owner).filter(|key| self.held(owner, key).is_some()).count()
     }
@@ -303,17 +311,17 @@ impl<T: Ord + Copy> LockTable<T> {
         self.locks.get(key).map(|lock| &lock.holders)
     }
 
-    /// Whether nobody has or wants anything.
+    /// Returns `true` if no lock is held or requested.
     pub fn is_empty(&self) -> bool {
         self.locks.is_empty()
     }
 
-    /// Who has each lock.
+    /// Iterates over the locked keys and their holders.
     pub fn holders(&self) -> impl Iterator<Item = (&Arc<str>, &BTreeMap<T, Mode>)> + '_ {
         self.locks.iter().map(|(key, lock)| (key, &lock.holders))
     }
 
-    /// Who waits for whom, in order, each pair once.
+    /// Returns all (waiter, blocker) pairs, sorted and without duplicates.
     pub fn waits(&self) -> Vec<(T, T)> {
         let mut pairs: Vec<_> = self.pairs().collect();
         pairs.sort_unstable();
@@ -321,7 +329,7 @@ impl<T: Ord + Copy> LockTable<T> {
         pairs
     }
 
-    /// Who waits for whom, by lock.
+    /// Iterates over all (waiter, blocker) pairs, lock by lock.
     pub fn pairs(&self) -> impl Iterator<Item = (T, T)> + '_ {
         self.contended().flat_map(Lock::pairs)
     }
@@ -378,7 +386,7 @@ impl<T: Ord + Copy> LockTable<T> {
         touched
     }
 
-    /// Grants what can be granted and kills who must be, until neither is left to do.
+    /// Grants queued requests and aborts owners as `prevention` requires, until neither is possible.
     fn settle(&mut self, mut touched: BTreeSet<Arc<str>>, prevention: Prevention) -> Changes<T> {
         let mut changes = Changes::default();
         while let Some(key) = touched.pop_first() {
@@ -401,7 +409,7 @@ impl<T: Ord + Copy> LockTable<T> {
             }
             if lock.holders.is_empty() && !has_waiters {
                 self.locks.remove(&key);
-            } else if let Some(owner) = has_waiters.then(|| self.must_die(&key, prevention)).flatten() {
+            } else if let Some(owner) = has_waiters.then(|| self.find_victim(&key, prevention)).flatten() {
                 touched.extend(self.remove(owner));
                 touched.insert(key);
                 changes.granted.retain(|(it, _)| *it != owner);
@@ -411,15 +419,16 @@ impl<T: Ord + Copy> LockTable<T> {
         changes
     }
 
-    /// Somebody who stands in the way of the rule at a lock.
-    fn must_die(&self, key: &str, prevention: Prevention) -> Option<T> {
+    /// Returns an owner that `prevention` must abort because of the lock on `key`, if any.
+    fn find_victim(&self, key: &str, prevention: Prevention) -> Option<T> {
         let lock = &self.locks[key];
         match prevention {
             Prevention::Nothing => None,
             Prevention::WoundWait => {
                 lock.first_pair(|it| !self.pinned.contains(it), |a, b| a > b).map(|(_, blocker)| blocker)
             }
-            // Who is pinned waits for nobody, so to wait for him is no danger; but the rule is simple, and kept.
+            // A pinned owner never waits, so waiting for it would be safe. The rule makes no exception, for
+            // simplicity.
             Prevention::WaitDie => lock.first_pair(|_| true, |a, b| a < b).map(|(waiter, _)| waiter),
         }
     }
@@ -438,15 +447,15 @@ mod tests {
         format!("k{name}").into()
     }
 
-    /// What must hold of every table.
+    /// Asserts the invariants of a table.
     fn check(table: &LockTable<u32>, prevention: Prevention) {
         for (name, lock) in &table.locks {
-            let alone = lock.holders.values().any(|mode| *mode == Mode::Exclusive);
-            assert!(!alone || lock.holders.len() == 1, "{name} is shared and exclusive: {table:?}");
+            let is_exclusive = lock.holders.values().any(|mode| *mode == Mode::Exclusive);
+            assert!(!is_exclusive || lock.holders.len() == 1, "{name} is shared and exclusive: {table:?}");
             if let Some(&(owner, mode)) = lock.queue.first() {
-                assert!(lock.blockers(owner, mode, 0).next().is_some(), "{name}: {owner} waits for nobody");
+                assert!(lock.blockers(owner, mode, 0).next().is_some(), "{name}: {owner} is not blocked");
             }
-            assert!(!lock.holders.is_empty() || !lock.queue.is_empty(), "{name} is kept for nobody");
+            assert!(!lock.holders.is_empty() || !lock.queue.is_empty(), "{name} has no holder and no waiter");
         }
         check_shortcuts(table);
         for (waiter, blocker) in table.waits() {
@@ -458,7 +467,7 @@ mod tests {
         }
     }
 
-    /// The indexes and the one-pass searches agree with a scan of all pairs.
+    /// Asserts that the indexes and the one-pass searches agree with a scan of all pairs.
     fn check_shortcuts(table: &LockTable<u32>) {
         let pairs: Vec<_> = table.locks.values().flat_map(Lock::pairs).collect();
         assert!(table.pairs().eq(pairs.iter().copied()));
@@ -495,9 +504,9 @@ mod tests {
         assert_eq!((table.edges().count(), table.pairs().count()), (100, 5_050));
     }
 
-    /// Owners ask at random, one thing at a time, and give everything back at some time.
+    /// Owners make random requests, one at a time, and occasionally release all their locks.
     #[test]
-    fn tables_keep_their_rules_whatever_is_asked() {
+    fn random_requests_preserve_the_invariants() {
         let mut deadlocks = [0; 3];
         let mut kills = 0;
         for (which, prevention) in ALL.into_iter().enumerate() {
@@ -537,30 +546,30 @@ mod tests {
             }
         }
         assert!(deadlocks[0] > 50, "without prevention there are deadlocks: {deadlocks:?}");
-        assert_eq!(deadlocks[1..], [0, 0], "with it there are none");
+        assert_eq!(deadlocks[1..], [0, 0], "with prevention there are no deadlocks");
         assert!(kills > 100);
     }
 
     #[test]
-    fn nobody_overtakes_in_a_queue_but_who_upgrades() {
-        let nobody: Vec<u32> = vec![];
+    fn only_upgrades_overtake_in_a_queue() {
+        let none: Vec<u32> = vec![];
         let mut table = LockTable::default();
-        let mut ask = |who: u32, mode| {
-            let changes = table.request(who, &key(0), mode, Prevention::Nothing);
-            changes.granted.into_iter().map(|(who, _)| who).collect::<Vec<_>>()
+        let mut request = |owner: u32, mode| {
+            let changes = table.request(owner, &key(0), mode, Prevention::Nothing);
+            changes.granted.into_iter().map(|(owner, _)| owner).collect::<Vec<_>>()
         };
-        assert_eq!(ask(1, Mode::Shared), [1]);
-        assert_eq!(ask(2, Mode::Shared), [2]);
-        assert_eq!(ask(3, Mode::Exclusive), nobody);
-        assert_eq!(ask(4, Mode::Shared), nobody, "it would overtake 3, who would then wait for it");
-        assert_eq!(ask(1, Mode::Exclusive), nobody, "2 still shares it");
+        assert_eq!(request(1, Mode::Shared), [1]);
+        assert_eq!(request(2, Mode::Shared), [2]);
+        assert_eq!(request(3, Mode::Exclusive), none);
+        assert_eq!(request(4, Mode::Shared), none, "a reader must not overtake the queued writer 3");
+        assert_eq!(request(1, Mode::Exclusive), none, "2 still holds a shared lock");
         assert_eq!(table.release(2, Prevention::Nothing).granted, [(1, key(0))]);
         assert_eq!(table.release(1, Prevention::Nothing).granted, [(3, key(0))]);
         assert_eq!(table.release(3, Prevention::Nothing).granted, [(4, key(0))]);
     }
 
     #[test]
-    fn two_who_share_and_both_want_it_alone_deadlock_unless_that_is_prevented() {
+    fn two_upgrades_deadlock_without_prevention() {
         for (prevention, killed) in ALL.into_iter().zip([vec![], vec![2], vec![2]]) {
             let mut table = LockTable::default();
             for owner in [1, 2] {
@@ -574,7 +583,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_pinned_is_waited_for() {
+    fn a_pinned_owner_is_not_wounded() {
         let mut table = LockTable::default();
         table.request(2, &key(0), Mode::Exclusive, Prevention::WoundWait);
         table.pin(2);

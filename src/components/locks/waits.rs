@@ -1,16 +1,16 @@
-//! Who waits for whom on all servers together, and who has to die so that the others go on.
+//! Deadlock detection: the wait-for graph of all servers, and the selection of victims.
 use distlab_data::{Deserialize, Serialize};
 
 use crate::graph::Digraph;
 
-/// Which member of a deadlock dies.
+/// The policy that selects which transaction in a deadlock is aborted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Victim {
-    /// The one that came last.
+    /// The transaction that started last.
     #[default]
     Youngest,
-    /// The one with the fewest locks; of several the youngest.
+    /// The transaction with the fewest locks, and among those the youngest.
     FewestLocks,
 }
 
@@ -37,25 +37,26 @@ impl<T> Default for WaitGraph<T> {
 }
 
 impl<T: Ord + Copy> WaitGraph<T> {
-    /// One waits for another.
+    /// Adds an edge: `waiter` waits for `blocker`.
     pub fn wait(&mut self, waiter: T, blocker: T) {
         self.pairs.push((waiter, blocker));
     }
 
-    /// Somebody has so many locks more.
+    /// Adds `count` to the number of locks that `owner` holds.
     pub fn locks(&mut self, owner: T, count: u32) {
         self.locks.push((owner, count));
     }
 
-    /// A shortest cycle of those who wait for each other, if there is one.
+    /// Returns a shortest cycle, if there is a deadlock.
     pub fn cycle(&self) -> Option<Vec<T>> {
-        let (all, graph) = self.numbered()?;
+        let (all, graph) = self.indexed()?;
         Some(graph.cycle()?.into_iter().map(|it| all[it]).collect())
     }
 
-    /// Who has to die so that no deadlock is left: one of each cycle, as long as there is one.
+    /// Returns the owners to abort so that no deadlock remains. Picks one from a cycle at a time until none
+    /// is left.
     pub fn victims(&self, victim: Victim) -> Vec<T> {
-        let Some((all, mut graph)) = self.numbered() else { return Vec::new() };
+        let Some((all, mut graph)) = self.indexed() else { return Vec::new() };
         let mut locks = vec![0; all.len()];
         for (owner, count) in self.locks.iter().filter(|_| victim == Victim::FewestLocks) {
             if let Ok(at) = all.binary_search(owner) {
@@ -77,14 +78,16 @@ impl<T: Ord + Copy> WaitGraph<T> {
         victims
     }
 
-    /// Those who are waited for, by seniority, and who waits for whom of them, by their places. None: only the older wait for the
-    /// younger, or the younger for the older, so that there can be no cycle.
-    fn numbered(&self) -> Option<(Vec<T>, Digraph)> {
+    /// Returns the blockers sorted by age, and the wait-for graph over their indexes.
+    ///
+    /// Returns `None` if all edges point from older to younger owners or all point the other way, so that no
+    /// cycle is possible.
+    fn indexed(&self) -> Option<(Vec<T>, Digraph)> {
         if self.pairs.iter().all(|(a, b)| a > b) || self.pairs.iter().all(|(a, b)| a < b) {
             return None;
         }
         let mut all: Vec<T> = self.pairs.iter().map(|(_, blocker)| *blocker).collect();
-        all.dedup(); // most come one after the other
+        all.dedup(); // most duplicates are adjacent, so this shortens the sort
         all.sort_unstable();
         all.dedup();
         let mut graph = Digraph::new(all.len());
@@ -110,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_each_cycle_dies_and_nobody_else() {
+    fn exactly_one_victim_is_chosen_per_cycle() {
         type Case = (&'static [(u32, u32)], &'static [u32]);
         let cases: [Case; 5] = [
             (&[], &[]),
@@ -126,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_the_fewest_locks_dies_and_of_several_the_youngest() {
+    fn fewest_locks_policy_breaks_ties_by_age() {
         let mut it = graph(&[(1, 2), (2, 3), (3, 1)]);
         for (owner, count) in [(1, 1), (2, 5), (3, 2)] {
             it.locks(owner, count);

@@ -1,11 +1,12 @@
-//! A client: runs transactions on a private copy, hands them to the coordinator, and tries again.
+//! The client: runs transactions in a private workspace, submits them to the coordinator, and retries aborted
+//! ones.
 //!
-//! A lane carries one transaction at a time:
+//! Each lane runs one transaction at a time:
 //! ```text
 //!            .--more to fetch [proceed]--.
 //!            v                           |
 //!  idle --> running --------------------'
-//!   ^ [begin] |  ^ '--through [proceed]--> committing --committed [on_outcome]--> idle
+//!   ^ [begin] |  ^ '--all done [proceed]-> committing --committed [on_outcome]--> idle
 //!   |         |  |                             |
 //!   |   refused [on_refused], doomed [on_doomed], timed out [on_timer],
 //!   |   aborted by the coordinator [on_outcome]
@@ -26,58 +27,59 @@ use super::config::{Config, Control, Deadlock, Mutant};
 use super::disk::Write;
 use super::message::{Body, Call, End, Item, Msg, Reply, Timer, TxnId};
 
-/// A client. All but `config` is volatile: a new one needs nothing else.
+/// A client. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How the cluster is set up.
+    /// The cluster's configuration.
     pub config: Arc<Config>,
-    /// The highest age it has heard of.
+    /// A Lamport clock: the highest transaction age that the client has seen.
     #[serde(default)]
     clock: u32,
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// Lanes on which nothing is under way, the next to be used last.
+    /// A stack of the lanes that have no transaction in flight.
     #[serde(default)]
     idle: Vec<u32>,
-    /// Transactions for which there is no lane yet.
+    /// The transactions that are waiting for a free lane.
     #[serde(default)]
     queue: VecDeque<(OpId, Arc<[Op]>)>,
 }
 
-/// One transaction after the other.
+/// A slot that runs one transaction at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
-    work: Option<Work>,
+    work: Option<Transaction>,
 }
 
-/// A transaction under way.
+/// A transaction in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Work {
+#[serde(rename = "Work")]
+struct Transaction {
     op: OpId,
     txn: TxnId,
     program: Arc<[Op]>,
     run: Run,
-    /// How many accesses it has asked for.
+    /// The number of accesses that the current attempt has requested.
     step: u32,
-    /// The servers it has got something from, with the incarnation of each.
+    /// The servers that have responded to the current attempt, each with its incarnation.
     epochs: SortedMap<NodeId, u32>,
     phase: Phase,
 }
 
-/// What a transaction waits for.
+/// The phase of a transaction at its client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Phase {
-    /// An access.
+    /// Waiting for a server to respond to this access.
     Running(NodeId, Msg),
-    /// The coordinator.
+    /// Waiting for the coordinator's decision.
     Committing(Arc<Body>),
-    /// Time.
+    /// Backing off before the next attempt.
     Waiting,
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self { config, clock: 0, lanes: Vec::new(), idle: Vec::new(), queue: VecDeque::new() }
     }
@@ -138,7 +140,7 @@ impl Client {
             }
             (Timer::Patience(_), Phase::Running(..)) => self.abort(cx, lane, Reason::Timeout),
             (Timer::Backoff(_), Phase::Waiting) => self.proceed(cx, lane),
-            _ => {} // fired by hand out of season
+            _ => {} // fired manually in the wrong phase
         }
     }
 
@@ -147,8 +149,8 @@ impl Client {
         vec![("part", "client".into()), ("outstanding", ((running + self.queue.len()) as i64).into())]
     }
 
-    /// The transactions that this client still has under way, each in its latest attempt.
-    pub fn under_way(&self) -> impl Iterator<Item = TxnId> + '_ {
+    /// Iterates over the transactions in flight, each with the ID of its latest attempt.
+    pub fn in_flight(&self) -> impl Iterator<Item = TxnId> + '_ {
         self.lanes.iter().filter_map(|lane| lane.work.as_ref()).map(|work| work.txn)
     }
 
@@ -160,7 +162,7 @@ impl Client {
         }
     }
 
-    /// Puts a transaction on a free lane, or in the queue.
+    /// Starts a transaction on a free lane, or queues it.
     fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, program: Arc<[Op]>) {
         let lane = match self.idle.pop() {
             Some(lane) => lane,
@@ -173,7 +175,7 @@ impl Client {
         self.clock += 1;
         let incarnation = cx.disk().incarnation;
         let txn = TxnId { age: self.clock, client: cx.id, lane, incarnation, attempt: 1 };
-        self.lanes[lane as usize].work = Some(Work {
+        self.lanes[lane as usize].work = Some(Transaction {
             op,
             txn,
             program,
@@ -185,7 +187,7 @@ impl Client {
         self.proceed(cx, lane);
     }
 
-    /// Goes on with a transaction: to the next access, or to the coordinator.
+    /// Continues a transaction: sends its next access, or requests the commit.
     fn proceed(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
         let (style, config) = (self.style(), self.config.clone());
         let Some(work) = self.work(lane) else { return };
@@ -225,9 +227,9 @@ impl Client {
         let style = self.style();
         let Some(work) = self.current(txn) else { return };
         if work.step != step || !matches!(work.phase, Phase::Running(..)) {
-            return; // answered before
+            return; // a duplicate or late response
         }
-        // A server that has come up again has forgotten the locks it gave.
+        // A server that has restarted has lost the locks that it granted.
         if *work.epochs.entry(from).or_insert(epoch) != epoch && style == Style::Locked {
             return self.abort(cx, txn.lane, Reason::Lost);
         }
@@ -237,7 +239,7 @@ impl Client {
         }
     }
 
-    /// Once the coordinator has been asked, only the coordinator says how a transaction ends.
+    /// Aborts a running attempt. After the commit request, only the coordinator may decide the outcome.
     fn on_refused(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, reason: Reason) {
         if self.current(txn).is_some_and(|work| matches!(work.phase, Phase::Running(..))) {
             self.abort(cx, txn.lane, reason);
@@ -254,33 +256,33 @@ impl Client {
         }
     }
 
-    /// An attempt has failed: locks are given back, and there may be another one.
+    /// Aborts the current attempt, releases its locks, and schedules a retry if one is allowed.
     fn abort(&mut self, cx: &mut Cx<'_, Node>, lane: u32, reason: Reason) {
         let (style, config) = (self.style(), self.config.clone());
         let Some(work) = self.work(lane) else { return };
         cx.note(reason.label(), u64::from(work.txn.age));
         if style == Style::Locked {
-            let asked = match &work.phase {
+            let pending = match &work.phase {
                 Phase::Running(server, _) => Some(*server),
                 _ => None,
             };
-            let servers: distlab_sim::SortedSet<_> = work.epochs.keys().copied().chain(asked).collect();
+            let servers: distlab_sim::SortedSet<_> = work.epochs.keys().copied().chain(pending).collect();
             servers.into_iter().for_each(|server| cx.send(server, Msg::Release { txn: work.txn }));
         }
-        if !reason.may_pass() || config.attempts.is_some_and(|most| work.txn.attempt >= most) {
+        if !reason.may_pass() || config.attempts.is_some_and(|max| work.txn.attempt >= max) {
             return self.finish(cx, lane, Err(reason));
         }
-        // The more attempts have failed, the longer the next one may wait.
-        let longer =
-            config.backoff.max.saturating_mul(1 << (work.txn.attempt - 1).min(config.most_doublings()));
+        // Exponential backoff.
+        let max_backoff =
+            config.backoff.max.saturating_mul(1 << (work.txn.attempt - 1).min(config.max_doublings()));
         work.txn.attempt += 1;
         (work.run, work.step, work.phase) = (Run::default(), 0, Phase::Waiting);
         work.epochs.clear();
-        self.quiet(cx, lane);
-        cx.arm(Timer::Backoff(lane), Span { min: config.backoff.min, max: longer });
+        self.disarm_timers(cx, lane);
+        cx.arm(Timer::Backoff(lane), Span { min: config.backoff.min, max: max_backoff });
     }
 
-    /// A transaction is over.
+    /// Replies to the caller, and frees the lane for the next transaction.
     fn finish(&mut self, cx: &mut Cx<'_, Node>, lane: u32, end: End) {
         let Some(work) = self.lanes.get_mut(lane as usize).and_then(|lane| lane.work.take()) else { return };
         let (accesses, attempts) = (work.run.accesses(), work.txn.attempt);
@@ -289,33 +291,33 @@ impl Client {
             Err(reason) => Reply::Aborted { reason, accesses, attempts },
         };
         cx.reply(work.op, reply);
-        self.quiet(cx, lane);
+        self.disarm_timers(cx, lane);
         self.idle.push(lane);
         if let Some((op, program)) = self.queue.pop_front() {
             self.begin(cx, op, program);
         }
     }
 
-    /// Arms the timer after a retransmission.
+    /// Arms the retry timer again after a retransmission.
     fn arm_next_retry(&self, cx: &mut Cx<'_, Node>, lane: u32) {
         if let Some(retry) = self.config.retry {
             cx.arm(Timer::Retry(lane), retransmission::interval(retry, self.lanes.len() - self.idle.len()));
         }
     }
 
-    fn quiet(&self, cx: &mut Cx<'_, Node>, lane: u32) {
+    fn disarm_timers(&self, cx: &mut Cx<'_, Node>, lane: u32) {
         cx.disarm(Timer::Retry(lane));
         if matches!(self.config.deadlock(), Some(Deadlock::Timeout { .. })) {
             cx.disarm(Timer::Patience(lane));
         }
     }
 
-    fn work(&mut self, lane: u32) -> Option<&mut Work> {
+    fn work(&mut self, lane: u32) -> Option<&mut Transaction> {
         self.lanes.get_mut(lane as usize)?.work.as_mut()
     }
 
-    /// A transaction, if this attempt of it is under way.
-    fn current(&mut self, txn: TxnId) -> Option<&mut Work> {
+    /// Returns the transaction if `txn` is its current attempt.
+    fn current(&mut self, txn: TxnId) -> Option<&mut Transaction> {
         self.work(txn.lane).filter(|work| work.txn == txn)
     }
 }

@@ -1,4 +1,4 @@
-//! What all nodes are told when they are set up, and the ways to set them up wrong on purpose.
+//! The configuration that all nodes share, and the mutants (deliberate bugs).
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -9,90 +9,94 @@ use distlab_sim::{NodeId, Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 
-/// How a cluster is set up. Only the servers, the coordinator and the control must be given.
+/// The configuration of a cluster. Only `servers`, `coordinator` and `control` are required.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The data servers (DB): each keeps a share of the keys.
+    /// The data servers (DB). Each stores a shard of the keys.
     pub servers: Vec<NodeId>,
     /// The transaction coordinator (TC).
     pub coordinator: NodeId,
-    /// What keeps transactions apart.
+    /// The concurrency control scheme.
     pub control: Control,
-    /// Where some keys are kept; the others are spread by a hash of their names.
+    /// Explicit servers for some keys. All other keys are placed by their hash.
     #[serde(default)]
     pub placement: BTreeMap<Arc<str>, NodeId>,
-    /// How long anybody waits for an answer before it asks again; none: nobody ever does.
+    /// The retransmission timeout, or `None` to never retransmit.
     #[serde(default = "retry")]
     pub retry: Option<Span>,
-    /// How often servers ask whether those who have locks are still there, and how transactions ended whose
-    /// outcome they wait for; none: never.
+    /// The interval at which servers probe the clients of lock holders and query the outcomes of prepared
+    /// transactions, or `None` to do neither.
     #[serde(default = "sweep")]
     pub sweep: Option<Span>,
-    /// How often a coordinator asks for a vote in vain before it aborts.
+    /// The number of times that the coordinator retransmits a prepare request before it aborts the
+    /// transaction.
     #[serde(default = "patience")]
     pub patience: u32,
-    /// How often a client tries a transaction that is aborted; none: for ever.
+    /// The maximum number of attempts for each transaction, or `None` for no limit.
     #[serde(default = "attempts")]
     pub attempts: Option<u32>,
-    /// How long a client waits before it tries again.
+    /// The range of the delay before a client retries an aborted transaction. The maximum doubles with each
+    /// further attempt.
     #[serde(default = "backoff")]
     pub backoff: Span,
-    /// How many transactions a client has under way at once; the others queue.
+    /// The maximum number of transactions that a client has in flight. Further transactions are queued.
     #[serde(default = "max_lanes")]
     pub max_lanes: u32,
-    /// The rule that is broken: for testing the tests.
+    /// The deliberate bug that nodes have, if any. Mutants test the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-/// What keeps transactions apart.
+/// A concurrency control scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Control {
-    /// Nothing: every access takes effect at once, where it is made.
+    /// No isolation: each access takes effect immediately at its server.
     Nothing,
-    /// Centralized OCC: the coordinator validates by the graph of dependencies.
+    /// Centralized OCC: the coordinator validates transactions with a dependency graph.
     Graph {
-        /// Who has to go if there is a cycle.
+        /// The policy that selects the transactions to abort if the graph has a cycle.
         #[serde(default)]
         policy: Policy,
-        /// How long transactions are gathered to be validated together, in nanoseconds; 0: each by itself.
+        /// The time in nanoseconds for which transactions are collected into one batch. With 0, each is
+        /// validated alone.
         #[serde(default)]
         batch: Time,
     },
-    /// Distributed OCC: each server validates its part in the order of timestamps.
+    /// Distributed OCC: each server validates its part of a transaction in timestamp order.
     Timestamp,
     /// Strict two-phase locking.
     Locking {
-        /// What is done about deadlocks.
+        /// The deadlock handling scheme.
         deadlock: Deadlock,
     },
 }
 
-/// What is done about deadlocks.
+/// A deadlock handling scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Deadlock {
-    /// The coordinator hears from all servers who waits for whom, and aborts one of each cycle.
+    /// Detection: the coordinator collects the wait-for graphs of all servers, and aborts one transaction in
+    /// each cycle.
     Detect {
-        /// Which one.
+        /// The policy that selects the transaction to abort.
         #[serde(default)]
         victim: Victim,
     },
-    /// The older aborts the younger that is in its way.
+    /// Wound-wait: an older transaction aborts a younger one that blocks it.
     WoundWait,
-    /// The younger aborts itself rather than wait for the older.
+    /// Wait-die: a younger transaction aborts instead of waiting for an older one.
     WaitDie,
-    /// Whoever has waited this long aborts itself.
+    /// Lock timeout: a transaction aborts when it has waited too long for a lock.
     Timeout {
-        /// How long.
+        /// The lock timeout.
         after: Span,
     },
 }
 
 impl Deadlock {
-    /// What the lock tables have to do about them.
+    /// Returns the prevention scheme that the lock tables must apply.
     pub fn prevention(self) -> Prevention {
         match self {
             Self::WoundWait => Prevention::WoundWait,
@@ -103,7 +107,7 @@ impl Deadlock {
 }
 
 impl Config {
-    /// The usual setting.
+    /// Creates a configuration with the default options.
     pub fn new(servers: Vec<NodeId>, coordinator: NodeId, control: Control) -> Self {
         Self {
             servers,
@@ -120,10 +124,10 @@ impl Config {
         }
     }
 
-    /// The server that keeps a key. There must be a server.
+    /// Returns the server that stores `key`. Panics if there are no servers.
     pub fn server_of(&self, key: &str) -> NodeId {
         self.placement.get(key).copied().unwrap_or_else(|| {
-            // Fowler, Noll and Vo's hash (FNV-1a): the same on every machine.
+            // FNV-1a, which gives the same result on every platform.
             let hash = key
                 .bytes()
                 .fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
@@ -131,7 +135,7 @@ impl Config {
         })
     }
 
-    /// What is done about deadlocks, where there are locks.
+    /// Returns the deadlock handling scheme, or `None` if the control uses no locks.
     pub fn deadlock(&self) -> Option<Deadlock> {
         match self.control {
             Control::Locking { deadlock } => Some(deadlock),
@@ -139,11 +143,11 @@ impl Config {
         }
     }
 
-    /// Returns how often a client's longest backoff doubles at most.
+    /// Returns the maximum number of times that a client doubles its backoff.
     ///
     /// Most controls let one of the transactions in a conflict commit. Lock timeouts and `Policy::All` may abort them all, so
     /// a backlog livelocks unless the backoff grows until few transactions run at the same time.
-    pub(super) fn most_doublings(&self) -> u32 {
+    pub(super) fn max_doublings(&self) -> u32 {
         match self.control {
             Control::Locking { deadlock: Deadlock::Timeout { .. } } => 12,
             Control::Graph { policy: Policy::All, batch } if batch > 0 => 12,
@@ -175,28 +179,28 @@ fn max_lanes() -> u32 {
     1024
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the `breaks(..)` call next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Centralized OCC does not ask whether what was read is still there.
+    /// Centralized OCC does not check that the versions that were read are still current.
     SkipReadValidation,
-    /// A batch is validated without its reads: everything in it has an order.
+    /// A batch is validated without its read sets, so its graph never has a cycle.
     SkipGraph,
-    /// A server validates by timestamps without looking at transactions whose outcome is open.
+    /// Timestamp validation ignores prepared transactions.
     SkipPending,
-    /// A server validates a write by timestamps without asking who has read what it replaces.
+    /// Timestamp validation of a write ignores later transactions that have read the key.
     SkipReaders,
-    /// Locks for reading are given back as soon as the value is read.
+    /// Shared locks are released as soon as the value has been read.
     UnlockEarly,
-    /// Who shares a lock writes without having it alone.
+    /// A transaction writes under a shared lock, without upgrading it.
     SkipUpgrade,
-    /// A server votes for a transaction that it has killed.
+    /// A server votes yes for a transaction that it has aborted.
     IgnoreWound,
-    /// Who has waited long for a lock goes on without it.
+    /// After a lock timeout, a transaction continues without the lock.
     TimeoutWithoutAbort,
-    /// The vote leaves before it is on disk.
+    /// A vote is sent before it is durable.
     VoteBeforeSync,
-    /// The coordinator commits at the first vote.
+    /// The coordinator commits after the first yes vote.
     CommitOnFirstVote,
 }

@@ -1,4 +1,4 @@
-//! What survives a crash.
+//! The durable state of servers, the coordinator and clients.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -8,59 +8,61 @@ use distlab_sim::{NodeId, Storage};
 
 use super::message::{End, Item, Serial, Share, TxnId};
 
-/// A node's persistent state. A client keeps only how often it has come up.
+/// A node's durable state. A client stores only its incarnation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Disk {
-    /// How often the node has come up.
+    /// The number of times that the node has started.
     pub incarnation: u32,
-    /// Of a server: what its keys hold.
+    /// On a server: the value and version of each key.
     pub items: BTreeMap<Arc<str>, Arc<Item>>,
-    /// Of a server in timestamp order: the latest transaction that read each key.
+    /// On a server with timestamp ordering: the timestamp of the latest committed transaction that read each
+    /// key.
     pub read_at: BTreeMap<Arc<str>, Serial>,
-    /// Of a server: those it has voted for, and whose outcome it does not know.
+    /// On a server: the transactions for which it has voted yes and whose outcome it has not received.
     pub prepared: BTreeMap<TxnId, Prepared>,
-    /// Of a coordinator: commits that some server has yet to carry out.
+    /// On the coordinator: the commits that some server has not acknowledged yet.
     pub decided: BTreeMap<Serial, Arc<Decided>>,
-    /// Of a coordinator: how the latest transaction of each lane ended.
+    /// On the coordinator: the outcome of the latest transaction of each client lane.
     pub ended: BTreeMap<(NodeId, u32), Ended>,
-    /// Of a coordinator in centralized OCC: the version of each key.
+    /// On the coordinator in centralized OCC: the current version of each key.
     pub versions: BTreeMap<Arc<str>, Version>,
 }
 
-/// A transaction that a server has voted for.
+/// A transaction for which a server has voted yes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Prepared {
-    /// In which round.
+    /// The commit round in which the server voted.
     pub serial: Serial,
-    /// Its part here.
+    /// The transaction's reads and writes at this server.
     pub share: Arc<Share>,
 }
 
-/// A commit.
+/// The coordinator's commit record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Decided {
-    /// Which transaction.
+    /// The committed transaction.
     pub txn: TxnId,
-    /// Who has to carry it out.
+    /// The servers that must apply the transaction.
     pub servers: BTreeSet<NodeId>,
-    /// What to write, where that was not told before.
+    /// The items to install in centralized OCC. Empty otherwise, because the prepare requests carried the
+    /// writes.
     pub items: Vec<(Arc<str>, Arc<Item>)>,
 }
 
-/// How a transaction ended.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ended {
-    /// Which transaction.
+    /// The transaction that ended.
     pub txn: TxnId,
-    /// How.
+    /// Whether it committed, or why it was aborted.
     pub end: End,
 }
 
-/// A change of the persistent state: what something is from now on; none: it is gone.
+/// A write to the disk. Each variant carries the new content of one entry, and `None` removes the entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(missing_docs)] // each is named as what it changes
+#[allow(missing_docs)] // each variant is named after the field of `Disk` that it changes
 pub enum Write {
     Incarnation(u32),
     Item(Arc<str>, Option<Arc<Item>>),
@@ -69,18 +71,18 @@ pub enum Write {
     Decided(Serial, Option<Arc<Decided>>),
     Ended((NodeId, u32), Option<Ended>),
     Version(Arc<str>, Option<Version>),
-    /// Several at once, all or nothing.
+    /// Several writes that are applied atomically.
     All(Vec<Write>),
 }
 
 impl Disk {
-    /// What a key holds.
+    /// Returns the value and version of `key`, or the default item if it was never written.
     pub fn item(&self, key: &str) -> Arc<Item> {
         self.items.get(key).cloned().unwrap_or_default()
     }
 }
 
-/// Sets or removes an entry; returns what was there.
+/// Sets or removes an entry, and returns the previous value.
 fn set<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> Option<V> {
     match value {
         Some(value) => map.insert(key, value),
@@ -114,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_write_is_taken_back_by_its_inverse() {
+    fn every_write_is_undone_by_its_inverse() {
         let txn = TxnId { age: 1, client: NodeId(2), lane: 0, incarnation: 1, attempt: 1 };
         let prepared = |serial| Prepared { serial, share: Arc::default() };
         let item = |version| Arc::new(Item { value: 7.into(), version });

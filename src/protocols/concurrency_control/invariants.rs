@@ -1,11 +1,11 @@
-//! What must hold after every step.
+//! The monitor that checks the invariants of concurrency control after every step.
 //!
-//! | invariant | where from |
+//! | invariant | source |
 //! |---|---|
 //! | DecidedOnce, CommitDecided, NothingDropped | Gray and Lamport, *Consensus on Transaction Commit*, `TCConsistent` |
-//! | LocksCompatible, PreparedLocked | strict two-phase locking, by definition |
-//! | NoDeadlock | Rosenkrantz, Stearns and Lewis (1978), theorem of wound-wait and wait-die |
-//! | VersionsBehind | notes, Definition 6.4: the servers commit on OK, and not before |
+//! | LocksCompatible, PreparedLocked | the definition of strict two-phase locking |
+//! | NoDeadlock | Rosenkrantz, Stearns and Lewis (1978): wound-wait and wait-die are free of deadlocks |
+//! | VersionsBehind | lecture notes, Definition 6.4: servers commit only after the coordinator's OK |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use super::disk::{Disk, Prepared, Write};
 use super::message::TxnId;
 use super::server::Server;
 
-/// What the invariants remember.
+/// The history that the invariant checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// What the coordinator has said: whether a transaction committed.
+    /// The coordinator's decisions: `true` for a commit, `false` for an abort.
     outcomes: SortedMap<TxnId, bool>,
 }
 
@@ -53,7 +53,8 @@ impl distlab_sim::Monitor<Node> for Monitor {
     }
 }
 
-/// The single writes in it, in order.
+/// Appends the individual writes of an undo record to `into`, in the order in which the original writes were
+/// applied.
 fn flatten(write: &Write, into: &mut Vec<Write>) {
     match write {
         Write::All(writes) => writes.iter().rev().for_each(|write| flatten(write, into)),
@@ -62,12 +63,13 @@ fn flatten(write: &Write, into: &mut Vec<Write>) {
 }
 
 impl Monitor {
-    /// The coordinator has written down how a transaction ended, or lost that in a crash.
+    /// Records the outcomes that the coordinator has written, and checks that none changes. Forgets those
+    /// that a crash has undone.
     fn check_outcomes(&mut self, inverses: &[Write], disk: &Disk, kind: StepKind, report: &mut Vec<Broken>) {
         for inverse in inverses {
             let Write::Ended(lane, before) = inverse else { continue };
             if kind != StepKind::Handler {
-                // What nobody has heard of may be decided otherwise.
+                // A decision that was never durable was never sent, so it may be made again differently.
                 if let Some(lost) = before {
                     self.outcomes.remove(&lost.txn);
                 }
@@ -76,31 +78,33 @@ impl Monitor {
             let Some(ended) = disk.ended.get(lane) else { continue };
             let commit = ended.end.is_ok();
             if self.outcomes.insert(ended.txn, commit).is_some_and(|it| it != commit) {
-                report.push(broken("DecidedOnce", format!("{} has two outcomes", show(ended.txn))));
+                report.push(broken("DecidedOnce", format!("{} has two outcomes", format_txn(ended.txn))));
             }
         }
     }
 
-    /// A server has carried out what it was prepared for, or dropped it.
+    /// Checks that a server applies a prepared transaction if and only if it was committed.
     fn check_commits(&self, inverses: &[Write], disk: &Disk, report: &mut Vec<Broken>) {
         let wrote = inverses.iter().any(|it| matches!(it, Write::Item(..)));
         for inverse in inverses {
             let Write::Prepared(txn, Some(prepared)) = inverse else { continue };
             if disk.prepared.contains_key(txn) {
-                continue; // in another round
+                continue; // prepared again in a later round
             }
             let committed = self.outcomes.get(txn) == Some(&true);
             if wrote && !committed {
                 report.push(broken(
                     "CommitDecided",
-                    format!("{} is applied, but was not committed", show(*txn)),
+                    format!("{} is applied, but was not committed", format_txn(*txn)),
                 ));
             }
-            // In timestamp order something newer may be there already.
-            let there = |key: &str| wrote || disk.item(key).version >= prepared.serial;
-            if committed && !prepared.share.writes.iter().all(|(key, _)| there(key)) {
-                report
-                    .push(broken("NothingDropped", format!("{} is dropped, but was committed", show(*txn))));
+            // With timestamp ordering, a write is skipped if the key already has a newer version.
+            let is_applied = |key: &str| wrote || disk.item(key).version >= prepared.serial;
+            if committed && !prepared.share.writes.iter().all(|(key, _)| is_applied(key)) {
+                report.push(broken(
+                    "NothingDropped",
+                    format!("{} is dropped, but was committed", format_txn(*txn)),
+                ));
             }
         }
     }
@@ -116,7 +120,8 @@ fn check_server(
 ) {
     match server.config.control {
         Control::Locking { deadlock } => {
-            // An exploration merges equal states, whose records of changes may differ.
+            // The model checker merges equal states, whose change records may differ, so check all locks
+            // there.
             let recent =
                 server.table.recent().filter(|_| step.kind == StepKind::Handler && view.now.is_some());
             match recent {
@@ -137,7 +142,8 @@ fn check_all_locks(id: NodeId, server: &Server, disk: &Disk, report: &mut Vec<Br
     disk.prepared.iter().for_each(|(txn, it)| check_prepared(id, server, *txn, it, report));
 }
 
-/// Checks the locks that a step has changed, and the transactions that it has prepared or taken locks from.
+/// Checks the locks that a step has changed, and the transactions that it has prepared or whose locks it has
+/// released.
 fn check_changed_locks(
     id: NodeId,
     server: &Server,
@@ -157,7 +163,8 @@ fn check_changed_locks(
 
 fn check_compatible(id: NodeId, key: &str, holders: &BTreeMap<TxnId, Mode>, report: &mut Vec<Broken>) {
     if holders.len() > 1 && holders.values().any(|mode| *mode == Mode::Exclusive) {
-        let names: Vec<_> = holders.iter().map(|(txn, mode)| format!("{} ({mode:?})", show(*txn))).collect();
+        let names: Vec<_> =
+            holders.iter().map(|(txn, mode)| format!("{} ({mode:?})", format_txn(*txn))).collect();
         report.push(broken(
             "LocksCompatible",
             format!("at {id:?}, {key} is locked by {}", names.join(" and ")),
@@ -170,7 +177,7 @@ fn check_prepared(id: NodeId, server: &Server, txn: TxnId, prepared: &Prepared, 
     let reads = prepared.share.reads.iter().find(|(key, _)| lacks(key, Mode::Shared));
     let writes = prepared.share.writes.iter().find(|(key, _)| lacks(key, Mode::Exclusive));
     if let Some(key) = reads.map(|(key, _)| key).or(writes.map(|(key, _)| key)) {
-        let detail = format!("{} is prepared at {id:?}, but has no lock on {key}", show(txn));
+        let detail = format!("{} is prepared at {id:?}, but has no lock on {key}", format_txn(txn));
         report.push(broken("PreparedLocked", detail));
     }
 }
@@ -208,7 +215,7 @@ fn check_waits(
         }
     }
     if let Some(cycle) = graph.cycle() {
-        let names: Vec<_> = cycle.into_iter().map(show).collect();
+        let names: Vec<_> = cycle.into_iter().map(format_txn).collect();
         report.push(broken("NoDeadlock", format!("{} wait for each other", names.join(" and "))));
     }
 }
@@ -237,7 +244,7 @@ fn check_versions(
     });
 }
 
-fn show(txn: TxnId) -> String {
+fn format_txn(txn: TxnId) -> String {
     format!("transaction {} of {:?} (attempt {})", txn.age, txn.client, txn.attempt)
 }
 

@@ -1,4 +1,4 @@
-//! What the nodes say, and what a client can be asked.
+//! The messages, timers, calls and replies of the transactional store.
 use std::sync::Arc;
 
 use distlab_components::program::{Need, Op, Reason, Version};
@@ -6,265 +6,270 @@ use distlab_components::serial::{Footprint, Policy, Verdict};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Label, NodeId, Value};
 
-/// A transaction: one attempt of one. The order is by seniority; every attempt keeps the age of the first.
+/// The ID of one attempt of a transaction. IDs are ordered by age, and retries keep the age of the first
+/// attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TxnId {
-    /// A logical time: later than whatever its client had heard of when it began.
+    /// A Lamport timestamp, greater than all ages that the client had seen when the transaction began.
+    /// Smaller means older.
     pub age: u32,
-    /// Whose it is.
+    /// The client that runs the transaction.
     pub client: NodeId,
-    /// On which of the client's lanes.
+    /// The client's lane on which it runs.
     pub lane: u32,
-    /// How often the client had come up.
+    /// The client's incarnation.
     pub incarnation: u32,
-    /// Which attempt.
+    /// The number of the attempt, from 1.
     pub attempt: u32,
 }
 
 impl TxnId {
-    /// Where it is in the order of its lane.
-    pub fn place(&self) -> (u32, u32, u32) {
+    /// Returns a key that orders the attempts on one lane by time.
+    pub fn lane_order(&self) -> (u32, u32, u32) {
         (self.incarnation, self.age, self.attempt)
     }
 
-    /// Its lane: one transaction after the other.
+    /// Returns the client and the lane, which runs one transaction at a time.
     pub fn session(&self) -> (NodeId, u32) {
         (self.client, self.lane)
     }
 }
 
-/// The name of a commit round, and in timestamp order its timestamp. Unique, and ascending with time.
+/// The ID of a commit round, which is unique and increases over time. With timestamp ordering it is the
+/// transaction's timestamp.
 pub type Serial = u64;
 
-/// What a key holds.
+/// The stored value of a key, with its version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Item {
     /// The value.
     pub value: Value,
-    /// Which version: 0 was never written.
+    /// The version number, or 0 if the key was never written.
     pub version: Version,
 }
 
-/// What a transaction did, to be validated and carried out.
+/// The read and write sets of a transaction, as submitted for commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Body {
-    /// Which versions it read.
+    /// The read set: each key with the version that was read.
     pub reads: Vec<(Arc<str>, Version)>,
-    /// What it would write.
+    /// The write set: each key with its new value.
     pub writes: Vec<(Arc<str>, Value)>,
-    /// The servers that gave it locks, with the incarnation of each at that time.
+    /// The servers that the transaction accessed, each with its incarnation at that time.
     pub epochs: Vec<(NodeId, u32)>,
 }
 
-/// The part of a transaction that one server has to do with.
+/// The part of a transaction that concerns one server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Share {
-    /// Which versions it read here.
+    /// The keys that were read from this server, with their versions.
     pub reads: Vec<(Arc<str>, Version)>,
-    /// What it would write here.
+    /// The keys to write on this server, with their new values.
     pub writes: Vec<(Arc<str>, Value)>,
-    /// The server's incarnation when it gave the locks.
+    /// The server's incarnation when it granted the locks.
     pub epoch: u32,
 }
 
-/// How a transaction ended: committed, or aborted for a reason.
+/// The outcome of a transaction: `Ok` for a commit, or the reason for the abort.
 pub type End = Result<(), Reason>;
 
-/// Who waits for whom at one server.
+/// One server's part of the wait-for graph.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Report {
-    /// The server's incarnation, and which of its reports: the latest counts.
+    /// The server's incarnation and a sequence number. The coordinator keeps the report with the highest
+    /// pair.
     pub number: (u32, u32),
-    /// The edges of the wait-for graph, as (waiter, blocker): those of `LockTable::edges`.
+    /// The edges of the wait-for graph as (waiter, blocker), from `LockTable::edges`.
     pub pairs: Vec<(TxnId, TxnId)>,
-    /// How many locks those in the pairs have here.
+    /// The number of locks that each transaction in `pairs` holds on this server.
     pub locks: Vec<(TxnId, u32)>,
 }
 
-/// A message.
+/// A message between clients, servers and the coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// Client to server: a transaction needs something of a key.
+    /// Client to server: a request to read, lock or write a key.
     Access {
-        /// Which transaction.
+        /// The requesting transaction.
         txn: TxnId,
-        /// Which of its accesses.
+        /// The sequence number of the access within the attempt.
         step: u32,
-        /// The key.
+        /// The key to access.
         key: Arc<str>,
-        /// What it needs.
+        /// The kind of access.
         need: Need,
     },
-    /// Server to client: it has it.
+    /// Server to client: the response to an access, sent once any required lock is granted.
     Answer {
-        /// Which transaction.
+        /// The requesting transaction.
         txn: TxnId,
-        /// Which of its accesses.
+        /// The sequence number of the access within the attempt.
         step: u32,
         /// The server's incarnation.
         epoch: u32,
-        /// The highest age the server has heard of.
+        /// The highest transaction age that the server has seen.
         clock: u32,
-        /// What the key holds.
+        /// The key's value and version.
         item: Arc<Item>,
     },
-    /// Server to client: the transaction has no locks here, or no longer.
+    /// Server to client: the server has aborted the transaction, which holds no locks there.
     Refused {
-        /// Which transaction.
+        /// The aborted transaction.
         txn: TxnId,
-        /// Why.
+        /// The reason for the abort.
         reason: Reason,
     },
-    /// Coordinator to client: the transaction has to die to break a deadlock.
+    /// Coordinator to client: the transaction was chosen as a deadlock victim and must abort.
     Doomed {
-        /// Which transaction.
+        /// The deadlock victim.
         txn: TxnId,
     },
-    /// Client to server: the transaction is over without a commit.
+    /// Client to server: the transaction has aborted, so its locks can be released.
     Release {
-        /// Which transaction.
+        /// The aborted transaction.
         txn: TxnId,
     },
-    /// Server to client: is the transaction still under way?
+    /// Server to client: a check whether the transaction is still running.
     Probe {
-        /// Which transaction.
+        /// The transaction that holds or waits for locks.
         txn: TxnId,
     },
-    /// Client to server: it is.
+    /// Client to server: the response to a probe if the transaction is still running.
     Alive {
-        /// Which transaction.
+        /// The running transaction.
         txn: TxnId,
     },
-    /// Client to coordinator: a transaction is through, and wants to commit.
+    /// Client to coordinator: a request to commit a transaction.
     Commit {
-        /// Which transaction.
+        /// The transaction to commit.
         txn: TxnId,
-        /// What it did.
+        /// The transaction's read and write sets.
         body: Arc<Body>,
     },
-    /// Coordinator to client: how it ended.
+    /// Coordinator to client: the outcome of a transaction.
     Outcome {
-        /// Which transaction.
+        /// The transaction that ended.
         txn: TxnId,
-        /// How.
+        /// Whether it committed, or why it was aborted.
         end: End,
     },
-    /// Coordinator to server: could a transaction commit here?
+    /// Coordinator to server: a request to vote on a transaction (phase 1 of two-phase commit).
     Prepare {
-        /// Which round.
+        /// The commit round.
         serial: Serial,
-        /// Which transaction.
+        /// The transaction to vote on.
         txn: TxnId,
-        /// Its part here.
+        /// The transaction's reads and writes at this server.
         share: Arc<Share>,
     },
-    /// Server to coordinator: whether it could.
+    /// Server to coordinator: the response to a prepare request.
     Vote {
-        /// Which round.
+        /// The commit round.
         serial: Serial,
-        /// Yes, or why not.
+        /// `Ok` for yes, or the reason for voting no.
         vote: End,
     },
-    /// Coordinator to server: how a transaction ended that was prepared here.
+    /// Coordinator to server: the decision on a transaction (phase 2 of two-phase commit).
     Decide {
-        /// Which round.
+        /// The commit round.
         serial: Serial,
-        /// Which transaction.
+        /// The decided transaction.
         txn: TxnId,
-        /// Whether it committed.
+        /// `true` to commit, `false` to abort.
         commit: bool,
     },
-    /// Coordinator to server, in centralized OCC: the writes of a transaction that committed.
+    /// Coordinator to server, in centralized OCC: the writes of a committed transaction.
     Install {
-        /// Which round.
+        /// The commit round.
         serial: Serial,
-        /// What keys hold now, unless they hold something newer.
+        /// The new items. The server ignores an item if it already has that version or a newer one.
         items: Arc<[(Arc<str>, Arc<Item>)]>,
     },
-    /// Server to coordinator: a commit is carried out.
+    /// Server to coordinator: the acknowledgement that a commit has been applied.
     Done {
-        /// Which round.
+        /// The commit round.
         serial: Serial,
     },
-    /// Server to coordinator: how did a transaction end that is prepared here?
+    /// Server to coordinator: a query for the outcome of a prepared transaction.
     Inquire {
-        /// Which round.
+        /// The commit round.
         serial: Serial,
-        /// Which transaction.
+        /// The prepared transaction.
         txn: TxnId,
     },
-    /// Server to coordinator: who waits for whom.
+    /// Server to coordinator: the server's current wait-for graph.
     Waits {
-        /// Who.
+        /// The edges and lock counts.
         report: Arc<Report>,
     },
 }
 
-/// A timer.
+/// A timer of a client, a server or the coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A client has waited long for an answer on this lane.
+    /// The client retransmits the pending request of this lane.
     Retry(u32),
-    /// A client has waited too long for a lock on this lane.
+    /// The client's lock timeout on this lane has expired.
     Patience(u32),
-    /// A client may try again on this lane.
+    /// The client's backoff on this lane has ended.
     Backoff(u32),
-    /// A coordinator asks again.
+    /// The coordinator retransmits its unacknowledged messages.
     Resend,
-    /// A coordinator validates what it has gathered.
+    /// The coordinator validates the current batch.
     Batch,
-    /// A server asks what has become of those it knows.
+    /// The server probes lock holders, and queries the outcomes of prepared transactions.
     Sweep,
 }
 
-/// What a node can be asked.
+/// An operation that the user invokes on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Of a client: to carry out a transaction.
+    /// Runs a transaction. Only clients accept this call.
     Run {
-        /// Its operations, in order.
+        /// The transaction's operations, in order.
         ops: Vec<Op>,
     },
-    /// Of a coordinator: to validate transactions, and nothing else.
+    /// Validates a batch of transactions without committing them. Only the coordinator accepts this call.
     Validate {
-        /// What each read and would write.
+        /// The read and write sets of each transaction.
         batch: Vec<Footprint>,
-        /// Who has to go if there is a cycle.
+        /// The policy that selects the transactions to abort if the graph has a cycle.
         policy: Policy,
     },
 }
 
-/// What the asker is told.
+/// The result of a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// All of the transaction took effect.
+    /// The transaction committed.
     Committed {
-        /// What was read and written, as a history shows it.
+        /// The transaction's reads and writes, in the format of a history.
         accesses: Value,
-        /// How many attempts it took.
+        /// The number of attempts, including the successful one.
         attempts: u32,
     },
-    /// Nothing of it took effect. (Without control, what was written stays.)
+    /// The transaction aborted and had no effect. With [`Control::Nothing`](super::Control::Nothing), its
+    /// earlier writes remain.
     Aborted {
-        /// Why.
+        /// The reason for the last abort.
         reason: Reason,
-        /// What was read and would have been written, as a history shows it.
+        /// The reads and the intended writes of the last attempt, in the format of a history.
         accesses: Value,
-        /// How many attempts there were.
+        /// The number of attempts.
         attempts: u32,
     },
-    /// What a validation says.
+    /// The result of [`Call::Validate`].
     Validated {
-        /// What it says.
+        /// The serial order and the transactions to abort.
         verdict: Verdict,
     },
-    /// The question makes no sense here.
+    /// The call is not valid for this node.
     Refused {
-        /// Why.
+        /// The reason for the refusal.
         reason: Label,
     },
 }

@@ -1,50 +1,60 @@
-//! Concurrency control: transactions on sharded data, kept apart by validation, by locks, or not at all.
+//! Concurrency control for transactions on sharded data: optimistic concurrency control (OCC) and two-phase
+//! locking.
 //!
-//! Notes, section 2.6.1; Kung and Robinson, *On Optimistic Methods for Concurrency Control* (1981), for validation;
-//! Gray and Reuter, *Transaction Processing* (1993), for locks; Rosenkrantz, Stearns and Lewis, *System Level
-//! Concurrency Control* (1978), for wound-wait and wait-die.
+//! Sources: Kung and Robinson, *On Optimistic Methods for Concurrency Control* (1981), for validation; Gray
+//! and Reuter, *Transaction Processing* (1993), for locks; Rosenkrantz, Stearns and Lewis, *System Level
+//! Concurrency Control* (1978), for wound-wait and wait-die. Examples and figures refer to section 2.6.1 of
+//! the lecture notes.
 //!
-//! A client reads from the data servers into a private copy, writes there, and hands what it did to the
-//! coordinator. What keeps transactions apart (`Control`) is
-//! - *centralized OCC*: the coordinator looks for an order, by the graph of dependencies (Example 6.1);
-//! - *distributed OCC with timestamps*: every server looks at its part in an order fixed in advance (Example 6.3);
-//! - *strict two-phase locking*: whoever reads or writes takes a lock first, and keeps it to the end;
-//! - *nothing*: every access takes effect where it is made, when it is made (Figure 2.34).
+//! A client reads from the data servers into a private workspace, buffers its writes there, and sends its
+//! read and write sets to the coordinator. [`Control`] selects how transactions are isolated:
+//! - *centralized OCC*: the coordinator searches the dependency graph for a serial order (Example 6.1);
+//! - *distributed OCC with timestamps*: each server validates its part against a timestamp order that is
+//!   fixed in advance (Example 6.3);
+//! - *strict two-phase locking*: a transaction locks each key before accessing it, and holds all locks until
+//!   it ends;
+//! - *no control*: each access takes effect immediately at its server (Figure 2.34).
 //!
-//! The first three are strict serializable: a transaction takes its place in the order between its first message
-//! and its answer, at the coordinator's validation, at its timestamp (the coordinator gives it when the client
-//! is through), or when it has all its locks.
+//! The first three are strictly serializable. A transaction's serialization point lies between its first
+//! message and its response: at the coordinator's validation, at its timestamp (assigned when the client
+//! requests the commit), or when it holds all its locks.
 //!
 //! # Invariants
-//! 1. *DecidedOnce*: the coordinator never says two things about one transaction.
-//! 2. *CommitDecided*: a server carries out only what the coordinator has committed.
-//! 3. *NothingDropped*: a server gives up what it has voted for only if the coordinator has not committed it.
-//! 4. *LocksCompatible*: nobody shares what somebody has alone.
-//! 5. *PreparedLocked*: who is prepared has all its locks.
-//! 6. *NoDeadlock*: under wound-wait and wait-die nobody waits for himself, not even through others.
-//! 7. *VersionsBehind*: in centralized OCC no server has a version that the coordinator does not know.
+//! 1. *DecidedOnce*: the coordinator never decides two different outcomes for a transaction.
+//! 2. *CommitDecided*: a server applies only transactions that the coordinator has committed.
+//! 3. *NothingDropped*: a server discards a prepared transaction only if the coordinator has not committed
+//!    it.
+//! 4. *LocksCompatible*: an exclusive lock has no other holder.
+//! 5. *PreparedLocked*: a prepared transaction holds all its locks.
+//! 6. *NoDeadlock*: with wound-wait and wait-die, the wait-for graph has no cycle.
+//! 7. *VersionsBehind*: in centralized OCC, no server has a newer version of a key than the coordinator.
 //!
 //! They hold because:
-//! - a vote is on disk before it leaves, an outcome before anybody hears of it  (2, 3: the order of effects)
-//! - outcomes are kept by lane, and a lane's transactions come one after the other (1: `coordinator/mod.rs`)
-//! - who is killed at a server is unknown there, and gets no vote                (5: `server/locking.rs`)
-//! - whoever waits is younger (older) than everybody he waits for                (6: `machines/locks/table.rs`)
+//! - Votes and outcomes are durable before they are sent (2, 3: the order of effects).
+//! - Outcomes are stored per lane, and a lane runs one transaction at a time (1: `coordinator/mod.rs`).
+//! - A server forgets a transaction that it has aborted, and then votes against it (5: `server/locking.rs`).
+//! - A waiter is younger (wound-wait) or older (wait-die) than all owners that it waits for (6:
+//!   `components/locks/table.rs`).
 //!
-//! The states of a transaction stand in `client.rs`, `server/mod.rs` and `coordinator/mod.rs`.
+//! `client.rs`, `server/mod.rs` and `coordinator/mod.rs` have the state diagrams of a transaction.
 //!
 //! # Deviations
-//! - The notes abort all members of a cycle; only one has to go: [`Policy`](distlab_components::serial::Policy).
-//! - The graph of a batch holds only what is validated together. Against what committed before, a transaction
-//!   must have read the latest of everything. A graph over all transactions would let some commit in the past
-//!   of others that were answered before they began: serializable, but not strictly.
-//! - The coordinator's timestamps are a counter, and its round is two-phase commit with presumed abort.
-//! - A client locks a key alone at once, where it is going to write what it reads in one operation.
+//! - The lecture notes abort all transactions in a cycle. Aborting one is enough: see
+//!   [`Policy`](distlab_components::serial::Policy).
+//! - The dependency graph contains only the transactions of one batch. With respect to earlier commits, a
+//!   transaction must have read the latest version of every key. A graph over all transactions could order a
+//!   transaction before others that finished before it began, which is serializable but not strictly
+//!   serializable.
+//! - The coordinator's timestamps come from a counter, and its commit round is two-phase commit with presumed
+//!   abort.
+//! - A client takes an exclusive lock right away for an operation that both reads and writes a key.
 mod client;
 mod config;
 mod coordinator;
 mod disk;
 mod invariants;
 mod message;
+mod old_names;
 mod server;
 
 pub use client::Client;
@@ -58,16 +68,16 @@ pub use invariants::Monitor;
 pub use message::{Body, Call, End, Item, Msg, Reply, Report, Serial, Share, Timer, TxnId};
 pub use server::Server;
 
-/// A node of a cluster that runs transactions.
+/// A node of a transactional store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant)] // there are few nodes
 pub enum Node {
-    /// One that keeps a share of the keys.
+    /// A data server, which stores a shard of the keys.
     Server(Server),
-    /// The one that says whether transactions commit.
+    /// The coordinator, which decides whether transactions commit.
     Coordinator(Coordinator),
-    /// One that runs transactions.
+    /// A client, which runs transactions.
     Client(Client),
 }
 

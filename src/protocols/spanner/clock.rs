@@ -1,4 +1,4 @@
-//! What a node knows of the time.
+//! A node's source of TrueTime intervals.
 use distlab_components::clocks::Interval;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, Part, Reading, Time};
@@ -8,13 +8,13 @@ use super::disk::Write;
 use super::message::{Msg, Reply, Timer};
 use crate::truetime;
 
-/// Where a node has the time from.
+/// The source of a node's TrueTime intervals.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Clock {
-    /// Its own clock, which is off by so much at most, in nanoseconds.
+    /// The local clock, with a fixed error bound in nanoseconds.
     Bounded(Time),
-    /// Masters that it asks.
+    /// A TrueTime daemon that polls time masters.
     Daemon(Box<truetime::Node>),
 }
 
@@ -23,11 +23,11 @@ const TRUETIME: Part<Node, truetime::Node> = Part {
     timer: Timer::Time,
     reply: |_| Reply::Done,
     disk: |disk| &mut disk.nothing,
-    write: |()| Write::Incarnation(0), // it writes nothing
+    write: |()| Write::Incarnation(0), // never called: TrueTime does not write to disk
 };
 
 impl Clock {
-    /// TT.now(); none before it is synchronized, and if it was found out to be wrong.
+    /// Returns `TT.now()`, or `None` if the clock is not synchronized yet or has been evicted.
     pub fn now(&self, reading: Reading) -> Option<Interval> {
         match self {
             Self::Bounded(epsilon) => Interval::around(reading, *epsilon).ok(),
@@ -35,15 +35,17 @@ impl Clock {
         }
     }
 
-    /// Whether it was found out to be wrong.
+    /// Returns `true` if the daemon has found the local clock faulty and has evicted it.
     pub fn is_wrong(&self) -> bool {
         matches!(self, Self::Daemon(daemon) if daemon.is_evicted())
     }
 
-    /// How long it takes until a time has passed for certain, if the clock goes on as it is.
+    /// Returns the local time until `stamp` is guaranteed to have passed, assuming that the clock is not
+    /// synchronized meanwhile.
     pub(super) fn until(&self, stamp: Reading, now: Interval) -> Time {
         let needed = (i128::from(stamp) - i128::from(now.earliest()) + 1).max(1) as u128;
-        // While hardware that may drift counts a second, `earliest` grows by less.
+        // The uncertainty grows with the drift bound, so `earliest` advances more slowly than the hardware
+        // clock.
         let drift = match self {
             Self::Bounded(_) => 0,
             Self::Daemon(daemon) => daemon.config.drift_ppb,

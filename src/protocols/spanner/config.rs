@@ -1,4 +1,4 @@
-//! What all nodes are told when they are set up, and the ways to set them up wrong on purpose.
+//! The configuration that all nodes share, and the mutants (deliberate bugs).
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -11,58 +11,60 @@ use crate::raft;
 const MILLISECOND: Time = 1_000_000;
 const SECOND: Time = 1_000 * MILLISECOND;
 
-/// How far clocks drift apart at most, in millionths: what leases allow for.
+/// The maximum clock drift that leader leases allow for, in parts per million.
 const DRIFT_PPM: u32 = 200;
 
-/// How a cluster is set up. Only the groups must be given.
+/// The configuration of a cluster. Only `groups` is required.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The servers that have a replica of each group. The first leads at the beginning.
+    /// The servers that replicate each group. The first is the initial leader.
     pub groups: Vec<Vec<NodeId>>,
-    /// Where ranges of keys begin, and whose each is; none: keys are spread by a hash of their names.
+    /// The first key of each range, mapped to the range's group. If empty, keys are placed by their hash.
     #[serde(default)]
     pub ranges: SortedMap<Arc<str>, u32>,
     /// The zone of each server.
     #[serde(default)]
     pub zones: Vec<(NodeId, u32)>,
-    /// How long a leader is sure of its office after each round: the shortest election timeout.
+    /// The duration of a leader lease, which is also the minimum election timeout.
     #[serde(default = "lease")]
     pub lease: Time,
-    /// How often a leader is heard.
+    /// The interval between a leader's heartbeats.
     #[serde(default = "heartbeat")]
     pub heartbeat: Time,
-    /// Whether anybody waits until a stamp has passed for certain.
+    /// Whether nodes wait until a timestamp is guaranteed to have passed before they expose a commit.
     #[serde(default = "yes")]
     pub commit_wait: bool,
-    /// How long versions are kept that others have replaced.
+    /// The time for which overwritten versions are kept.
     #[serde(default = "keep")]
     pub keep: Time,
-    /// How often a leader promises that nothing earlier comes; none: only when it is asked to.
+    /// The interval at which a leader advances the safe time (the paper's `MinNextTS`), or `None` to do so
+    /// only on demand.
     #[serde(default = "promise")]
     pub promise: Option<Time>,
-    /// How long a client waits for an answer before it asks again; none: it never does.
+    /// A client's retransmission timeout, or `None` to never retransmit.
     #[serde(default = "retry")]
     pub retry: Option<Span>,
-    /// How often leaders ask what has become of transactions; none: never.
+    /// The interval at which leaders check for stalled transactions, or `None` to never check.
     #[serde(default = "sweep")]
     pub sweep: Option<Span>,
-    /// After how many of these a client that is silent is taken for dead.
+    /// The number of sweeps without a message from its client after which a transaction is aborted.
     #[serde(default = "patience")]
     pub patience: u32,
-    /// How often a client tries a transaction that is aborted; none: for ever.
+    /// The maximum number of attempts for each transaction, or `None` for no limit.
     #[serde(default)]
     pub attempts: Option<u32>,
-    /// How long it waits before it tries again.
+    /// The range of the delay before a client retries an aborted transaction. The maximum doubles with each
+    /// further attempt.
     #[serde(default = "backoff")]
     pub backoff: Span,
-    /// The rule that is broken: for testing the tests.
+    /// The deliberate bug that nodes have, if any. Mutants test the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
 impl Config {
-    /// The usual setting.
+    /// Creates a configuration with the default options.
     pub fn new(groups: Vec<Vec<NodeId>>) -> Self {
         Self {
             groups,
@@ -82,7 +84,7 @@ impl Config {
         }
     }
 
-    /// The group that a key belongs to, if there is one.
+    /// Returns the group to which `key` initially belongs, if any.
     pub fn group_of(&self, key: &str) -> Option<u32> {
         if let Some((_, group)) =
             self.ranges.range::<str, _>((Bound::Unbounded, Bound::Included(key))).next_back()
@@ -92,17 +94,17 @@ impl Config {
         if !self.ranges.is_empty() || self.groups.is_empty() {
             return None;
         }
-        // Fowler, Noll and Vo's hash (FNV-1a): the same on every machine.
+        // FNV-1a, which gives the same result on every platform.
         let mix = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
         Some(key.bytes().fold(0x811c_9dc5_u32, mix) % self.groups.len() as u32)
     }
 
-    /// The servers that have a replica of a group.
+    /// Returns the servers that replicate a group.
     pub fn replicas(&self, group: u32) -> &[NodeId] {
         self.groups.get(group as usize).map_or(&[], |it| it)
     }
 
-    /// How Raft is set up in a group.
+    /// Returns the Raft configuration of a group.
     pub(super) fn raft(&self, group: u32) -> raft::Config {
         let election_timeout = Span { min: self.lease, max: self.lease.saturating_add(self.lease / 10) };
         raft::Config {
@@ -150,32 +152,32 @@ fn backoff() -> Span {
     Span { min: MILLISECOND, max: 10 * MILLISECOND }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the `breaks(..)` call next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// A coordinator stamps a commit without a look at the stamps of those who are prepared.
+    /// The coordinator ignores the prepare timestamps when it chooses the commit timestamp.
     IgnoreVotes,
-    /// Who writes another group's outcome goes on with stamps below it.
+    /// A participant keeps assigning timestamps below a commit timestamp that another group has chosen.
     KeepLast,
-    /// A commit is answered as soon as it is in the log.
+    /// A commit is acknowledged as soon as it is logged, without commit wait.
     AnswerEarly,
-    /// A read is given a version whose time may not have come everywhere.
+    /// A read returns a version whose timestamp may still be in the future.
     ShowEarly,
-    /// Safe time passes what is prepared.
+    /// The safe time advances past prepared transactions.
     UnsafeTime,
-    /// A leader answers reads without a lease.
+    /// A leader serves reads without a lease.
     IgnoreLease,
-    /// A leader hands its office over while a stamp that it gave is still to come.
+    /// A leader transfers leadership before its last timestamp has passed.
     LeaveEarly,
-    /// A new leader has forgotten the locks of what is prepared.
+    /// A new leader does not restore the locks of prepared transactions.
     ForgetPrepared,
-    /// A leader lets a transaction commit whose locks another leader gave.
+    /// A leader commits a transaction whose read locks were granted by an earlier leader.
     IgnoreTerm,
-    /// The locks of what is prepared go to whoever is older.
+    /// An older transaction wounds a prepared one.
     WoundPrepared,
-    /// A coordinator says that a transaction is aborted before that is in the log.
+    /// The coordinator reports an abort without logging it.
     AbortUnwritten,
-    /// Of two outcomes in the log a leader tells the one that it wrote last.
+    /// If the log has two outcomes for a transaction, the leader reports the later one.
     LastOutcomeCounts,
 }

@@ -1,30 +1,30 @@
-//! What survives a crash.
+//! The durable state of a node.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{SortedMap, Storage};
 
 use crate::raft;
 
-/// What a server keeps of its groups; a client keeps only how often it has come up.
+/// A node's durable state: the Raft state of each group on a server, and only the incarnation on a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Disk {
-    /// How often a client has come up, so that it never gives two transactions one name.
+    /// The number of times that a client has started. It keeps transaction IDs unique across crashes.
     pub incarnation: u32,
-    /// What Raft keeps, by group.
+    /// Raft's durable state, by group.
     pub groups: SortedMap<u32, raft::Disk>,
-    /// Clocks keep nothing.
+    /// The empty disk of the embedded TrueTime protocol, which persists nothing.
     #[serde(skip)]
     pub nothing: (),
 }
 
-/// A change of it.
+/// A write to the disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// A client comes up.
+    /// Sets a client's incarnation.
     Incarnation(u32),
-    /// Raft writes, in a group.
+    /// A Raft write in the given group.
     Raft(u32, raft::Write),
 }
 
@@ -47,7 +47,8 @@ impl Storage for Disk {
         }
     }
 
-    /// Of the first group that has a record: nobody knows which was written last.
+    /// Corrupts the first group that has a record, because the disk does not store which group was written
+    /// last.
     fn corrupt(&mut self) -> Vec<Write> {
         let corrupt = |(group, disk): (&u32, &mut raft::Disk)| {
             disk.corrupt().into_iter().map(|write| Write::Raft(*group, write)).collect::<Vec<_>>()

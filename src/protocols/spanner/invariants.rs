@@ -1,15 +1,15 @@
-//! What must hold after every step.
+//! The monitor that checks Spanner's invariants after every step.
 //!
-//! | invariant | Corbett et al. (2012) |
+//! | invariant | meaning, and section in Corbett et al. (2012) |
 //! |---|---|
-//! | StampsRise | a leader gives stamps in rising order, in its own term and after those before it (4.1.2, *monotonicity*) |
-//! | ExternalConsistency | a commit that begins after another one has ended has the larger stamp (4.1.2) |
-//! | ReadsStand | nobody reads at a time what later gains a version of that time or before (4.1.3, *t_safe*) |
-//! | PreparedLocked | who is prepared has all its locks, whoever leads (4.2.1) |
-//! | DecidedOnce | a transaction ends in the same way in every group that writes it down (4.2.1) |
+//! | StampsRise | timestamps increase within a leader's term and across terms (4.1.2, *monotonicity*) |
+//! | ExternalConsistency | a commit that starts after another one has finished has the larger timestamp (4.1.2) |
+//! | ReadsStand | a key that was read at a timestamp never gets a version at or before it (4.1.3, *t_safe*) |
+//! | PreparedLocked | a prepared transaction holds all its locks, also after a leader change (4.2.1) |
+//! | DecidedOnce | a transaction has the same outcome in every group that logs one (4.2.1) |
 //!
-//! And those of Raft, for each group. A record is looked at once for its group, when the first replica applies it, and once
-//! for each replica, whose reads it must not belie.
+//! Raft's invariants are checked for each group too. Each log record is checked once for its group, when the
+//! first replica applies it, and once for each replica, against the reads that the replica has served.
 use std::sync::Arc;
 
 use distlab_components::commitment::Txn;
@@ -23,40 +23,40 @@ use super::{Disk, Node, Write};
 use crate::raft;
 use crate::spanner::server::Group;
 
-/// What the invariants remember.
+/// The history that the invariant checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     groups: SortedMap<u32, Log>,
-    /// What each replica has shown and applied.
+    /// The reads and the apply progress of each replica, by server and group.
     replicas: SortedMap<(NodeId, u32), Replica>,
-    /// How transactions ended.
+    /// The first logged outcome of each transaction.
     ends: SortedMap<Txn, End>,
-    /// Those that clients have asked to commit, with the highest stamp that had been answered by then.
+    /// The commits in flight, each with the value of `answered` when it started.
     open: SortedMap<Txn, Stamp>,
-    /// The highest stamp of a commit that was answered.
+    /// The highest timestamp of an acknowledged commit.
     answered: Stamp,
 }
 
-/// The log of a group, as far as anybody has applied it.
+/// The monitor's summary of a group's log, up to the highest index that any replica has applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Log {
     applied: u64,
-    /// The last stamp that a leader gave.
+    /// The highest timestamp that a leader of the group has assigned.
     last: Stamp,
     prepared: SortedMap<Txn, Arc<Writes>>,
-    /// What is over here: a second outcome counts for nothing.
+    /// The transactions with an outcome in this log. A second outcome is ignored.
     over: SortedSet<Txn>,
-    /// By index, what keys have gained, and from when on.
+    /// The timestamp and the writes of each commit, by log index.
     gained: SortedMap<u64, (Stamp, Arc<Writes>)>,
     raft: raft::Monitor,
 }
 
-/// A replica.
+/// The monitor's record of one replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Replica {
-    /// The last index that it has ever applied.
+    /// The highest log index that the replica has ever applied.
     applied: u64,
-    /// At which time each key was read here last.
+    /// The highest timestamp at which the replica has served each key.
     reads: SortedMap<Arc<str>, Stamp>,
 }
 
@@ -90,9 +90,13 @@ impl distlab_sim::Monitor<Node> for Monitor {
                     self.check_raft(*group, view, step, report);
                     let applied = self.replicas.get(&(step.node, *group)).map_or(0, |it| it.applied);
                     self.check_log(step.node, *group, it, node.disk, report);
-                    // An exploration merges equal states, whose records of changes may differ.
+                    // The model checker merges equal states, whose change records may differ, so check all
+                    // locks there.
                     let tracked = step.kind == StepKind::Handler && view.now.is_some();
-                    match tracked.then(|| changed(it, node.disk.groups.get(group)?, applied)).flatten() {
+                    match tracked
+                        .then(|| changed_transactions(it, node.disk.groups.get(group)?, applied))
+                        .flatten()
+                    {
                         Some(txns) => check_locks(step.node, *group, it, txns, report),
                         None => {
                             check_locks(step.node, *group, it, it.tablet().prepared().keys().copied(), report)
@@ -102,7 +106,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
             }
             Some(Node::Master(_)) => {}
             None => {
-                self.open.retain(|txn, _| txn.client != step.node); // nobody was answered
+                self.open.retain(|txn, _| txn.client != step.node); // a crashed client receives no acknowledgements
                 let groups: Vec<u32> = node.disk.groups.keys().copied().collect();
                 groups.into_iter().for_each(|group| self.check_raft(group, view, step, report));
             }
@@ -111,7 +115,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
 }
 
 impl Monitor {
-    /// A client has begun to commit something, or has been answered.
+    /// Records the commits that a client has started, and those for which it has received a response.
     fn check_client(&mut self, client: NodeId, mut committing: Vec<Txn>) {
         committing.sort_unstable();
         let ours = |txn: &Txn| txn.client == client;
@@ -137,7 +141,7 @@ impl Monitor {
         }
     }
 
-    /// Raft's own invariants, in one group.
+    /// Checks Raft's invariants in one group.
     fn check_raft(
         &mut self,
         group: u32,
@@ -165,7 +169,7 @@ impl Monitor {
         distlab_sim::Monitor::check(&mut self.groups.entry(group).or_default().raft, &view, &step, report);
     }
 
-    /// What a replica has applied, and then shown.
+    /// Checks the records that a replica has newly applied, and then records the reads that it has served.
     fn check_log(&mut self, node: NodeId, group: u32, it: &Group, disk: &Disk, report: &mut Vec<Broken>) {
         let Some(disk) = disk.groups.get(&group) else { return };
         let applied = it.server().applied;
@@ -181,7 +185,7 @@ impl Monitor {
                 if is_late {
                     continue;
                 }
-                log.note(index, record);
+                log.record_commit(index, record);
                 if let Some((stamp, writes)) =
                     log.gained.get(&index).filter(|_| !it.tablet().moves().is_empty())
                 {
@@ -190,7 +194,7 @@ impl Monitor {
                 if let Some((txn, end)) = log.ended(record) {
                     if !first_of(&txn) && self.ends[&txn] != end {
                         let detail = format!(
-                            "{} ends as {end:?} in group {group}, and as {:?}",
+                            "{} ends as {end:?} in group {group}, but as {:?} in another",
                             txn.named(),
                             self.ends[&txn]
                         );
@@ -201,14 +205,14 @@ impl Monitor {
                 }
             }
         }
-        // Where keys have moved, what another group has shown of them counts, too.
+        // For keys that have moved, also check the reads that other groups have served.
         for (stamp, writes) in gained {
             for (key, _) in writes.iter().filter(|(key, _)| it.tablet().moves().iter().any(|it| it.has(key)))
             {
                 let shown = self.replicas.values().filter_map(|it| it.reads.get(key)).max();
                 if let Some(at) = shown.filter(|at| stamp <= **at) {
                     let detail =
-                        format!("{key} was shown at {at}, and gets a version of {stamp} in group {group}");
+                        format!("{key} was read at {at}, but gets a version at {stamp} in group {group}");
                     report.push(broken("ReadsStand", detail));
                 }
             }
@@ -218,7 +222,7 @@ impl Monitor {
             for (key, _) in writes.iter() {
                 if let Some(at) = replica.reads.get(key).filter(|at| *stamp <= **at) {
                     let detail =
-                        format!("{node:?} has served a read of {key} at {at}, and gets a version of {stamp}");
+                        format!("{node:?} has served a read of {key} at {at}, but gets a version at {stamp}");
                     report.push(broken("ReadsStand", detail));
                 }
             }
@@ -234,26 +238,27 @@ impl Monitor {
 }
 
 impl Log {
-    /// The stamps that this group's own leaders give rise along its log.
+    /// Checks that the timestamps assigned by this group's own leaders increase along its log.
     fn check_stamp(&mut self, group: u32, record: &Record, report: &mut Vec<Broken>) {
         let is_own = !record.txn().is_some_and(|txn| self.prepared.contains_key(&txn));
         let Some(stamp) = record.stamp().filter(|_| is_own) else { return };
         if stamp <= self.last {
-            let detail = format!("group {group} has a record of {stamp} after one of {}", self.last);
+            let detail = format!("group {group} logs timestamp {stamp} after timestamp {}", self.last);
             report.push(broken("StampsRise", detail));
         }
         self.last = stamp.max(self.last);
     }
 
-    /// Remembers what a record writes.
-    fn note(&mut self, index: u64, record: &Record) {
+    /// Remembers the timestamp and the writes of a commit record.
+    fn record_commit(&mut self, index: u64, record: &Record) {
         if let Record::Commit { txn, stamp, writes } = record {
             let writes = self.prepared.get(txn).unwrap_or(writes).clone();
             self.gained.insert(index, (*stamp, writes));
         }
     }
 
-    /// The transaction that ends with a record; it is prepared no longer.
+    /// Updates the set of prepared transactions. Returns the transaction and its outcome if `record` ends
+    /// one.
     fn ended(&mut self, record: &Record) -> Option<(Txn, End)> {
         let (txn, end) = match record {
             Record::Prepare(it) => {
@@ -270,7 +275,7 @@ impl Log {
     }
 }
 
-/// A commit has a larger stamp than all that were answered before it began.
+/// Checks that a commit's timestamp exceeds those of all commits that were acknowledged before it started.
 fn check_order(txn: Txn, end: End, open: &SortedMap<Txn, Stamp>, report: &mut Vec<Broken>) {
     if let (End::Committed(stamp), Some(answered)) = (end, open.get(&txn))
         && stamp <= *answered
@@ -283,10 +288,11 @@ fn check_order(txn: Txn, end: End, open: &SortedMap<Txn, Stamp>, report: &mut Ve
     }
 }
 
-/// Returns the transactions that a leader's last turn has taken locks from, or that were prepared after index `applied`.
-fn changed(it: &Group, disk: &raft::Disk, applied: u64) -> Option<Vec<Txn>> {
-    let Some(office) = &it.office else { return Some(Vec::new()) };
-    let mut txns: Vec<Txn> = office.table.recent()?.released.iter().map(|it| it.txn).collect();
+/// Returns the transactions that lost locks in the leader's last step, or that have a record after index
+/// `applied`.
+fn changed_transactions(it: &Group, disk: &raft::Disk, applied: u64) -> Option<Vec<Txn>> {
+    let Some(state) = &it.office else { return Some(Vec::new()) };
+    let mut txns: Vec<Txn> = state.table.recent()?.released.iter().map(|it| it.txn).collect();
     for index in applied + 1..=it.server().applied {
         if let raft::Command::Apply { op: Op::Tablet(record), .. } = &*disk.log.entry(index)?.command {
             txns.extend(record.txn());
@@ -303,10 +309,10 @@ fn check_locks(
     txns: impl IntoIterator<Item = Txn>,
     report: &mut Vec<Broken>,
 ) {
-    let Some(office) = &it.office else { return };
+    let Some(state) = &it.office else { return };
     for txn in txns {
         let Some(prepared) = it.tablet().prepared().get(&txn) else { continue };
-        let lacks = |key: &str, mode| office.table.held(prepared.owner, key) < Some(mode);
+        let lacks = |key: &str, mode| state.table.held(prepared.owner, key) < Some(mode);
         let read = prepared.reads.iter().find(|key| lacks(key, Mode::Shared));
         let written = prepared.writes.iter().map(|(key, _)| key).find(|key| lacks(key, Mode::Exclusive));
         if let Some(key) = read.or(written) {

@@ -1,4 +1,4 @@
-//! What the nodes say, and what they can be asked.
+//! Spanner's messages, timers, calls and replies.
 use std::sync::Arc;
 
 use distlab_components::commitment::Txn;
@@ -12,418 +12,421 @@ use super::rules::{Question, Said};
 use crate::raft;
 use crate::truetime;
 
-/// Keys, shared by whoever needs them.
+/// A shared list of keys.
 pub type Keys = Arc<[Arc<str>]>;
 
-/// What shows that locks were given by this leader, and not lost since.
+/// A token for a transaction's read locks. It is valid only while the leader that issued it still holds those
+/// locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ticket {
-    /// The leader's term.
+    /// The term of the leader that granted the locks.
     pub term: u64,
-    /// Its number for the transaction.
+    /// The leader's number for this set of locks.
     pub number: u64,
 }
 
 impl Ticket {
-    /// Why the locks are gone, at the leader of a term: its own only give way, to older transactions.
-    pub(super) fn gone(self, term: u64) -> Reason {
+    /// Returns why the locks were lost, given the current `term`. Within one term, locks are lost by
+    /// wounding.
+    pub(super) fn loss_reason(self, term: u64) -> Reason {
         if self.term == term { Reason::Wounded } else { Reason::Lost }
     }
 }
 
-/// The part of a transaction that one group has to do with, when its client wants to commit.
+/// The part of a commit request that concerns one group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Share {
-    /// The group that decides.
+    /// The coordinator's group.
     pub coordinator: u32,
-    /// Who leads it, as far as the client knows.
+    /// The leader of the coordinator's group, if the client knows it.
     pub leader: Option<NodeId>,
-    /// All groups that take part.
+    /// All participating groups.
     pub groups: Arc<[u32]>,
-    /// What it has read here.
+    /// The keys that the transaction has read in this group.
     pub reads: Keys,
-    /// What it writes here.
+    /// The transaction's writes in this group.
     pub writes: Arc<Writes>,
-    /// Its locks on what it has read.
+    /// The token for its read locks in this group, if it has any.
     pub ticket: Option<Ticket>,
 }
 
-/// A key that a transaction has read, and keeps others from writing.
+/// The response to a locking read: the value, and the token for the lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Held {
-    /// Which transaction.
+    /// The reading transaction.
     pub txn: Txn,
-    /// Which of its reads.
+    /// The sequence number of the read within the attempt.
     pub step: u32,
-    /// The group.
+    /// The key's group.
     pub group: u32,
-    /// What shows the lock later.
+    /// The token that the client presents at commit.
     pub ticket: Ticket,
-    /// What the key holds.
+    /// The key's latest value.
     pub value: Value,
 }
 
-/// A read without locks.
+/// A lock-free read request for one group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Query {
-    /// The client's number for it.
+    /// The client's ID for the read.
     pub number: u64,
-    /// What to read.
+    /// The keys to read.
     pub keys: Keys,
-    /// When; none: at the group's last commit.
+    /// The read timestamp, or `None` for the group's last commit.
     pub at: Option<Stamp>,
-    /// Whether any replica may answer, once its safe time has come.
+    /// Whether any replica may serve the read, once its safe time has reached the timestamp.
     pub anywhere: bool,
 }
 
-/// The answer to it.
+/// The response to a [`Query`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Seen {
-    /// The client's number for it.
+    /// The client's ID for the read.
     pub number: u64,
-    /// The group.
+    /// The responding group.
     pub group: u32,
-    /// When it was so.
+    /// The timestamp at which the keys were read.
     pub stamp: Stamp,
-    /// What the keys held.
+    /// The values, in the order of the keys.
     pub values: Vec<Value>,
 }
 
-/// A message.
+/// A message between Spanner nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// Between the replicas of a group.
+    /// A Raft message between the replicas of a group.
     Raft {
-        /// Raft's message.
+        /// The wrapped message.
         msg: raft::Msg,
-        /// The group.
+        /// The group whose Raft instance receives it.
         group: u32,
     },
-    /// To and from a time master.
+    /// A TrueTime message to or from a time master.
     Time(truetime::Msg),
-    /// Client to server: who leads which group? It wants to know of changes, too.
+    /// Client to server: a query for the groups that the server leads, and a subscription to later changes.
     Who,
-    /// Server to client: it leads these groups, each in this term.
+    /// Server to client: the groups that the server leads.
     Leads {
-        /// Which.
+        /// Pairs of a group and the leader's term.
         groups: Arc<[(u32, u64)]>,
     },
-    /// Client to leader: a transaction reads a key, and nobody may write it meanwhile.
+    /// Client to leader: a request to read a key under a shared lock.
     Lock {
-        /// The group.
+        /// The key's group.
         group: u32,
-        /// Which transaction.
+        /// The reading transaction and its age.
         owner: Owner,
-        /// Which of its reads.
+        /// The sequence number of the read within the attempt.
         step: u32,
-        /// The key.
+        /// The key to lock and read.
         key: Arc<str>,
     },
-    /// Leader to client: it has the lock.
+    /// Leader to client: the lock is granted.
     Held(Arc<Held>),
-    /// Leader to client: the transaction has no locks here, or no longer.
+    /// Leader to client: the transaction holds no locks in this group and must abort.
     Refused {
-        /// Which transaction.
+        /// The transaction that must abort.
         txn: Txn,
-        /// Why.
+        /// The reason for the abort.
         reason: Reason,
     },
-    /// Client to leader: the transaction is still under way.
+    /// Client to leader: a keepalive for a running transaction.
     Alive {
-        /// The group.
+        /// The receiving group.
         group: u32,
-        /// Which transaction.
+        /// The running transaction.
         txn: Txn,
     },
-    /// Client to leader: the transaction is over without a commit.
+    /// Client to leader: the transaction has aborted, so its locks can be released.
     Release {
-        /// The group.
+        /// The receiving group.
         group: u32,
-        /// Which transaction.
+        /// The aborted transaction.
         txn: Txn,
     },
-    /// Client to every leader that takes part: the transaction is to commit.
+    /// Client to the leader of every participating group: a request to commit.
     Commit {
-        /// The group.
+        /// The receiving group.
         group: u32,
-        /// Which transaction.
+        /// The transaction to commit and its age.
         owner: Owner,
-        /// Its part here.
+        /// The transaction's reads and writes in this group.
         share: Arc<Share>,
     },
-    /// Participant to coordinator: it is prepared, with this stamp, or cannot commit.
+    /// Participant to coordinator: a vote in two-phase commit.
     Vote {
         /// The coordinator's group.
         group: u32,
-        /// The participant's.
+        /// The participant's group.
         of: u32,
-        /// Which transaction.
+        /// The transaction that is voted on.
         txn: Txn,
-        /// The stamp, or why not.
+        /// The prepare timestamp, or the reason for voting no.
         vote: Result<Stamp, Reason>,
     },
-    /// Participant to coordinator: what has become of a transaction that is prepared here?
+    /// Participant to coordinator: a query for the outcome of a prepared transaction. It also repeats the yes
+    /// vote.
     Inquire {
         /// The coordinator's group.
         group: u32,
-        /// The participant's.
+        /// The participant's group.
         of: u32,
-        /// Which transaction.
+        /// The prepared transaction.
         txn: Txn,
-        /// The stamp with which it is prepared.
+        /// The prepare timestamp.
         stamp: Stamp,
-        /// Whether an older one waits for its locks.
+        /// Whether an older transaction or a range move is waiting for its locks.
         wanted: bool,
     },
-    /// Coordinator to participant: how a transaction ended.
+    /// Coordinator to participant: the outcome of a transaction.
     Outcome {
         /// The participant's group.
         group: u32,
-        /// Which transaction.
+        /// The decided transaction.
         txn: Txn,
-        /// How.
+        /// The commit timestamp, or an abort.
         end: End,
     },
-    /// Coordinator to client: how a transaction ended.
+    /// Coordinator to client: the outcome of a transaction.
     Answer {
-        /// Which transaction.
+        /// The decided transaction.
         txn: Txn,
-        /// With which stamp, or why not.
+        /// The commit timestamp, or the reason for the abort.
         end: Result<Stamp, Reason>,
-        /// How long it waited for the clock.
+        /// The duration of the commit wait, in nanoseconds.
         waited: Time,
     },
-    /// Client to server: what did keys hold?
+    /// Client to server: a lock-free read.
     Query {
-        /// The group.
+        /// The keys' group.
         group: u32,
-        /// The read.
+        /// The keys and the timestamp.
         query: Arc<Query>,
     },
-    /// Server to client: this.
+    /// Server to client: the result of a lock-free read.
     Seen(Arc<Seen>),
-    /// Server to client: nobody knows any more.
+    /// Server to client: the read's timestamp is so old that its versions were garbage collected.
     Gone {
-        /// The client's number for the read.
+        /// The client's ID for the read.
         number: u64,
     },
-    /// Server to client: keys belong to another group.
+    /// Server to client: a key range has moved to another group.
     Moved(Arc<Move>),
-    /// Leader to leader of another group: keys belong there from now on.
+    /// Leader to the leader of another group: a key range with all its versions, which that group now owns.
     Adopt(Arc<Taken>),
-    /// The answer: they are there.
+    /// The acknowledgement of [`Msg::Adopt`], sent once the range is logged.
     Adopted {
-        /// The group that had them.
+        /// The group that gave up the range.
         group: u32,
-        /// When it has given them away.
+        /// The timestamp of the move.
         at: Stamp,
     },
-    /// Replica to leader: somebody wants to read at a time that is not safe yet.
+    /// Replica to leader: a request to advance the safe time, because a read is waiting.
     Behind {
-        /// The group.
+        /// The replica's group.
         group: u32,
-        /// Which time.
+        /// The timestamp of the waiting read.
         stamp: Stamp,
     },
 }
 
-/// A timer.
+/// A timer of a server, a client or a time master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Raft's, in a group.
+    /// A Raft timer in the given group.
     Raft(u32, raft::Timer),
-    /// The clock's.
+    /// A TrueTime timer.
     Time(truetime::Timer),
-    /// A time that somebody waits for in a group may have passed.
+    /// A timestamp that the group is waiting for may have passed.
     Passed(u32),
-    /// A leader promises that nothing earlier comes.
+    /// The group's leader advances the safe time.
     Promise(u32),
-    /// The first of a group's replicas runs for leader.
+    /// The group's first replica starts the initial election.
     First(u32),
-    /// A server asks what has become of the transactions that it knows.
+    /// The server checks for stalled transactions.
     Sweep,
-    /// A client asks again for what has not been answered.
+    /// The client retransmits unanswered requests, and sends keepalives.
     Retry,
-    /// A client may try a transaction again.
+    /// The backoff of the attempt with this number has ended.
     Backoff(u64),
 }
 
-/// What a node can be asked.
+/// An operation that the user invokes on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Of a client: to carry out a transaction.
+    /// On a client: runs a read-write transaction.
     Run {
-        /// Its operations, in order.
+        /// The transaction's operations, in order.
         ops: Vec<Op>,
     },
-    /// Of a client: to read keys as they are now.
+    /// On a client: runs a read-only transaction at the current time.
     Read {
-        /// Which.
+        /// The keys to read.
         keys: Vec<Arc<str>>,
     },
-    /// Of a client: to read keys as they were.
+    /// On a client: runs a snapshot read at a given timestamp.
     Snapshot {
-        /// Which.
+        /// The keys to read.
         keys: Vec<Arc<str>>,
-        /// When.
+        /// The timestamp of the snapshot.
         at: When,
     },
-    /// Of a client: to begin a transaction that goes step by step.
+    /// On a client: begins an interactive transaction, which the user drives call by call.
     Begin,
-    /// Of a client: to read a key in such a transaction.
+    /// On a client: reads a key in an interactive transaction.
     Get {
-        /// Which transaction, as `Begin` was answered.
+        /// The transaction's number, from [`Reply::Begun`].
         txn: u64,
-        /// The key.
+        /// The key to lock and read.
         key: Arc<str>,
     },
-    /// Of a client: to commit such a transaction.
+    /// On a client: commits an interactive transaction.
     Commit {
-        /// Which.
+        /// The transaction's number, from [`Reply::Begun`].
         txn: u64,
-        /// All of its operations, in order.
+        /// All of the transaction's operations in order, including the earlier reads.
         ops: Vec<Op>,
     },
-    /// Of a client: to give such a transaction up.
+    /// On a client: aborts an interactive transaction.
     Rollback {
-        /// Which.
+        /// The transaction's number, from [`Reply::Begun`].
         txn: u64,
     },
-    /// Of a server that leads a group: to have another one lead it.
+    /// On a group's leader: transfers leadership to another replica.
     HandOver {
-        /// The group.
+        /// The group whose leader changes.
         group: u32,
-        /// Who is to lead.
+        /// The new leader.
         to: NodeId,
     },
-    /// Of a server that leads a group: to give the range that a key is in to another group; or, if that is the same, to have
-    /// a range begin there.
+    /// On a group's leader: moves the range that contains `key` to group `to`. If `to` is the same group,
+    /// splits the range at `key` instead.
     Move {
-        /// The group.
+        /// The group that owns the range.
         group: u32,
-        /// The key.
+        /// A key in the range.
         key: Arc<str>,
-        /// Whose it is to be.
+        /// The destination group.
         to: u32,
     },
-    /// Of a server: what it knows of a group. Nothing changes by that.
+    /// On a server: returns the state of its replica of a group, without side effects.
     Look {
-        /// The group.
+        /// The group to inspect.
         group: u32,
-        /// A key whose versions are of interest.
+        /// A key whose versions to include.
         #[serde(default)]
         key: Option<Arc<str>>,
     },
-    /// Of a server: what the rules say of a made-up situation.
+    /// On a server: evaluates one of the protocol's rules on hypothetical input.
     Consider {
-        /// Which.
+        /// The rule and its input.
         question: Question,
     },
 }
 
-/// What a server knows of a group.
+/// The state of a replica, as returned by [`Call::Look`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Look {
-    /// Up to when nothing more can come.
+    /// The safe time: no further write can get a timestamp at or below it.
     pub safe: Stamp,
-    /// Who has which lock, if it leads.
+    /// The granted locks. Empty on a follower.
     pub locks: Vec<(Txn, Arc<str>, Mode)>,
-    /// Who waits for whom, if it leads.
+    /// The (waiter, blocker) pairs. Empty on a follower.
     pub waits: Vec<(Txn, Txn)>,
-    /// What is prepared.
+    /// The prepared transactions.
     pub prepared: Vec<InDoubt>,
-    /// The versions of the key, oldest first.
+    /// The versions of the requested key, oldest first.
     pub versions: Vec<Version>,
-    /// The ranges that have left, come, or been cut.
+    /// The moves and splits of key ranges that involved this group.
     #[serde(default)]
     pub moves: Vec<Arc<Move>>,
 }
 
-/// A transaction that waits for its coordinator.
+/// A prepared transaction that is waiting for the coordinator's decision.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct InDoubt {
-    /// Which.
+    /// The transaction's ID.
     pub txn: Txn,
-    /// The group that decides.
+    /// The coordinator's group.
     pub coordinator: u32,
-    /// Its stamp will be no less.
+    /// The prepare timestamp, a lower bound for the commit timestamp.
     pub stamp: Stamp,
-    /// For how long it has waited.
+    /// The time since the prepare timestamp, in nanoseconds.
     pub since: Time,
-    /// The keys that it keeps locked.
+    /// The keys that the transaction has locked.
     pub keys: Vec<Arc<str>>,
 }
 
-/// Which past.
+/// The timestamp of a snapshot read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum When {
-    /// That of a time.
+    /// An absolute timestamp.
     Stamp(Stamp),
-    /// So long ago, in nanoseconds.
+    /// This many nanoseconds before the client's `TT.now().latest`.
     Ago(Time),
 }
 
-/// What the asker is told.
+/// The result of a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// All of the transaction took effect.
+    /// The transaction committed.
     Committed {
-        /// When.
+        /// The commit timestamp.
         stamp: Stamp,
-        /// The groups that took part, in the order in which the transaction came to them.
+        /// The participating groups, in the order in which the transaction first accessed them.
         groups: Arc<[u32]>,
-        /// The one that decided.
+        /// The coordinator's group.
         coordinator: u32,
-        /// How long it waited for the clock, in nanoseconds.
+        /// The duration of the commit wait, in nanoseconds.
         waited: Time,
-        /// What was read and written, as a history shows it.
+        /// The transaction's reads and writes, in the format of a history.
         accesses: Value,
-        /// How many attempts it took.
+        /// The number of attempts, including the successful one.
         attempts: u32,
     },
-    /// Nothing of it took effect.
+    /// The transaction aborted and had no effect.
     Aborted {
-        /// Why.
+        /// The reason for the last abort.
         reason: Reason,
-        /// What was read and would have been written, as a history shows it.
+        /// The reads and the intended writes of the last attempt, in the format of a history.
         accesses: Value,
-        /// How many attempts there were.
+        /// The number of attempts.
         attempts: u32,
     },
-    /// What keys hold, or held.
+    /// The result of a read-only transaction or a snapshot read.
     Values {
-        /// When.
+        /// The timestamp at which the keys were read.
         stamp: Stamp,
-        /// What, in the order of the keys.
+        /// The values, in the order of the keys.
         values: Vec<Value>,
     },
-    /// A transaction that goes step by step has begun.
+    /// An interactive transaction has begun.
     Begun {
-        /// Its number.
+        /// The number that identifies the transaction in later calls.
         txn: u64,
     },
-    /// What a key holds for such a transaction.
+    /// The result of a read in an interactive transaction.
     Got {
-        /// What.
+        /// The key's value.
         value: Value,
     },
-    /// It is done.
+    /// The call has completed.
     Done,
-    /// What a server knows of a group.
+    /// The result of [`Call::Look`].
     Looked(Box<Look>),
-    /// What the rules say.
+    /// The result of [`Call::Consider`].
     Considered {
-        /// What.
+        /// The rule's result.
         said: Said,
     },
-    /// The question makes no sense here.
+    /// The call is invalid or could not be executed.
     Refused {
-        /// Why.
+        /// The reason for the refusal.
         reason: Label,
     },
 }

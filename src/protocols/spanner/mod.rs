@@ -1,40 +1,52 @@
-//! Spanner: transactions over groups of replicas, in the order of real time.
+//! Spanner: externally consistent transactions over replicated groups, using TrueTime.
 //!
-//! Notes, section 2.13; Corbett et al., *Spanner: Google's Globally-Distributed Database* (2012).
+//! Sources: Corbett et al., *Spanner: Google's Globally-Distributed Database* (2012), and the lecture notes,
+//! section 2.13.
 //!
-//! Keys belong to groups. Each group is a Raft, lifted once on each of its servers; its log drives a
-//! [`Tablet`](distlab_components::store::Tablet). A transaction locks what it reads at the leaders, and commits in one group or
-//! by two-phase commit over several, with a stamp that everybody's clock has passed when it is answered. So whoever reads at
-//! a time reads what was true then, without locks, at any replica.
+//! Keys are sharded into groups. Each group is replicated by Raft, which runs embedded in each of the group's
+//! servers with a [`Tablet`](distlab_components::store::Tablet) as its state machine. A read-write
+//! transaction takes locks at the group leaders, and commits in one group or by two-phase commit across
+//! several. It is acknowledged only when its commit timestamp is guaranteed to be in the past (commit wait).
+//! So a read at a timestamp sees a consistent snapshot, without locks, at any replica that is sufficiently up
+//! to date.
 //!
 //! # Invariants
-//! 1. *StampsRise*: the stamps that a group's leaders give rise along its log.
-//! 2. *ExternalConsistency*: a commit that begins after another one has ended has the larger stamp.
-//! 3. *ReadsStand*: nobody reads at a time what later gains a version of that time or before.
-//! 4. *PreparedLocked*: who is prepared has all its locks, whoever leads.
-//! 5. *DecidedOnce*: a transaction ends in the same way everywhere.
+//! 1. *StampsRise*: the timestamps that a group's leaders assign increase along its log.
+//! 2. *ExternalConsistency*: a commit that starts after another one has finished has the larger timestamp.
+//! 3. *ReadsStand*: after a key was read at a timestamp, it never gets a version at or before that timestamp.
+//! 4. *PreparedLocked*: a prepared transaction holds all its locks, also after a leader change.
+//! 5. *DecidedOnce*: a transaction has the same outcome in all groups.
 //!
-//! And Raft's, in each group. They hold because:
-//! - a stamp is above all that its leader has given or written, and all that it is prepared for     (1, 2: `rules.rs`)
-//! - a commit is answered, and its locks go, when it is in the log and its stamp has passed         (2: `server/committing.rs`)
-//! - a replica shows nothing whose stamp has not passed, nor at a time that is not safe             (2, 3: `server/reading.rs`)
-//! - a leader promises times only within its lease, and leaves when its last stamp has passed       (1, 3: `server/reading.rs`)
-//! - a new leader serves when it knows all that is committed, and has locked what is prepared       (4: `server/office.rs`)
-//! - read locks count only in the term in which they were given                                    (`server/locking.rs`)
-//! - what is prepared gives way to nobody                                                          (4: `server/locking.rs`)
-//! - who asks about a transaction that nobody decides has its abort written first                  (5: `server/committing.rs`)
-//! - a range of keys goes to another group when nobody has a lock in it, and stamps go on rising    (2, 3: `server/moving.rs`)
+//! Raft's invariants are checked for each group too. The invariants hold because:
+//! - A new timestamp exceeds all that the leader has assigned or logged, and is at least every prepare
+//!   timestamp (1, 2: `rules.rs`).
+//! - A commit is acknowledged, and its locks are released, only when it is logged and its timestamp has
+//!   passed (2: `server/committing.rs`).
+//! - A replica returns no version whose timestamp has not passed, and serves no read beyond its safe time (2,
+//!   3: `server/reading.rs`).
+//! - A leader reserves timestamps only within its lease, and abdicates only when its last timestamp has
+//!   passed (1, 3: `server/reading.rs`).
+//! - A new leader serves only after applying all committed entries and restoring the locks of prepared
+//!   transactions (4: `server/leader.rs`).
+//! - Read locks are valid only in the term in which they were granted (`server/locking.rs`).
+//! - A prepared transaction is never wounded (4: `server/locking.rs`).
+//! - Before the coordinator reports an unknown transaction as aborted, it logs the abort (5:
+//!   `server/committing.rs`).
+//! - A key range moves only when none of its keys is locked, and its timestamps keep increasing (2, 3:
+//!   `server/moving.rs`).
 //!
-//! The states of a transaction stand in `server/office.rs` and `client/transacting.rs`.
+//! `server/leader.rs` and `client/transacting.rs` have the state diagrams of a transaction.
 //!
 //! # Deviations
-//! - A client that has no answer sends its commit message again: its coordinator takes that for a question, if it has decided.
-//! - Read-only transactions ask leaders, and only reads of the past go to the nearest replica.
-//! - An older transaction that waits for one that is prepared has its coordinator asked, who aborts it if votes are missing:
-//!   the paper leaves open what ends such a circle.
-//! - A range of keys moves with all its versions at once, by records in the logs of both groups; the paper copies most of it
-//!   beforehand.
-//! - The first replica of each group runs for leader as soon as all are up: nobody can have a lease yet.
+//! - A client retransmits its commit request after a timeout. If the coordinator has already decided, it
+//!   responds with the outcome.
+//! - Read-only transactions go to the leaders. Only snapshot reads go to the nearest replica.
+//! - If an older transaction waits for a prepared one, the participant notifies the prepared one's
+//!   coordinator, which aborts it if votes are still missing. The paper does not say how such a deadlock is
+//!   broken.
+//! - A key range moves with all its versions at once, through records in the logs of both groups. The paper
+//!   copies most of the data in the background first.
+//! - The first replica of each group starts an election immediately, because no lease can exist yet.
 mod client;
 mod clock;
 mod config;
@@ -55,21 +67,25 @@ use distlab_sim::{
 };
 pub use invariants::Monitor;
 pub use message::{Call, Held, InDoubt, Keys, Look, Msg, Query, Reply, Seen, Share, Ticket, Timer, When};
-pub use rules::{Asked, LockStep, Question, Said, asked, commit_stamp};
-pub use server::{Group, Member, Office, Server, Shown, Stage, Votes};
+#[doc(hidden)]
+pub use rules::inquiry_action as asked;
+pub use rules::{Asked, LockStep, Question, Said, commit_stamp, inquiry_action};
+pub use server::{Group, LeaderState, Server, Shown, Stage, TxnState, Votes};
+#[doc(hidden)]
+pub use server::{LeaderState as Office, TxnState as Member};
 
 use crate::truetime;
 
-/// A node of a cluster.
+/// A node of a Spanner cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant)] // there are few nodes
 pub enum Node {
-    /// One that has replicas of groups.
+    /// A server, which hosts replicas of groups.
     Server(Server),
-    /// One that runs transactions.
+    /// A client, which runs transactions.
     Client(Client),
-    /// A time master.
+    /// A TrueTime master.
     Master(truetime::Node),
 }
 
@@ -78,7 +94,7 @@ const MASTER: Part<Node, truetime::Node> = Part {
     timer: Timer::Time,
     reply: |_| Reply::Done,
     disk: |disk| &mut disk.nothing,
-    write: |()| Write::Incarnation(0), // it writes nothing
+    write: |()| Write::Incarnation(0), // never called: TrueTime does not write to disk
 };
 
 impl Protocol for Node {
@@ -151,8 +167,8 @@ impl Protocol for Node {
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let (kind, argument) = match call {
             Call::Run { ops } | Call::Commit { ops, .. } => ("txn", ops.iter().map(Op::planned).collect()),
-            Call::Read { keys } => ("txn", seen(keys, &[])),
-            Call::Snapshot { keys, .. } => ("snapshot", seen(keys, &[])),
+            Call::Read { keys } => ("txn", history_reads(keys, &[])),
+            Call::Snapshot { keys, .. } => ("snapshot", history_reads(keys, &[])),
             Call::Begin => ("begin", Value::Null),
             Call::Get { key, .. } => ("get", key.clone().into()),
             Call::Rollback { .. } => ("rollback", Value::Null),
@@ -166,7 +182,7 @@ impl Protocol for Node {
                 accesses.clone()
             }
             (Call::Read { keys } | Call::Snapshot { keys, .. }, Some(Reply::Values { values, .. })) => {
-                seen(keys, values)
+                history_reads(keys, values)
             }
             _ => Value::Null,
         };
@@ -184,8 +200,8 @@ impl Protocol for Node {
     }
 }
 
-/// What was read, as a history shows it.
-fn seen(keys: &[std::sync::Arc<str>], values: &[Value]) -> Value {
+/// Formats keys and their values as the reads of a history.
+fn history_reads(keys: &[std::sync::Arc<str>], values: &[Value]) -> Value {
     let value = |at: usize| values.get(at).cloned().unwrap_or_default();
     let one = |(at, key): (usize, &std::sync::Arc<str>)| {
         [Value::from("r"), key.clone().into(), value(at)].into_iter().collect()

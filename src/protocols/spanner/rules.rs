@@ -1,6 +1,7 @@
-//! The rules that need nobody but who applies them: how a commit is stamped, and what is said of one that is over.
+//! The protocol's pure rules: the choice of a commit timestamp, and the response to a query for an outcome.
 //!
-//! The protocol goes by them, and whoever wants to try them can ask a server what they say ([`Question`]).
+//! Servers use these functions. A [`Question`] evaluates them, and the rules for safe time and locks, on
+//! hypothetical input.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -10,25 +11,27 @@ use distlab_components::store::Tablet;
 use distlab_components::store::tablet::{End, Record, Stamp};
 use distlab_data::{Deserialize, Serialize};
 
-/// The stamp of a commit: not before now, nor before anybody is prepared for, and above all that was stamped here.
+/// Returns a commit timestamp that is at least `latest`, at least every prepare timestamp, and greater than
+/// `last`.
 pub fn commit_stamp(latest: Stamp, prepared: impl IntoIterator<Item = Stamp>, last: Stamp) -> Stamp {
     prepared.into_iter().fold(latest.max(last.saturating_add(1)), Stamp::max)
 }
 
-/// What a coordinator's group does when it is asked about a transaction.
+/// The coordinator's reaction to a query for the outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Asked {
-    /// It says how it ended, once its stamp has passed.
+    /// Reports the logged outcome, for a commit once its timestamp has passed.
     Ended(End),
-    /// It is still deciding.
+    /// Waits, because the transaction is still being decided.
     Wait,
-    /// Nobody decides it: it writes that it is aborted, so that it cannot be committed later, and then says so.
+    /// Logs an abort and then reports it, so that the unknown transaction cannot commit later.
     WriteAbort,
 }
 
-/// What becomes of a question about a transaction.
-pub fn asked(outcome: Option<End>, deciding: bool) -> Asked {
+/// Returns the coordinator's reaction to a query, given the logged `outcome` and whether it is still
+/// `deciding`.
+pub fn inquiry_action(outcome: Option<End>, deciding: bool) -> Asked {
     match outcome {
         Some(end) => Asked::Ended(end),
         None if deciding => Asked::Wait,
@@ -36,65 +39,65 @@ pub fn asked(outcome: Option<End>, deciding: bool) -> Asked {
     }
 }
 
-/// What the rules say of a made-up situation.
+/// A hypothetical situation on which a rule is evaluated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Question {
-    /// Which stamp does a commit get?
+    /// Computes a commit timestamp.
     Stamp {
-        /// The latest that it can be when the commit message comes.
+        /// `TT.now().latest` when the commit request arrives.
         latest: Stamp,
-        /// The stamps of those who are prepared.
+        /// The participants' prepare timestamps.
         prepared: Vec<Stamp>,
-        /// The last stamp that was given.
+        /// The last timestamp that the coordinator has assigned.
         last: Stamp,
     },
-    /// Does a replica that has applied this answer a read?
+    /// Determines whether a replica can serve a read.
     Safe {
-        /// What it has applied.
+        /// The log records that the replica has applied.
         applied: Vec<Record>,
-        /// When the read is.
+        /// The timestamp of the read.
         at: Stamp,
-        /// Of which key.
+        /// The key to read.
         key: Arc<str>,
     },
-    /// Who has which lock in the end?
+    /// Computes the state of a wound-wait lock table after some events.
     Locks {
-        /// What happens. Owners are numbered by age, the oldest first.
+        /// The events, in order. A smaller owner number means an older transaction.
         steps: Vec<LockStep>,
     },
-    /// What does a coordinator's group say of a transaction?
+    /// Determines the coordinator's reaction to a query for an outcome.
     Outcome {
-        /// Its log.
+        /// The log of the coordinator's group.
         log: Vec<Record>,
-        /// About which.
+        /// The queried transaction.
         txn: Txn,
-        /// Whether its leader is deciding it.
+        /// Whether the coordinator is still deciding the transaction.
         deciding: bool,
     },
 }
 
-/// Something that happens at a lock table.
+/// An event at a lock table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum LockStep {
-    /// Somebody wants a lock.
+    /// A transaction requests a lock.
     Lock {
-        /// Who.
+        /// The requesting transaction.
         owner: i64,
-        /// Which.
+        /// The key to lock.
         key: Arc<str>,
-        /// How.
+        /// The lock mode.
         mode: Mode,
     },
-    /// Somebody is prepared.
+    /// A transaction is prepared, and can no longer be wounded.
     Prepared {
-        /// Who.
+        /// The prepared transaction.
         owner: i64,
     },
-    /// Somebody is over.
+    /// A transaction ends, and releases its locks.
     Outcome {
-        /// Who.
+        /// The transaction that ends.
         owner: i64,
     },
 }
@@ -103,32 +106,32 @@ pub enum LockStep {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Said {
-    /// This stamp.
+    /// The commit timestamp.
     Stamp(Stamp),
-    /// Whether it answers.
+    /// Whether the replica can serve the read.
     Safe {
-        /// Up to when nothing more can come.
+        /// The replica's safe time.
         safe: Stamp,
-        /// Whether the read is not after that.
+        /// Whether the read's timestamp is at or before the safe time.
         answers: bool,
-        /// Whether it is not after the safe time of its key.
+        /// Whether the read's timestamp is at or before the safe time of its key.
         by_key: bool,
     },
-    /// These.
+    /// The final state of the lock table.
     Locks {
-        /// Who has what.
+        /// The granted locks, as owner, key and mode.
         held: Vec<(i64, Arc<str>, Mode)>,
-        /// Who waits.
+        /// The transactions that are waiting for a lock.
         waiting: Vec<i64>,
-        /// Who lost all.
+        /// The transactions that were wounded and lost all their locks.
         wounded: Vec<i64>,
     },
-    /// This.
+    /// The coordinator's reaction.
     Outcome(Asked),
 }
 
 impl Question {
-    /// What the rules say.
+    /// Evaluates the rule.
     pub fn answer(&self) -> Said {
         let tablet = |records: &[Record]| {
             let mut tablet = Tablet::default();
@@ -146,13 +149,13 @@ impl Question {
             }
             Self::Locks { steps } => locks(steps),
             Self::Outcome { log, txn, deciding } => {
-                Said::Outcome(asked(tablet(log).outcome(*txn), *deciding))
+                Said::Outcome(inquiry_action(tablet(log).outcome(*txn), *deciding))
             }
         }
     }
 }
 
-/// Plays some steps at a lock table.
+/// Applies `steps` to an empty lock table, and returns its final state.
 fn locks(steps: &[LockStep]) -> Said {
     let mut table: LockTable<i64> = LockTable::default();
     let mut wounded = Vec::new();

@@ -1,4 +1,4 @@
-//! Workloads: a bank whose money stays what it was, and what contention costs.
+//! Workload tests: transfers preserve the total balance, and contention causes aborts.
 use distlab::check::consistency::Model;
 use distlab::protocols::concurrency_control::Control;
 use distlab::sim::workload::{Keys, Mix, Workload};
@@ -7,7 +7,7 @@ use distlab::sim::{Outcome, Span, Value};
 use super::{CONTROLS, Cluster, SECOND, get};
 use crate::shared::each_seed;
 
-/// Runs a workload of so many operations; how many committed and aborted.
+/// Runs a workload of `limit` operations. Returns the cluster and the numbers of commits and aborts.
 fn load(control: Control, mix: Mix, keys: Keys, limit: u64, seed: u64) -> (Cluster, u64, u64) {
     let mut cluster = Cluster::new(3, 8, control, seed);
     let width = Span::exactly(2);
@@ -20,14 +20,15 @@ fn load(control: Control, mix: Mix, keys: Keys, limit: u64, seed: u64) -> (Clust
     (cluster, committed, aborted)
 }
 
-/// Each seed tries another control; that each is strictly serializable in every storm is tested in `storm.rs`.
+/// Each seed uses a different control. `fault_injection.rs` tests that each is strictly serializable under
+/// faults.
 #[test]
-fn no_money_is_made_or_lost() {
+fn transfers_preserve_the_total_balance() {
     let mix = Mix { transfer: 0.8, read: 0.2, ..Mix::default() };
     each_seed(45, |seed| {
         let control = CONTROLS[seed as usize % CONTROLS.len()];
         let (mut cluster, committed, _) = load(control, mix, Keys::Zipf { n: 10, exponent: 0.9 }, 300, seed);
-        assert!(cluster.run_until(20 * SECOND, Cluster::at_rest));
+        assert!(cluster.run_until(20 * SECOND, Cluster::is_idle));
         let balance = |key: u32| match cluster.value(&format!("k{key}")) {
             Value::Null => 0,
             Value::Int(it) => it,
@@ -40,7 +41,7 @@ fn no_money_is_made_or_lost() {
 }
 
 #[test]
-fn without_control_money_is_made_or_lost() {
+fn without_control_the_total_balance_changes() {
     let mix = Mix { transfer: 1.0, ..Mix::default() };
     let (cluster, ..) = load(Control::Nothing, mix, Keys::Zipf { n: 4, exponent: 0.9 }, 300, 1);
     let balance = |key: u32| match cluster.value(&format!("k{key}")) {
@@ -50,7 +51,7 @@ fn without_control_money_is_made_or_lost() {
     assert_ne!((0..4).map(balance).sum::<i64>(), 0);
 }
 
-/// Stock: get two, put two.
+/// Each transaction reads two keys and writes both.
 #[test]
 fn trades_of_two_stocks_are_strictly_serializable() {
     let mix = Mix { read_modify_write: 0.7, read: 0.3, ..Mix::default() };
@@ -63,7 +64,7 @@ fn trades_of_two_stocks_are_strictly_serializable() {
 }
 
 #[test]
-fn the_more_popular_the_first_keys_the_more_is_aborted() {
+fn more_skew_causes_more_aborts() {
     let mix = Mix { read_modify_write: 1.0, ..Mix::default() };
     for control in [CONTROLS[1], Control::Timestamp] {
         let rates: Vec<u64> = [0.0, 0.9, 2.0]

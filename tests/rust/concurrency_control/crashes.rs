@@ -1,12 +1,12 @@
-//! Crashes at chosen moments.
+//! Tests with crashes at chosen moments.
 use distlab::protocols::concurrency_control::{Control, Deadlock, Reply};
 use distlab::sim::{self, Fault, Value};
 
 use super::{CONTROLS, Cluster, DETECT, MS, SECOND, add, get, locking, put};
 
-/// A transfer, and a crash of everybody at any time: both accounts know of it, or neither.
+/// If all nodes crash at any point during a transfer, it is applied to both accounts or to neither.
 #[test]
-fn a_transfer_is_whole_or_not_at_all_whenever_everything_crashes() {
+fn a_transfer_is_atomic_whenever_all_nodes_crash() {
     for control in CONTROLS {
         for moment in 0..40 {
             let mut cluster = Cluster::new(2, 2, control, moment);
@@ -14,7 +14,7 @@ fn a_transfer_is_whole_or_not_at_all_whenever_everything_crashes() {
             let keys = ["a", "b", "c", "d"];
             let other = keys.iter().find(|it| config.server_of(it) != config.server_of("a")).unwrap();
             cluster.run(5 * MS);
-            let op = cluster.ask(0, vec![add("a", -7), add(other, 7)]);
+            let op = cluster.submit(0, vec![add("a", -7), add(other, 7)]);
             cluster.run(moment * MS / 4);
             let all: Vec<_> = cluster.servers.iter().chain([&cluster.coordinator]).copied().collect();
             for node in &all {
@@ -25,7 +25,7 @@ fn a_transfer_is_whole_or_not_at_all_whenever_everything_crashes() {
                 cluster.apply(Fault::Recover { node });
             }
             assert!(
-                cluster.run_until(30 * SECOND, |it| it.reply(op).is_some() && it.at_rest()),
+                cluster.run_until(30 * SECOND, |it| it.reply(op).is_some() && it.is_idle()),
                 "{control:?}"
             );
             let sum = |it: &Cluster| [it.value("a"), it.value(other)];
@@ -37,48 +37,48 @@ fn a_transfer_is_whole_or_not_at_all_whenever_everything_crashes() {
     }
 }
 
-/// A client that dies with locks does not keep them for ever.
+/// The locks of a crashed client are eventually released.
 #[test]
-fn locks_of_the_dead_are_given_up() {
+fn locks_of_a_crashed_client_are_released() {
     for deadlock in [DETECT, Deadlock::WoundWait, Deadlock::WaitDie] {
         let mut cluster = Cluster::new(1, 2, locking(deadlock), 1);
         cluster.run(5 * MS);
-        // It has the lock on x, and waits for one that nobody gives: its second message is lost.
-        cluster.ask(1, vec![get("x")]);
+        // Client 0 gets the lock on x, but its request for the second lock is lost.
+        cluster.submit(1, vec![get("x")]);
         cluster.run(5 * MS);
-        cluster.ask(0, vec![put("x", 1), put("y", 1)]);
+        cluster.submit(0, vec![put("x", 1), put("y", 1)]);
         assert!(cluster.run_until(SECOND, |it| !it.server(it.servers[0]).unwrap().owners.is_empty()));
         let node = cluster.clients[0];
         cluster.apply(Fault::crash(node));
-        let op = cluster.ask(1, vec![put("x", 2)]);
+        let op = cluster.submit(1, vec![put("x", 2)]);
         assert!(cluster.run_until(5 * SECOND, |it| it.reply(op).is_some()), "{deadlock:?}");
     }
 }
 
-/// What is prepared at a server waits for the coordinator, however long it is down.
+/// A prepared transaction waits for the coordinator, however long that is down.
 #[test]
-fn what_is_prepared_blocks_while_the_coordinator_is_down() {
+fn a_prepared_transaction_blocks_while_the_coordinator_is_down() {
     let world = sim::Config { seed: 3, ..Default::default() };
     let mut cluster = Cluster::with(2, 2, locking(DETECT), world, |_| {});
     cluster.run(5 * MS);
-    let op = cluster.ask(0, vec![put("x", 1)]);
+    let op = cluster.submit(0, vec![put("x", 1)]);
     let server = cluster.config.server_of("x");
     assert!(cluster.run_until(SECOND, |it| !it.disk(server).prepared.is_empty()));
     let node = cluster.coordinator;
     cluster.apply(Fault::crash(node));
-    let waits = cluster.ask(1, vec![get("x")]);
+    let waits = cluster.submit(1, vec![get("x")]);
     cluster.run(10 * SECOND);
     assert!(cluster.reply(waits).is_none() && !cluster.disk(server).prepared.is_empty());
     cluster.apply(Fault::Recover { node });
     assert!(cluster.run_until(5 * SECOND, |it| it.reply(waits).is_some() && it.reply(op).is_some()));
 }
 
-/// Optimistic control blocks nobody: who meets a transaction whose outcome is open aborts.
+/// OCC never blocks: a transaction that conflicts with an undecided one aborts.
 #[test]
-fn with_timestamps_nobody_waits_for_an_open_outcome() {
+fn timestamp_ordering_aborts_instead_of_waiting() {
     let mut cluster = Cluster::new(2, 2, Control::Timestamp, 3);
     cluster.run(5 * MS);
-    cluster.ask(0, vec![put("x", 1)]);
+    cluster.submit(0, vec![put("x", 1)]);
     let server = cluster.config.server_of("x");
     assert!(cluster.run_until(SECOND, |it| !it.disk(server).prepared.is_empty()));
     let reply = cluster.run_one(1, vec![get("x")]);

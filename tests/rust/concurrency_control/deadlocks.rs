@@ -1,11 +1,12 @@
-//! Deadlocks: found, prevented, or waited out.
+//! Tests of deadlock detection, prevention and timeouts.
 use distlab::check::consistency::Model;
 use distlab::protocols::concurrency_control::{Deadlock, Op, Reason, Reply};
 
 use super::{Cluster, DETECT, MS, SECOND, TIMEOUT, add, get, locking, put};
 use crate::shared::each_seed;
 
-/// `n` clients, each writes a key of its own and then its neighbour's, on as many servers: a ring.
+/// Runs `n` clients on `n` servers. Each writes its own key and then its neighbor's, so they wait for each
+/// other in a ring.
 fn ring(n: u32, deadlock: Deadlock, seed: u64) -> (Cluster, Vec<Reply>) {
     let mut cluster = Cluster::with(
         n,
@@ -20,7 +21,8 @@ fn ring(n: u32, deadlock: Deadlock, seed: u64) -> (Cluster, Vec<Reply>) {
     cluster.run(5 * MS);
     let ops: Vec<_> = (0..n)
         .map(|it| {
-            cluster.ask(it as usize, vec![put(&format!("k{it}"), 1), put(&format!("k{}", (it + 1) % n), 2)])
+            cluster
+                .submit(it as usize, vec![put(&format!("k{it}"), 1), put(&format!("k{}", (it + 1) % n), 2)])
         })
         .collect();
     assert!(cluster.run_until(10 * SECOND, |it| ops.iter().all(|op| it.reply(*op).is_some())), "seed {seed}");
@@ -33,7 +35,7 @@ fn aborted(replies: &[Reply], why: Reason) -> usize {
 }
 
 #[test]
-fn every_deadlock_is_found_and_exactly_one_dies() {
+fn detection_aborts_exactly_one_transaction_per_deadlock() {
     let mut found = 0;
     each_seed(300, |seed| {
         for n in 2..6 {
@@ -48,18 +50,18 @@ fn every_deadlock_is_found_and_exactly_one_dies() {
     for seed in 0..20 {
         found += aborted(&ring(3, DETECT, seed).1, Reason::Deadlock);
     }
-    assert!(found >= 10, "deadlocks come about: {found} of 20");
+    assert!(found >= 10, "too few deadlocks: {found} of 20");
 }
 
 #[test]
-fn prevention_lets_no_deadlock_come_about_and_the_oldest_lives() {
+fn prevention_avoids_deadlocks_and_the_oldest_commits() {
     let (mut wounded, mut died) = (0, 0);
     each_seed(200, |seed| {
         for deadlock in [Deadlock::WoundWait, Deadlock::WaitDie] {
             let (_, replies) = ring(4, deadlock, seed);
             assert!(
                 matches!(replies[0], Reply::Committed { .. }),
-                "of the same age, the first client is the oldest"
+                "with equal ages, the first client is the oldest"
             );
         }
     });
@@ -79,7 +81,7 @@ fn timeouts_end_deadlocks_too() {
     assert!(waited >= 10, "{waited}");
 }
 
-/// Two read a key, and then both want to write it.
+/// Two transactions read a key, and then both try to upgrade their locks.
 #[test]
 fn an_upgrade_can_deadlock_and_is_resolved() {
     for deadlock in [DETECT, Deadlock::WoundWait, Deadlock::WaitDie, TIMEOUT] {
@@ -87,20 +89,23 @@ fn an_upgrade_can_deadlock_and_is_resolved() {
             let mut cluster = Cluster::new(1, 2, locking(deadlock), seed);
             cluster.run(5 * MS);
             let program = |value| -> Vec<Op> { vec![get("x"), put("x", value)] };
-            let ops = [cluster.ask(0, program(1)), cluster.ask(1, program(2))];
+            let ops = [cluster.submit(0, program(1)), cluster.submit(1, program(2))];
             assert!(cluster.run_until(5 * SECOND, |it| ops.iter().all(|op| it.reply(*op).is_some())));
             let committed =
                 ops.iter().filter(|op| matches!(cluster.reply(**op), Some(Reply::Committed { .. }))).count();
-            assert!(committed >= 1 || deadlock == TIMEOUT, "{deadlock:?}, seed {seed}: both waited as long");
+            assert!(
+                committed >= 1 || deadlock == TIMEOUT,
+                "{deadlock:?}, seed {seed}: both transactions aborted"
+            );
             assert_eq!(cluster.judge(Model::StrictSerializable).ok, Some(true));
         }
     }
 }
 
-/// With attempts without end everybody commits at last: an attempt keeps the age of the first, so that it
-/// becomes the oldest some time.
+/// With unlimited retries every transaction commits, because it keeps the age of its first attempt and
+/// eventually becomes the oldest.
 #[test]
-fn nobody_starves() {
+fn no_transaction_starves() {
     for deadlock in [DETECT, Deadlock::WoundWait, Deadlock::WaitDie] {
         crate::shared::some_seeds(20..=300, |seed| {
             let world = distlab::sim::Config { seed, ..Default::default() };
@@ -110,12 +115,12 @@ fn nobody_starves() {
             for _ in 0..5 {
                 ops.extend((0..6).map(|it| {
                     let (one, other) = if it % 2 == 0 { ("x", "y") } else { ("y", "x") };
-                    cluster.ask(it, vec![add(one, 1), add(other, 1)])
+                    cluster.submit(it, vec![add(one, 1), add(other, 1)])
                 }));
                 cluster.run(10 * MS);
             }
             assert!(cluster.run_until(60 * SECOND, |it| ops.iter().all(|op| it.reply(*op).is_some())));
-            assert!(cluster.run_until(SECOND, Cluster::at_rest));
+            assert!(cluster.run_until(SECOND, Cluster::is_idle));
             assert_eq!((cluster.value("x"), cluster.value("y")), (30.into(), 30.into()), "{deadlock:?}");
         });
     }

@@ -1,4 +1,4 @@
-//! Everything that may go wrong, at random, and then the question whether anything did.
+//! Randomized fault injection: runs transactions under random faults, and checks the history afterwards.
 use distlab::check::consistency::Model;
 use distlab::protocols::concurrency_control::{Control, Mutant, Op};
 use distlab::sim::{self, DiskModel, Distribution, Fault, NodeId, Protocol, Rng, Weather};
@@ -6,46 +6,46 @@ use distlab::sim::{self, DiskModel, Distribution, Fault, NodeId, Protocol, Rng, 
 use super::{CONTROLS, Cluster, MS, append, get, graph, locking, put};
 use crate::shared::{dice, each_seed};
 
-/// What a storm is like.
+/// The parameters of a run with random faults.
 #[derive(Clone, Copy)]
-pub struct Storm {
+pub struct FaultRun {
     pub control: Control,
     pub servers: u32,
     pub clients: u32,
     pub keys: u64,
     pub rounds: u32,
     pub mutant: Option<Mutant>,
-    /// Whether anything goes wrong but the order of messages.
+    /// Whether faults are injected. Messages are reordered in any case.
     pub faults: bool,
 }
 
-impl Storm {
+impl FaultRun {
     pub const fn of(control: Control) -> Self {
         Self { control, servers: 2, clients: 3, keys: 4, rounds: 25, mutant: None, faults: true }
     }
 
-    /// Lets it rage, then calm down. Afterwards nothing is under way anywhere, and what clients saw is strictly
-    /// serializable; or the first thing that is not so.
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+    /// Runs transactions under faults, then repairs the faults. Checks that no transaction is left in
+    /// progress and that the history is strictly serializable, and returns the first violation otherwise.
+    pub fn execute(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let mut cluster = self.cluster(seed, &mut dice);
         let lists = dice.below(2) == 0;
         let mut value = 0;
         for _ in 0..self.rounds {
             if self.faults {
-                let fault = strike(&cluster, &mut dice);
+                let fault = random_fault(&cluster, &mut dice);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
             for _ in 0..dice.below(4) {
                 let client = dice.below(u64::from(self.clients)) as usize;
                 let ops = self.transaction(&mut dice, lists, &mut value);
-                cluster.ask(client, ops);
+                cluster.submit(client, ops);
             }
             let pause = if dice.below(4) == 0 { dice.below(400) } else { dice.below(20) } * MS;
             let until = cluster.world.now() + pause;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
         }
-        cluster.calm();
+        cluster.repair_all();
         self.settle(&mut cluster)?;
         let everything = (0..self.keys).map(|it| get(&key(it))).collect();
         cluster.run_one(0, everything);
@@ -84,14 +84,14 @@ impl Storm {
         for _ in 0..300 {
             let until = cluster.world.now() + 100 * MS;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
-            if cluster.at_rest() {
+            if cluster.is_idle() {
                 return Ok(());
             }
         }
         let facts = cluster.servers.iter().chain([&cluster.coordinator]).chain(&cluster.clients);
         let facts: Vec<_> =
             facts.map(|id| cluster.world.node(*id).state().map(|it| it.status(cluster.disk(*id)))).collect();
-        Err(format!("30 s after the storm something is under way: {facts:?}"))
+        Err(format!("30 s after the repair, work is still in progress: {facts:?}"))
     }
 }
 
@@ -99,12 +99,12 @@ fn key(number: u64) -> String {
     format!("k{number}")
 }
 
-/// Something goes wrong, or right again.
-fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
+/// Returns a random fault or repair.
+fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
     let all = || cluster.servers.iter().chain([&cluster.coordinator]).chain(&cluster.clients).copied();
-    let everybody: Vec<NodeId> = all().collect();
-    let node = everybody[dice.below(everybody.len() as u64) as usize];
-    let other = everybody[dice.below(everybody.len() as u64) as usize];
+    let nodes: Vec<NodeId> = all().collect();
+    let node = nodes[dice.below(nodes.len() as u64) as usize];
+    let other = nodes[dice.below(nodes.len() as u64) as usize];
     let per_cent = |it: u64| (it as f64 / 100.0).try_into().unwrap();
     let up = cluster.world.node(node).is_up();
     match dice.below(16) {
@@ -130,21 +130,22 @@ fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
     }
 }
 
-/// What each control promises, in any weather, whoever crashes.
+/// Checks that a control keeps its guarantees under network faults and crashes.
 fn check(control: Control, seeds: u64) {
     each_seed(seeds, |seed| {
-        let storm = Storm { servers: 1 + (seed % 3) as u32, keys: 2 + seed % 4, ..Storm::of(control) };
-        storm.play(seed).unwrap_or_else(|error| panic!("{control:?}: {error}"));
+        let scenario =
+            FaultRun { servers: 1 + (seed % 3) as u32, keys: 2 + seed % 4, ..FaultRun::of(control) };
+        scenario.execute(seed).unwrap_or_else(|error| panic!("{control:?}: {error}"));
     });
 }
 
-macro_rules! storms {
+macro_rules! scenarios {
     ($($name:ident: $control:expr,)*) => {
         $(#[test] fn $name() { check($control, 200); })*
     };
 }
 
-storms! {
+scenarios! {
     a_batch_whose_cycles_go_whole_is_strictly_serializable: CONTROLS[0],
     validation_one_by_one_is_strictly_serializable: CONTROLS[1],
     a_batch_whose_cycles_lose_the_last_is_strictly_serializable: CONTROLS[2],
@@ -156,9 +157,9 @@ storms! {
     locking_with_timeouts_is_strictly_serializable: CONTROLS[8],
 }
 
-/// The storms are no idle wind: transactions commit and abort in them, for many reasons.
+/// Guards against vacuous runs: transactions must commit, and abort for many different reasons.
 #[test]
-fn storms_make_transactions_abort_for_every_reason_there_is() {
+fn faults_cause_aborts_for_every_reason() {
     use distlab::components::serial::Policy;
     use distlab::protocols::concurrency_control::Deadlock;
     let cases = [
@@ -170,7 +171,7 @@ fn storms_make_transactions_abort_for_every_reason_there_is() {
         (locking(super::TIMEOUT), vec!["abort: timeout", "abort: lost"]),
     ];
     for (control, labels) in cases {
-        let all: Vec<Cluster> = (0..30).map(|seed| Storm::of(control).play(seed).unwrap()).collect();
+        let all: Vec<Cluster> = (0..30).map(|seed| FaultRun::of(control).execute(seed).unwrap()).collect();
         for label in labels {
             assert!(all.iter().map(|it| it.noted(label)).sum::<u64>() > 0, "{control:?}: no {label}");
         }

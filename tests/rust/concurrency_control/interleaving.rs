@@ -1,4 +1,4 @@
-//! Figure 2.34: transactions whose operations interleave.
+//! Tests of transactions whose operations interleave (lecture notes, Figure 2.34).
 use std::collections::BTreeMap;
 
 use distlab::check::consistency::Model;
@@ -6,7 +6,7 @@ use distlab::protocols::concurrency_control::{Control, Op};
 
 use super::{CONTROLS, Cluster, MS, SECOND, add, get, put};
 
-/// Looks at the prices of both stocks, and trades one for the other.
+/// Returns a transaction that reads the prices of both stocks and trades one for the other.
 fn trade(first: i64) -> Vec<Op> {
     vec![get("A"), get("B"), put("B", first), put("A", first + 50)]
 }
@@ -15,18 +15,18 @@ fn take(key: &str, by: i64) -> Op {
     Op::Take { key: key.into(), by }
 }
 
-/// Two transactions at once, and a third that looks at both stocks afterwards.
-fn play(control: Control, pair: [Vec<Op>; 2], seed: u64) -> Cluster {
+/// Runs two transactions concurrently, and then a third that reads both stocks.
+fn run_pair(control: Control, pair: [Vec<Op>; 2], seed: u64) -> Cluster {
     let mut cluster = Cluster::new(2, 2, control, seed);
     cluster.run(MS);
     let [one, other] = pair;
-    let ops = [cluster.ask(0, one), cluster.ask(1, other)];
+    let ops = [cluster.submit(0, one), cluster.submit(1, other)];
     assert!(cluster.run_until(20 * SECOND, |it| ops.iter().all(|op| it.reply(*op).is_some())));
     cluster.run_one(0, vec![get("A"), get("B")]);
     cluster
 }
 
-/// Pairs of transactions, and what comes of them without control.
+/// Returns pairs of transactions, each with the anomaly that it causes without concurrency control.
 fn pairs() -> Vec<([Vec<Op>; 2], &'static str)> {
     let either = |key| vec![get("A"), get("B"), put(key, if key == "A" { 1 } else { 2 })];
     vec![
@@ -40,11 +40,11 @@ fn pairs() -> Vec<([Vec<Op>; 2], &'static str)> {
 }
 
 #[test]
-fn without_control_the_checker_names_what_went_wrong() {
+fn without_control_the_checker_names_the_anomaly() {
     for (pair, name) in pairs() {
         let mut seen: BTreeMap<String, u32> = BTreeMap::new();
         for seed in 0..100 {
-            let cluster = play(Control::Nothing, pair.clone(), seed);
+            let cluster = run_pair(Control::Nothing, pair.clone(), seed);
             if let Some(flaw) = cluster.judge(Model::StrictSerializable).flaw {
                 let words = format!("{} {}", flaw.anomaly, flaw.reason.split(':').next().unwrap_or_default());
                 *seen.entry(words).or_default() += 1;
@@ -55,11 +55,11 @@ fn without_control_the_checker_names_what_went_wrong() {
 }
 
 #[test]
-fn with_control_nothing_goes_wrong() {
+fn with_control_there_is_no_anomaly() {
     for control in CONTROLS {
         for (pair, _) in pairs() {
             for seed in 0..50 {
-                let verdict = play(control, pair.clone(), seed).judge(Model::StrictSerializable);
+                let verdict = run_pair(control, pair.clone(), seed).judge(Model::StrictSerializable);
                 assert_eq!(verdict.ok, Some(true), "{control:?} seed {seed}: {:?}", verdict.flaw);
             }
         }

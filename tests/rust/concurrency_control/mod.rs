@@ -1,11 +1,11 @@
-//! Transactions: worked examples, scripts, and properties over many seeds.
+//! Tests of concurrency control: worked examples, golden scripts, and properties over many seeds.
 mod contention;
 mod crashes;
 mod deadlocks;
+mod fault_injection;
 mod interleaving;
 mod mutants;
 mod script;
-mod storm;
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use distlab::sim::{self, Fault, Invariants, NodeId, OpId, Span, Time, Value, Wor
 pub const MS: Time = 1_000_000;
 pub const SECOND: Time = 1_000 * MS;
 
-/// A world in which transactions run: servers first, then the coordinator, then clients.
+/// A test cluster. Its nodes are the servers, then the coordinator, then the clients.
 #[derive(Clone)]
 pub struct Cluster {
     pub world: World<Node>,
@@ -69,13 +69,13 @@ impl Cluster {
         id
     }
 
-    pub fn ask(&mut self, client: usize, ops: Vec<Op>) -> OpId {
+    pub fn submit(&mut self, client: usize, ops: Vec<Op>) -> OpId {
         self.world.call(self.clients[client], Call::Run { ops }).unwrap()
     }
 
-    /// Asks for a transaction, and waits for its end.
+    /// Submits a transaction, and runs until it ends.
     pub fn run_one(&mut self, client: usize, ops: Vec<Op>) -> Reply {
-        let op = self.ask(client, ops);
+        let op = self.submit(client, ops);
         assert!(self.run_until(20 * SECOND, |it| it.reply(op).is_some()), "no answer");
         self.reply(op).unwrap().clone()
     }
@@ -120,8 +120,8 @@ impl Cluster {
         self.world.metrics().notes.get(what).copied().unwrap_or(0)
     }
 
-    /// Every fault ends.
-    pub fn calm(&mut self) {
+    /// Repairs all faults.
+    pub fn repair_all(&mut self) {
         self.apply(Fault::Heal);
         self.apply(Fault::Weather { from: None, to: None, weather: Default::default() });
         let nodes = self.servers.iter().chain([&self.coordinator]).chain(&self.clients);
@@ -132,13 +132,13 @@ impl Cluster {
         }
     }
 
-    /// Whether nothing is under way any more, anywhere.
-    pub fn at_rest(&self) -> bool {
+    /// Returns `true` if no node has a transaction in progress.
+    pub fn is_idle(&self) -> bool {
         let idle = |id: &NodeId| {
             self.disk(*id).prepared.is_empty() && self.server(*id).is_some_and(|it| it.owners.is_empty())
         };
         let quiet = |id: &NodeId| match self.world.node(*id).state() {
-            Some(Node::Client(client)) => client.under_way().next().is_none(),
+            Some(Node::Client(client)) => client.in_flight().next().is_none(),
             _ => false,
         };
         self.servers.iter().all(idle)
@@ -174,7 +174,7 @@ pub const fn locking(deadlock: Deadlock) -> Control {
 pub const DETECT: Deadlock = Deadlock::Detect { victim: Victim::Youngest };
 pub const TIMEOUT: Deadlock = Deadlock::Timeout { after: Span { min: 30 * MS, max: 60 * MS } };
 
-/// Every way to keep transactions apart.
+/// All concurrency control schemes.
 pub const CONTROLS: [Control; 9] = [
     graph(Policy::All, 2 * MS),
     graph(Policy::Validator, 0),

@@ -1,11 +1,11 @@
-//! Clusters that break one rule each: the test of the tests.
+//! Mutation tests: the checks must detect each deliberate bug.
 use distlab::components::serial::Policy;
 use distlab::protocols::concurrency_control::{Control, Deadlock, Mutant};
 
-use super::storm::Storm;
+use super::fault_injection::FaultRun;
 use super::{DETECT, MS, TIMEOUT, graph, locking};
 
-/// Every rule that is broken is noticed, and so is having no rules at all.
+/// Every mutant is detected, and so is the absence of concurrency control.
 #[test]
 fn every_mutant_is_caught() {
     let mutants = [
@@ -23,8 +23,8 @@ fn every_mutant_is_caught() {
     ];
     let mut missed = Vec::new();
     for (mutant, control, most) in mutants {
-        let storm = Storm { mutant: Some(mutant), ..Storm::of(control) };
-        match (0..most).find_map(|seed| storm.play(seed).err().map(|why| (seed, why))) {
+        let scenario = FaultRun { mutant: Some(mutant), ..FaultRun::of(control) };
+        match (0..most).find_map(|seed| scenario.execute(seed).err().map(|why| (seed, why))) {
             Some((seed, why)) => {
                 println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default())
             }
@@ -35,8 +35,8 @@ fn every_mutant_is_caught() {
 }
 
 #[test]
-fn no_control_is_caught_within_a_few_seeds_even_in_fair_weather() {
-    let storm = Storm { faults: false, ..Storm::of(Control::Nothing) };
-    let caught = (0..10).filter(|seed| storm.play(*seed).is_err()).count();
+fn missing_control_is_caught_within_a_few_seeds_even_without_faults() {
+    let scenario = FaultRun { faults: false, ..FaultRun::of(Control::Nothing) };
+    let caught = (0..10).filter(|seed| scenario.execute(*seed).is_err()).count();
     assert!(caught >= 3, "{caught} of 10");
 }

@@ -1,18 +1,17 @@
-//! A small language for runs moved by hand; what every command shows is the expectation.
+//! A script language for runs in manual mode. The output of the commands is compared with golden files.
 //!
-//! Nodes are `n0, n1, …`, `tc`, `c0, c1, …`;
-//! `x` lies on `n0`, `y` on `n1`.
+//! The nodes are `n0, n1, …`, `tc` and `c0, c1, …`. The key `x` is on `n0`, and `y` is on `n1`.
 //!
-//! | command | |
+//! | command | effect |
 //! |---|---|
-//! | `cluster control=detect` | begins anew: `none`, `timestamp`, `detect`, `wound_wait`, `wait_die`, or `occ` with `policy=all` |
-//! | `run c0 get:x put:x=1 add:y=5` | asks a client for a transaction |
-//! | `deliver from=n0 to=c0 kind=answer max=1` | delivers what is on its way now |
-//! | `drop …` | loses it |
-//! | `stabilize` | delivers until nothing is left |
-//! | `fire tc batch` | lets a timer go off |
-//! | `crash n0`, `recover n0` | |
-//! | `show`, `ops` | what the servers hold, and how transactions ended |
+//! | `cluster control=detect` | creates a new cluster: `none`, `timestamp`, `detect`, `wound_wait`, `wait_die`, or `occ` with `policy=all` |
+//! | `run c0 get:x put:x=1 add:y=5` | submits a transaction to a client |
+//! | `deliver from=n0 to=c0 kind=answer max=1` | delivers the matching messages in flight |
+//! | `drop …` | drops the matching messages in flight |
+//! | `stabilize` | delivers messages until none is left |
+//! | `fire tc batch` | fires a timer |
+//! | `crash n0`, `recover n0` | crashes or restarts a node |
+//! | `show`, `ops` | prints the servers' data, or the outcomes of the transactions |
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -26,33 +25,33 @@ use super::{Cluster, DETECT, MS, graph, locking};
 use crate::shared::golden;
 
 #[test]
-fn golden_scripts_show_what_they_showed() {
-    golden::check("concurrency_control", Stage::default, |stage, line| {
-        stage.carry_out(line);
+fn scripts_match_their_golden_output() {
+    golden::check("concurrency_control", Interpreter::default, |stage, line| {
+        stage.execute(line);
         std::mem::take(&mut stage.output)
     });
 }
 
-/// What a script has set up so far.
+/// The state of a running script.
 #[derive(Default)]
-struct Stage {
+struct Interpreter {
     cluster: Option<Cluster>,
     ops: Vec<(String, OpId)>,
     output: String,
 }
 
-impl Stage {
+impl Interpreter {
     fn cluster(&mut self) -> &mut Cluster {
         self.cluster.as_mut().expect("a script begins with `cluster`")
     }
 
-    fn carry_out(&mut self, line: &str) {
+    fn execute(&mut self, line: &str) {
         let (named, plain): (Vec<_>, Vec<_>) =
             line.split_whitespace().partition(|word| word.contains('=') && !word.contains(':'));
         let named: BTreeMap<_, _> = named.into_iter().map(|word| word.split_once('=').unwrap()).collect();
         match plain[0] {
             "cluster" => self.begin(&named),
-            "run" => self.ask(plain[1], &plain[2..]),
+            "run" => self.submit(plain[1], &plain[2..]),
             "deliver" => self.each_message(&named, |stage, id| stage.cluster().world.deliver(id).unwrap()),
             "drop" => self.each_message(&named, |stage, id| stage.cluster().world.discard(id).unwrap()),
             "stabilize" => {
@@ -64,7 +63,7 @@ impl Stage {
                         stage.cluster().world.deliver(id).unwrap();
                     });
                 }
-                panic!("it does not come to rest");
+                panic!("messages are still in flight");
             }
             "fire" => {
                 let node = self.node(plain[1]);
@@ -124,7 +123,7 @@ impl Stage {
         NodeId(at.unwrap_or_else(|| panic!("no node `{name}`")) as u32)
     }
 
-    fn ask(&mut self, client: &str, words: &[&str]) {
+    fn submit(&mut self, client: &str, words: &[&str]) {
         let client = self.node(client);
         let ops = words.iter().map(|word| operation(word)).collect();
         let world = &mut self.cluster().world;
@@ -135,7 +134,7 @@ impl Stage {
         self.ops.push((words.join(" "), op));
     }
 
-    /// What is on its way now and matches, with its description.
+    /// Returns the IDs and descriptions of the matching messages in flight.
     fn messages(&mut self, named: &BTreeMap<&str, &str>) -> Vec<(u64, String)> {
         let [from, to] = ["from", "to"].map(|end| named.get(end).map(|name| self.node(name)));
         let cluster = self.cluster();
@@ -206,7 +205,7 @@ impl Stage {
     }
 }
 
-/// `get:x`, `put:x=1`, `add:x=1`, `take:x=1`, `append:x=1`.
+/// Parses an operation: `get:x`, `put:x=1`, `add:x=1`, `take:x=1` or `append:x=1`.
 fn operation(word: &str) -> Op {
     let (kind, rest) = word.split_once(':').expect("kind:key or kind:key=value");
     let (key, value) = rest.split_once('=').unwrap_or((rest, "0"));
@@ -221,7 +220,7 @@ fn operation(word: &str) -> Op {
     }
 }
 
-/// A transaction as its client and age: `c0.1`.
+/// Formats a transaction as its client and age, such as `c0.1`.
 fn name(cluster: &Cluster, txn: TxnId) -> String {
     let attempt = if txn.attempt > 1 { format!("#{}", txn.attempt) } else { String::new() };
     format!("{}.{}{attempt}", cluster.world.node(txn.client).name(), txn.age)

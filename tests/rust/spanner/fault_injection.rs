@@ -1,33 +1,34 @@
-//! Everything that may go wrong but clocks, at random, and then the question whether anything did.
+//! Randomized fault injection: runs transactions under random faults, with clocks within their bounds, and
+//! checks the history.
 use super::*;
 use crate::shared::{dice, each_seed};
 use distlab::protocols::spanner::{Msg, Mutant};
 use distlab::sim::{PendingKind, Rng, Weather};
 
-/// What a storm is like.
+/// The parameters of a run with random faults.
 #[derive(Clone, Copy)]
-pub struct Storm {
+pub struct FaultRun {
     pub groups: u32,
     pub replicas: u32,
     pub clients: u32,
     pub keys: u64,
     pub rounds: u32,
-    /// How far clocks are off at most.
+    /// The maximum clock error.
     pub epsilon: Time,
-    /// How long a message takes at most.
+    /// The maximum message delay.
     pub latency: Time,
-    /// How many requests there are at once: fewer than this.
+    /// The exclusive upper bound on the number of requests that are submitted at once.
     pub requests: u64,
-    /// Whether clocks are set to other times within their bound.
+    /// Whether clocks jump within their error bound.
     pub jumps: bool,
-    /// Whether ranges of keys go from group to group.
+    /// Whether key ranges move between groups.
     pub moves: bool,
-    /// Whether anything goes wrong but the order of messages.
+    /// Whether faults are injected. Messages are reordered in any case.
     pub faults: bool,
     pub mutant: Option<Mutant>,
 }
 
-impl Default for Storm {
+impl Default for FaultRun {
     fn default() -> Self {
         Self {
             groups: 2,
@@ -46,10 +47,11 @@ impl Default for Storm {
     }
 }
 
-impl Storm {
-    /// Lets it rage, then calm down. Afterwards nothing is under way anywhere, and what clients saw is strictly serializable,
-    /// reads of the past aside; or the first thing that is not so.
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+impl FaultRun {
+    /// Runs transactions under faults, then repairs the faults. Checks that no transaction is left in
+    /// progress and that the history without snapshot reads is strictly serializable, and returns the first
+    /// violation otherwise.
+    pub fn execute(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let (mut cluster, mut ahead) = self.cluster(seed, &mut dice);
         let lists = dice.below(2) == 0;
@@ -57,7 +59,7 @@ impl Storm {
         advance(&mut cluster, 20 * MS)?;
         for _ in 0..self.rounds {
             if self.faults {
-                let fault = strike(&cluster, &mut dice);
+                let fault = random_fault(&cluster, &mut dice);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
             if dice.below(6) == 0 {
@@ -77,7 +79,7 @@ impl Storm {
             let pause = if dice.below(4) == 0 { dice.below(500) } else { dice.below(12) } * MS;
             advance(&mut cluster, pause)?;
         }
-        calm_down(&mut cluster);
+        repair_all(&mut cluster);
         self.settle(&mut cluster)?;
         let keys: Vec<String> = (0..self.keys).map(key).collect();
         cluster.ask(0, read(&keys.iter().map(|it| it.as_str()).collect::<Vec<_>>()));
@@ -86,7 +88,7 @@ impl Storm {
         Ok(cluster)
     }
 
-    /// And how far each clock is ahead.
+    /// Builds the cluster. Also returns the offset of each node's clock.
     fn cluster(&self, seed: u64, dice: &mut Rng) -> (Cluster, Vec<i64>) {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 2 * MS }];
         let latency = Distribution::Uniform { min: self.latency / 4, max: self.latency };
@@ -111,12 +113,12 @@ impl Storm {
         (Cluster::new(world, config, self.epsilon, self.clients, |id| ahead[id.index()]), ahead)
     }
 
-    /// How far a clock may be ahead.
+    /// Returns a random clock offset within the error bound.
     fn within(&self, dice: &mut Rng) -> i64 {
         dice.below(2 * self.epsilon + 1) as i64 - self.epsilon as i64
     }
 
-    /// Somebody sets a clock, perhaps that of a node that is down.
+    /// Sets the clock of a random node, which may be down.
     fn jump(&self, cluster: &mut Cluster, dice: &mut Rng, ahead: &mut [i64]) {
         let count = cluster.servers.len() + cluster.clients.len();
         let node = NodeId(dice.below(count as u64) as u32);
@@ -147,7 +149,7 @@ impl Storm {
         }
     }
 
-    /// A leader is asked to leave to somebody else.
+    /// Requests a leadership transfer in a random group.
     fn hand_over(&self, cluster: &mut Cluster, dice: &mut Rng) {
         let group = dice.below(u64::from(self.groups)) as u32;
         let to = cluster.config.groups[group as usize][dice.below(u64::from(self.replicas)) as usize];
@@ -156,7 +158,8 @@ impl Storm {
         }
     }
 
-    /// A range is to go to another group, or to be cut: whoever leads its group does so, and the others refuse.
+    /// Requests a random move or split of a range from all groups. Only the leader of the owning group
+    /// accepts it.
     fn move_range(&self, cluster: &mut Cluster, dice: &mut Rng) {
         let (key, to) = (key(dice.below(self.keys)), dice.below(u64::from(self.groups)) as u32);
         for group in 0..self.groups {
@@ -186,7 +189,7 @@ impl Storm {
                 return Ok(());
             }
         }
-        Err(format!("40 s after the storm something is under way:\n{}", cluster.describe()))
+        Err(format!("40 s after the repair, work is still in progress:\n{}", cluster.describe()))
     }
 }
 
@@ -199,10 +202,10 @@ fn key(number: u64) -> String {
     format!("k{number}")
 }
 
-/// Something goes wrong, or right again.
-fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
-    let everybody: Vec<NodeId> = cluster.servers.iter().chain(&cluster.clients).copied().collect();
-    let any = |dice: &mut Rng| everybody[dice.below(everybody.len() as u64) as usize];
+/// Returns a random fault or repair.
+fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
+    let nodes: Vec<NodeId> = cluster.servers.iter().chain(&cluster.clients).copied().collect();
+    let any = |dice: &mut Rng| nodes[dice.below(nodes.len() as u64) as usize];
     let leader = cluster.leader(dice.below(cluster.config.groups.len() as u64) as u32);
     let node = leader.filter(|_| dice.below(2) == 0).unwrap_or_else(|| any(dice));
     let (other, up) = (any(dice), cluster.world.node(node).is_up());
@@ -226,8 +229,8 @@ fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
     }
 }
 
-/// Every fault ends.
-fn calm_down(cluster: &mut Cluster) {
+/// Repairs all faults.
+fn repair_all(cluster: &mut Cluster) {
     let nodes: Vec<NodeId> = cluster.servers.iter().chain(&cluster.clients).copied().collect();
     let mut apply = |fault| cluster.world.apply(&fault).unwrap();
     apply(Fault::Heal);
@@ -240,35 +243,35 @@ fn calm_down(cluster: &mut Cluster) {
 }
 
 #[test]
-fn no_storm_shakes_the_order_of_real_time() {
+fn transactions_are_strictly_serializable_under_faults() {
     each_seed(200, |seed| {
-        let usual = Storm { groups: 1 + (seed % 3) as u32, keys: 2 + seed % 5, ..Storm::default() };
-        let storm = match seed % 4 {
-            0 => Storm { latency: MS / 5, epsilon: 20 * MS, ..usual },
+        let usual = FaultRun { groups: 1 + (seed % 3) as u32, keys: 2 + seed % 5, ..FaultRun::default() };
+        let scenario = match seed % 4 {
+            0 => FaultRun { latency: MS / 5, epsilon: 20 * MS, ..usual },
             _ => usual,
         };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        scenario.execute(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }
 
-/// Clients with many requests at once, and clocks that are set, forth and back, but stay within their bound.
+/// Clients have many requests in flight, and clocks jump forward and backward within their bound.
 #[test]
-fn clocks_may_be_set_and_clients_busy() {
+fn strict_serializability_survives_clock_jumps_and_busy_clients() {
     each_seed(40, |seed| {
-        let storm = Storm { requests: 12, jumps: true, keys: 3 + seed % 4, ..Storm::default() };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = FaultRun { requests: 12, jumps: true, keys: 3 + seed % 4, ..FaultRun::default() };
+        scenario.execute(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }
 
-/// Ranges of keys go from group to group meanwhile.
+/// Key ranges move between groups during the run.
 #[test]
-fn ranges_may_move() {
+fn strict_serializability_survives_range_moves() {
     let moved = std::cell::Cell::new(0);
     each_seed(60, |seed| {
         let groups = 2 + (seed % 2) as u32;
-        let storm =
-            Storm { moves: true, groups, keys: 4 + seed % 3, jumps: seed % 2 == 0, ..Storm::default() };
-        let cluster = storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        let scenario =
+            FaultRun { moves: true, groups, keys: 4 + seed % 3, jumps: seed % 2 == 0, ..FaultRun::default() };
+        let cluster = scenario.execute(seed).unwrap_or_else(|error| panic!("{error}"));
         let count = |it: &NodeId| {
             let groups = cluster.server(*it).map(|it| &it.groups);
             groups.into_iter().flatten().map(|(_, it)| it.tablet().moves().len()).sum::<usize>()
@@ -278,19 +281,19 @@ fn ranges_may_move() {
     assert!(moved.get() > 0 || std::env::var("DISTLAB_SEED").is_ok());
 }
 
-/// They are no idle wind: leaders go, transactions are wounded, lost and asked about.
+/// Guards against vacuous runs: leaders must change, and transactions must be wounded and lose their locks.
 #[test]
-fn storms_make_transactions_abort() {
-    let all: Vec<Cluster> = (0..60).filter_map(|seed| Storm::default().play(seed).ok()).collect();
+fn faults_cause_aborts() {
+    let all: Vec<Cluster> = (0..60).filter_map(|seed| FaultRun::default().execute(seed).ok()).collect();
     let noted = |what: &str| all.iter().filter_map(|it| it.world.metrics().notes.get(what)).sum::<u64>();
     for what in ["abort: wounded", "abort: lost", "serves"] {
         assert!(noted(what) > 0, "no {what}");
     }
 }
 
-/// Who has been deposed and does not know it has no say in how a transaction ends that reads at its successor.
+/// A deposed leader that has not noticed it must not abort a transaction whose locks its successor granted.
 #[test]
-fn a_leader_of_the_past_aborts_nothing() {
+fn a_deposed_leader_aborts_nothing() {
     let mut cluster = Cluster::new(calm(1, MS, 0), Config::new(apart(1, 3)), MS, 1, |_| 0);
     let old = cluster.run(100.0).leader(0).unwrap();
     for other in cluster.servers.clone().into_iter().filter(|it| *it != old) {
@@ -320,11 +323,14 @@ fn a_leader_of_the_past_aborts_nothing() {
     );
 }
 
-/// An older transaction wants a key that is to go, and holds up who is prepared there: nobody may wait for ever.
+/// An older transaction needs a key that is about to move, and blocks a transaction that is prepared on that
+/// key. This must not deadlock.
 #[test]
-fn a_range_goes_though_its_key_is_prepared_and_wanted() {
+fn a_range_moves_although_its_key_is_prepared_and_contended() {
     let mut cluster = Cluster::new(calm(1, MS, 0), two_groups(3), MS, 2, |_| 0);
-    let Reply::Begun { txn } = cluster.run(100.0).ask(0, Call::Begin) else { panic!("it has not begun") };
+    let Reply::Begun { txn } = cluster.run(100.0).ask(0, Call::Begin) else {
+        panic!("the transaction did not begin")
+    };
     cluster.ask(0, Call::Get { txn, key: "B".into() });
     let younger = cluster.call(1, run(&[put("A", 1), put("B", 1)]));
     let leader = cluster.run(50.0).leader(0).unwrap();
@@ -333,6 +339,6 @@ fn a_range_goes_though_its_key_is_prepared_and_wanted() {
     let older = cluster.run(50.0).call(0, Call::Get { txn, key: "A".into() });
     cluster.run(10_000.0);
     assert!(cluster.reply(moved).is_some(), "{}", cluster.describe());
-    assert!(cluster.reply(older).is_some(), "it has to begin anew, since its key has gone");
+    assert!(cluster.reply(older).is_some(), "the transaction must abort, because its key has moved");
     assert!(matches!(cluster.reply(younger), Some(Reply::Committed { .. })), "{:?}", cluster.reply(younger));
 }

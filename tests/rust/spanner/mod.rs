@@ -1,8 +1,8 @@
-//! Spanner: the notes' figure and example to the millisecond, and storms over many seeds.
-mod exact;
-mod explored;
+//! Tests of Spanner: exact timings of worked examples, model checking, and fault injection over many seeds.
+mod fault_injection;
+mod model_checking;
 mod mutants;
-mod storm;
+mod timing;
 
 use std::sync::Arc;
 
@@ -17,24 +17,24 @@ use distlab::sim::{
 
 pub const MS: Time = 1_000_000;
 
-/// A world in which every message takes as long, and every write.
+/// Returns a world configuration with constant message and disk delays.
 pub fn calm(seed: u64, delay: Time, disk: Time) -> sim::Config {
     let network = Network { latency: Distribution::Constant(delay), ..Network::default() };
     let disk = DiskModel { sync: Distribution::Constant(disk), ..DiskModel::default() };
     sim::Config { seed, network, disk, ..sim::Config::default() }
 }
 
-/// Each of some groups on servers of its own.
+/// Places each group on its own servers.
 pub fn apart(groups: u32, replicas: u32) -> Vec<Vec<NodeId>> {
     (0..groups).map(|group| (0..replicas).map(|it| NodeId(group * replicas + it)).collect()).collect()
 }
 
-/// All groups on the same servers, each led by another one.
+/// Places all groups on the same servers, each with a different initial leader.
 pub fn together(groups: u32, replicas: u32) -> Vec<Vec<NodeId>> {
     (0..groups).map(|group| (0..replicas).map(|it| NodeId((group + it) % replicas)).collect()).collect()
 }
 
-/// Servers first, then clients.
+/// A test cluster. Its nodes are the servers, then the clients.
 #[derive(Clone)]
 pub struct Cluster {
     pub world: World<Node>,
@@ -67,7 +67,7 @@ impl Cluster {
         Self { world, config, servers, clients }
     }
 
-    /// Lets so much time pass, in milliseconds.
+    /// Runs the simulation for `ms` milliseconds.
     pub fn run(&mut self, ms: f64) -> &mut Self {
         let until = self.world.now() + (ms * MS as f64) as Time;
         self.world.run_until(until).unwrap_or_else(|error| panic!("{error}"));
@@ -78,7 +78,7 @@ impl Cluster {
         self.world.call(self.clients[client], call).unwrap()
     }
 
-    /// Asks for something, and waits for the answer.
+    /// Makes a call, and runs until its reply arrives.
     pub fn ask(&mut self, client: usize, call: Call) -> Reply {
         let op = self.call(client, call);
         for _ in 0..200 {
@@ -94,7 +94,7 @@ impl Cluster {
         self.world.op(op).unwrap().reply()
     }
 
-    /// How long an operation took, in milliseconds.
+    /// Returns the latency of an operation in milliseconds.
     pub fn took(&self, op: OpId) -> f64 {
         let op = self.world.op(op).unwrap();
         let (at, _) = op.answer.as_ref().unwrap_or_else(|| panic!("not answered: {}", self.describe()));
@@ -108,13 +108,13 @@ impl Cluster {
         }
     }
 
-    /// Who serves as the leader of a group: in the latest term, if there are several.
+    /// Returns the serving leader of a group. If there are several, returns the one with the highest term.
     pub fn leader(&self, group: u32) -> Option<NodeId> {
-        let office = |id: &NodeId| self.server(*id)?.groups.get(&group)?.office.as_ref();
+        let leader_state = |id: &NodeId| self.server(*id)?.groups.get(&group)?.office.as_ref();
         self.servers
             .iter()
-            .filter(|id| office(id).is_some())
-            .max_by_key(|id| office(id).unwrap().term)
+            .filter(|id| leader_state(id).is_some())
+            .max_by_key(|id| leader_state(id).unwrap().term)
             .copied()
     }
 
@@ -145,7 +145,7 @@ impl Cluster {
         lines.join("\n")
     }
 
-    /// Whether what clients saw keeps to a model; if not, why. Reads of the past count only where `past` says so.
+    /// Checks the history against a consistency model. Snapshot reads are included only if `past` is set.
     pub fn judge(&self, model: Model, past: bool) -> Result<(), String> {
         let present = |op: &sim::Op<Node>| match &op.call {
             Call::Run { .. } | Call::Read { .. } | Call::Commit { .. } => Some(op.clone()),
@@ -186,7 +186,7 @@ pub fn read_at(keys: &[&str], at: Reading) -> Call {
     Call::Snapshot { keys: keys.iter().map(|it| (*it).into()).collect(), at: When::Stamp(at) }
 }
 
-/// Two groups: keys from A on in the first, from B on in the second.
+/// Returns a configuration with two groups, whose key ranges start at "A" and "B".
 pub fn two_groups(replicas: u32) -> Config {
     let ranges = [("A".into(), 0), ("B".into(), 1)].into();
     Config { ranges, ..Config::new(apart(2, replicas)) }

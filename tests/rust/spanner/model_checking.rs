@@ -1,5 +1,5 @@
-//! Two transactions over two groups in every order of events, with clocks that stand still and nobody who waits for them: rules
-//! 6 to 9, which need no time.
+//! Model checking of two transactions over two groups. Clocks are frozen and commit wait is off, so this
+//! covers the rules for locking and two-phase commit, which do not depend on time.
 use super::*;
 use distlab::check::consistency::judge::judge;
 use distlab::check::explore::world::{Budget as Faults, Clocks, Judge, Setup, View, Worlds};
@@ -7,7 +7,7 @@ use distlab::check::explore::{Limits, Model as _, Options, Property, explore};
 use distlab::protocols::spanner::Mutant;
 use std::convert::Infallible;
 
-/// That what clients saw is serializable.
+/// The property that the history is serializable.
 struct Serializable([Property; 1]);
 
 impl Judge<Node> for Serializable {
@@ -22,8 +22,14 @@ impl Judge<Node> for Serializable {
     }
 }
 
-/// The first property that some order breaks, how many states there are, and whether those are all.
-fn explored(mutant: Option<Mutant>, crashes: u32, reads: bool, most: u64) -> (Option<String>, u64, bool) {
+/// Explores the state space. Returns the first violated property, the number of states, and whether the
+/// search was exhaustive.
+fn explored(
+    mutant: Option<Mutant>,
+    crashes: u32,
+    reads: bool,
+    max_states: u64,
+) -> (Option<String>, u64, bool) {
     let config = Config {
         commit_wait: false,
         retry: None,
@@ -51,7 +57,7 @@ fn explored(mutant: Option<Mutant>, crashes: u32, reads: bool, most: u64) -> (Op
     let setup = Setup { budget, calls, crashable, clock: Clocks::Frozen, history: true, ..Setup::default() };
     let judge = Serializable([Property::always("serializable")]);
     let worlds = Worlds::new(&cluster.world, setup, judge).unwrap();
-    let limits = Limits { states: Some(most), ..Limits::default() };
+    let limits = Limits { states: Some(max_states), ..Limits::default() };
     let report = explore(&worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error));
     let broken =
@@ -67,7 +73,7 @@ fn every_order_of_two_transactions_is_serializable() {
     println!("without faults: {states} states");
 }
 
-/// Somebody reads both keys without locks, at one time, meanwhile.
+/// Adds a concurrent lock-free read of both keys at one timestamp.
 #[test]
 fn every_order_with_a_read_without_locks_is_serializable() {
     let (broken, states, all) = explored(None, 0, true, 300_000);
@@ -77,14 +83,14 @@ fn every_order_with_a_read_without_locks_is_serializable() {
 
 #[test]
 #[ignore = "slow: make test-all"]
-fn a_new_leader_makes_no_difference() {
+fn every_order_with_a_leader_crash_is_serializable() {
     let (broken, states, all) = explored(None, 1, false, 150_000);
     assert_eq!((broken, all), (None, true), "{states} states");
     assert!(states > 5_000, "{states}");
 }
 
 #[test]
-fn every_order_finds_a_leader_that_forgets_what_is_prepared() {
+fn model_checking_catches_a_leader_that_forgets_prepared_transactions() {
     let (broken, states, _) = explored(Some(Mutant::ForgetPrepared), 1, false, 150_000);
     assert_eq!(broken.as_deref(), Some("PreparedLocked"), "{states} states");
 }

@@ -1,17 +1,17 @@
-//! Clusters that break one rule each: the test of the tests.
-use super::storm::Storm;
+//! Mutation tests: the checks must detect each deliberate bug.
+use super::fault_injection::FaultRun;
 use super::*;
 use distlab::protocols::spanner::Mutant;
 
-/// Each breaks what its rule is for, in a storm that everybody survives who keeps the rule.
+/// Each mutant violates the property that its rule protects, under faults that the correct protocol survives.
 #[test]
-fn storms_find_who_breaks_a_rule() {
-    let usual = Storm::default();
-    // Few keys, fast messages and clocks that are far off: where what is shown too early shows.
-    let clocks = Storm { keys: 2, latency: MS / 5, epsilon: 20 * MS, ..usual };
-    // Where a question and a late commit message meet in the log.
-    let slow = Storm { latency: 40 * MS, ..usual };
-    let storms = [
+fn fault_injection_catches_every_mutant() {
+    let usual = FaultRun::default();
+    // Few keys, fast messages and large clock errors expose reads that return a version too early.
+    let clocks = FaultRun { keys: 2, latency: MS / 5, epsilon: 20 * MS, ..usual };
+    // Slow messages make a query for an outcome race with a late commit request.
+    let slow = FaultRun { latency: 40 * MS, ..usual };
+    let scenarios = [
         (Mutant::IgnoreVotes, clocks, "ReadsStand"),
         (Mutant::KeepLast, clocks, "strict-serializable"),
         (Mutant::AnswerEarly, clocks, "ExternalConsistency"),
@@ -26,20 +26,21 @@ fn storms_find_who_breaks_a_rule() {
         (Mutant::LastOutcomeCounts, slow, "DecidedOnce"),
     ];
     let mut missed = Vec::new();
-    for (mutant, storm, breaks) in storms {
-        let found = (0..2_000).find(|seed| match (Storm { mutant: Some(mutant), ..storm }).play(*seed) {
-            Err(why) if why.starts_with(breaks) => true,
-            Err(why) if std::env::var_os("VERBOSE").is_some() => {
-                println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default());
-                false
-            }
-            _ => false,
-        });
+    for (mutant, scenario, breaks) in scenarios {
+        let found =
+            (0..2_000).find(|seed| match (FaultRun { mutant: Some(mutant), ..scenario }).execute(*seed) {
+                Err(why) if why.starts_with(breaks) => true,
+                Err(why) if std::env::var_os("VERBOSE").is_some() => {
+                    println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default());
+                    false
+                }
+                _ => false,
+            });
         match found {
             Some(seed) => {
                 println!("{mutant:?}: seed {seed}: {breaks}");
-                let kept = storm.play(seed).err();
-                assert_eq!(kept, None, "{mutant:?}: seed {seed} breaks without it, too");
+                let kept = scenario.execute(seed).err();
+                assert_eq!(kept, None, "{mutant:?}: seed {seed} also fails without the mutant");
             }
             None => missed.push((mutant, breaks)),
         }

@@ -1,4 +1,4 @@
-//! What the notes and the paper say to the millisecond.
+//! Tests that timings match the paper and the lecture notes to the millisecond.
 use super::*;
 use distlab::protocols::spanner::Msg;
 use distlab::sim::{PendingKind, Value};
@@ -17,7 +17,8 @@ fn values(reply: &Reply) -> Vec<Value> {
     }
 }
 
-/// When a group's leader has given back the locks on a key.
+/// Runs until a group's leader has released the locks on a key, and returns the time since `from` in
+/// milliseconds.
 fn unlocked(cluster: &mut Cluster, group: u32, key: &str, from: Time) -> f64 {
     loop {
         let leader = cluster.leader(group).unwrap();
@@ -30,9 +31,10 @@ fn unlocked(cluster: &mut Cluster, group: u32, key: &str, from: Time) -> f64 {
     }
 }
 
-/// Figure 2.68: reads are done at 4 ms, B is unlocked at 10, the client has its answer at 11, and A is unlocked at 13.
+/// Figure 2.68 of the lecture notes: the reads finish at 4 ms, B is unlocked at 10, the client gets its
+/// response at 11, and A is unlocked at 13.
 #[test]
-fn the_figure_of_a_commit_over_two_groups() {
+fn a_two_group_commit_matches_the_timeline_of_the_figure() {
     let mut cluster = Cluster::new(calm(1, MS, 0), two_groups(3), MS, 1, |_| 0);
     cluster.run(100.0).ask(0, run(&[put("A", 2), put("B", 5)]));
     cluster.run(100.0);
@@ -46,9 +48,10 @@ fn the_figure_of_a_commit_over_two_groups() {
     assert_eq!(values(&other.ask(0, read(&["A", "B"]))), [3.into(), 15.into()]);
 }
 
-/// The page's formulas: one group takes 2 d + max(2 d + f, 2 epsilon), several 2 d + max(5 d + 2 f, 2 epsilon).
+/// With message delay d and disk delay f, a commit takes 2 d + max(2 d + f, 2 epsilon) in one group, and 2
+/// d + max(5 d + 2 f, 2 epsilon) across groups.
 #[test]
-fn latencies_are_as_the_formulas_say() {
+fn commit_latencies_match_the_formulas() {
     let us = |it: f64| (it * 1_000.0) as Time * 1_000;
     for (groups, replicas, delay, disk, epsilon, wait) in [
         (1, 3, 0.5, 0.0, 4.0, true),
@@ -79,10 +82,10 @@ fn latencies_are_as_the_formulas_say() {
     }
 }
 
-/// Example 13.1 with clocks: a commit in [100, 105] is stamped 105 and answered after 5 ms; a read in [108, 126] is as of 126
-/// and does not wait, since 105 has passed and the leader promises 126.
+/// Example 13.1 with intervals: a commit at [100, 105] gets timestamp 105 and completes after 5 ms. A read at
+/// [108, 126] gets timestamp 126 and does not wait, because 105 has passed and the leader reserves 126.
 #[test]
-fn the_example_with_intervals() {
+fn a_read_after_commit_wait_sees_the_commit_without_waiting() {
     let config = Config::new(vec![vec![NodeId(0)], vec![NodeId(1)]]);
     let config = Config { ranges: [("x".into(), 0), ("y".into(), 1)].into(), ..config };
     let mut cluster = Cluster::new(calm(0, 0, 0), config, 5 * MS / 2, 1, |_| 0);
@@ -91,7 +94,7 @@ fn the_example_with_intervals() {
     cluster.run(14.5);
     assert_eq!(stamp_of(cluster.reply(write).unwrap()), 105 * MS as i64);
     assert!((cluster.took(write) - 5.0).abs() < 0.001);
-    // The reader knows less of the time than the writer.
+    // The reader has a larger clock uncertainty than the writer.
     let reader = Node::Client(Client::new(cluster.config.clone(), Clock::Bounded(9 * MS)));
     let id = cluster.world.spawn("reader", reader).unwrap();
     cluster.clients.push(id);
@@ -102,25 +105,26 @@ fn the_example_with_intervals() {
     assert_eq!(cluster.took(look), 0.0);
 }
 
-/// Example 13.1 without clocks: who reads x and y at 25 when the write of 20 is not there yet waits, and sees both of it.
+/// Example 13.1 without intervals: a read of x and y at 25 waits until the write at 20 has arrived, and sees
+/// both of its values.
 #[test]
-fn a_reader_of_the_past_waits_for_its_safe_time() {
+fn a_snapshot_read_waits_for_the_safe_time() {
     let config = Config { heartbeat: 20 * MS, ..Config::new(apart(1, 3)) };
     let mut cluster = Cluster::new(calm(0, MS, 0), config, MS, 2, |_| 0);
     cluster.run(100.0).ask(0, run(&[put("x", 1), put("y", 1)]));
     let write = cluster.call(0, run(&[put("x", 2), put("y", 2)]));
     cluster.run(1.5);
     let at = cluster.world.now() as i64 + MS as i64;
-    let look = cluster.call(1, read_at(&["x", "y"], at)); // at a time that is still to come
+    let look = cluster.call(1, read_at(&["x", "y"], at)); // a timestamp in the future
     cluster.run(30.0);
     assert!(stamp_of(cluster.reply(write).unwrap()) <= at);
     assert_eq!(values(cluster.reply(look).unwrap()), [2.into(), 2.into()]);
-    assert!(cluster.took(look) > 2.0, "it has waited");
+    assert!(cluster.took(look) > 2.0, "the read must wait");
 }
 
-/// Row 28: who reads at a time for which there is a promise needs nobody's help.
+/// A follower serves a read at or before its safe time without contacting the leader.
 #[test]
-fn an_idle_group_is_read_in_the_past_without_its_leader() {
+fn an_idle_group_serves_snapshot_reads_without_its_leader() {
     let mut cluster = Cluster::new(calm(0, MS, 0), Config::new(apart(1, 3)), MS, 1, |_| 0);
     cluster.run(100.0).ask(0, run(&[put("x", 1)]));
     cluster.run(20_000.0);
@@ -129,11 +133,11 @@ fn an_idle_group_is_read_in_the_past_without_its_leader() {
     assert!(now - safe <= 8_100 * MS as i64, "{safe} at {now}");
     for node in cluster.servers.clone() {
         cluster.world.apply(&Fault::Isolate { node }).unwrap();
-        assert_eq!(cluster.tablet(node, 0).safe_time(), safe, "every replica has heard of it");
+        assert_eq!(cluster.tablet(node, 0).safe_time(), safe, "all replicas have the same safe time");
     }
 }
 
-/// Who is wounded begins anew, and is as old as before: so everybody is the oldest at last.
+/// A wounded transaction is retried with its original age, so it eventually becomes the oldest.
 #[test]
 fn every_attempt_is_as_old_as_the_first() {
     let mut cluster = Cluster::new(calm(0, MS, 0), Config::new(apart(1, 3)), MS, 2, |_| 0);
@@ -154,14 +158,14 @@ fn every_attempt_is_as_old_as_the_first() {
 }
 
 #[test]
-fn steps_hold_their_locks_until_the_end() {
+fn an_interactive_transaction_holds_its_locks_until_it_ends() {
     let mut cluster = Cluster::new(calm(0, MS, 0), two_groups(3), MS, 2, |_| 0);
     cluster.run(100.0).ask(0, run(&[put("A", 2), put("B", 5)]));
     let Reply::Begun { txn } = cluster.ask(0, Call::Begin) else { panic!() };
     assert_eq!(cluster.ask(0, Call::Get { txn, key: "A".into() }), Reply::Got { value: 2.into() });
     let other = cluster.call(1, run(&[put("A", 9)]));
     cluster.run(3_000.0);
-    assert_eq!(cluster.reply(other), None, "the younger waits, as long as the client is there");
+    assert_eq!(cluster.reply(other), None, "the younger transaction waits while the lock holder is up");
     assert_eq!(cluster.ask(0, Call::Get { txn, key: "B".into() }), Reply::Got { value: 5.into() });
     let ops = vec![get("A"), get("B"), put("A", 3), put("B", 15)];
     assert!(matches!(cluster.ask(0, Call::Commit { txn, ops }), Reply::Committed { attempts: 1, .. }));
@@ -172,8 +176,8 @@ fn steps_hold_their_locks_until_the_end() {
     cluster.judge(Model::StrictSerializable, true).unwrap();
 }
 
-/// With clocks beyond their bound, who reads too early misses the write exactly if e - f > x, where x is counted from when the
-/// commit message came.
+/// With clock errors beyond their bound, a read misses a write if and only if e - f > x. Here e and f are the
+/// errors of the leader and the reader, and x is the time since the commit request arrived.
 #[test]
 fn a_wrong_clock_makes_reads_stale_as_long_as_it_is_ahead() {
     let misses = |leader: i64, reader: i64, after: f64, wait: bool| {

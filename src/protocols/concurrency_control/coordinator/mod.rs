@@ -1,6 +1,6 @@
-//! The transaction coordinator (TC): says of each transaction whether it commits, once and for ever.
+//! The transaction coordinator (TC), which makes the final decision to commit or abort each transaction.
 //!
-//! A transaction is, at the coordinator,
+//! The states of a transaction at the coordinator:
 //! ```text
 //!  unknown --Commit [on_commit]--> gathered --[validate_batch]------------.
 //!     |                                                                  v
@@ -8,8 +8,8 @@
 //!                                    |                                                               ^
 //!                                    '--a no [on_vote], no answer [on_timer]--> aborted -------------'
 //! ```
-//! Centralized OCC takes the upper way, all else the lower one. A coordinator that comes up again has forgotten
-//! the rounds it was in: whoever asks hears that they were aborted.
+//! Centralized OCC takes the upper path, and the other schemes take the lower one. Open rounds are lost in a
+//! crash, and after the restart the coordinator reports them as aborted (presumed abort).
 mod deadlocks;
 mod rounds;
 mod validation;
@@ -27,31 +27,31 @@ use super::config::{Config, Control};
 use super::disk::{Disk, Ended, Write};
 use super::message::{Body, Call, End, Msg, Reply, Report, Serial, Timer, TxnId};
 
-/// A coordinator. All but `config` is volatile: a new one needs nothing else.
+/// The coordinator. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Coordinator {
-    /// How the cluster is set up.
+    /// The cluster's configuration.
     pub config: Arc<Config>,
-    /// Transactions to be validated together, in the order in which they came.
+    /// The transactions of the next validation batch, in order of arrival.
     #[serde(default)]
     batch: Vec<(TxnId, Arc<Body>)>,
-    /// Rounds in which votes are missing.
+    /// The commit rounds that are waiting for votes.
     #[serde(default)]
     pub rounds: BTreeMap<Serial, Round>,
-    /// How many rounds it has begun since it came up.
+    /// The number of rounds started in this incarnation.
     #[serde(default)]
     count: u32,
-    /// Of commits: who has carried them out.
+    /// For each commit, the servers that have acknowledged it.
     #[serde(default)]
     done: BTreeMap<Serial, BTreeSet<NodeId>>,
-    /// What the servers have said about who waits for whom.
+    /// The latest wait-for graph from each server.
     #[serde(default)]
     reports: BTreeMap<NodeId, Arc<Report>>,
-    /// The latest transaction of each lane that had to die: late reports of it count for nothing.
+    /// The latest deadlock victim of each client lane. Edges with it in later reports are ignored.
     #[serde(default)]
     doomed: BTreeMap<(NodeId, u32), TxnId>,
-    /// Whether the timer to ask again is set.
+    /// Whether [`Timer::Resend`] is armed.
     #[serde(default)]
     resending: bool,
     /// An index of the transactions in `batch` and `rounds`; `None` until it is needed.
@@ -60,7 +60,7 @@ pub struct Coordinator {
 }
 
 impl Coordinator {
-    /// A coordinator before its first start.
+    /// Creates a coordinator that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self {
             config,
@@ -78,7 +78,7 @@ impl Coordinator {
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         cx.write(Write::Incarnation(cx.boots().max(cx.disk().incarnation + 1)));
         self.resend_commits(cx);
-        self.keep_resending(cx);
+        self.arm_resend_timer(cx);
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
@@ -100,7 +100,7 @@ impl Coordinator {
             Msg::Waits { report } => self.on_waits(cx, from, report),
             _ => cx.note("strange message to a coordinator", 0),
         }
-        self.keep_resending(cx);
+        self.arm_resend_timer(cx);
     }
 
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
@@ -108,13 +108,13 @@ impl Coordinator {
             Timer::Batch => self.validate_batch(cx),
             Timer::Resend => {
                 self.resending = false;
-                self.ask_again(cx);
+                self.resend_prepares(cx);
                 self.resend_commits(cx);
-                self.remind_doomed(cx);
+                self.resend_aborts(cx);
             }
-            _ => {} // fired by hand
+            _ => {} // another role's timer, fired manually
         }
-        self.keep_resending(cx);
+        self.arm_resend_timer(cx);
     }
 
     pub(super) fn status(&self, disk: &Disk) -> Status {
@@ -127,14 +127,14 @@ impl Coordinator {
         ]
     }
 
-    /// A client wants to commit; perhaps it has asked before.
+    /// Handles a commit request, which may be a retransmission.
     fn on_commit(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, body: Arc<Body>) {
         match cx.disk().ended.get(&txn.session()) {
             Some(it) if it.txn == txn => {
                 let end = it.end;
                 return cx.send(txn.client, Msg::Outcome { txn, end });
             }
-            Some(it) if it.txn.place() > txn.place() => return, // the client has gone on
+            Some(it) if it.txn.lane_order() > txn.lane_order() => return, // the lane has moved on to a later attempt
             _ => {}
         }
         let open = self.open.get_or_insert_with(|| {
@@ -149,13 +149,13 @@ impl Coordinator {
         }
     }
 
-    /// A number for a round: above all earlier ones, whatever has crashed.
+    /// Returns a round ID that is greater than all earlier ones, including those of earlier incarnations.
     fn next_serial(&mut self, disk: &Disk) -> Serial {
         self.count += 1;
         u64::from(disk.incarnation) << 32 | u64::from(self.count)
     }
 
-    /// A transaction has ended: that is written down, with what follows from it, and told.
+    /// Writes the outcome of a transaction atomically with `writes`, and sends it to the client.
     fn finish(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, end: End, mut writes: Vec<Write>) {
         if let Some(open) = self.open.as_mut() {
             open.remove(&txn);
@@ -165,7 +165,7 @@ impl Coordinator {
         cx.send(txn.client, Msg::Outcome { txn, end });
     }
 
-    fn keep_resending(&mut self, cx: &mut Cx<'_, Node>) {
+    fn arm_resend_timer(&mut self, cx: &mut Cx<'_, Node>) {
         if self.resending {
             return;
         }

@@ -1,4 +1,5 @@
-//! A commit round: asks every server that has to do with a transaction, and tells them what has become of it.
+//! Two-phase commit at the coordinator: collects the votes of a transaction's servers, and sends them the
+//! decision.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -12,20 +13,20 @@ use crate::concurrency_control::config::{Config, Mutant};
 use crate::concurrency_control::disk::{Decided, Write};
 use crate::concurrency_control::message::{Body, End, Item, Msg, Serial, Share, TxnId};
 
-/// A round in which votes are missing.
+/// A commit round that is waiting for votes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Round {
-    /// Which transaction.
+    /// The transaction to decide.
     pub txn: TxnId,
-    /// The part of each server.
+    /// The transaction's reads and writes at each server.
     pub shares: BTreeMap<NodeId, Arc<Share>>,
-    /// Who has said yes.
+    /// The servers that have voted yes.
     pub yes: BTreeSet<NodeId>,
-    /// How often the others were asked again.
+    /// The number of retransmissions of the prepare request.
     pub asked: u32,
 }
 
-/// The parts of a transaction, by server.
+/// Splits a transaction's read and write sets by server.
 pub(super) fn shares(config: &Config, body: &Body) -> BTreeMap<NodeId, Share> {
     let mut found: BTreeMap<NodeId, Share> = BTreeMap::new();
     for (key, version) in &body.reads {
@@ -49,14 +50,14 @@ impl Coordinator {
         let serial = self.next_serial(cx.disk());
         let shares = shares.into_iter().map(|(server, share)| (server, Arc::new(share))).collect();
         let round = Round { txn, shares, yes: BTreeSet::new(), asked: 0 };
-        round.ask(cx, serial);
+        round.send_prepares(cx, serial);
         self.rounds.insert(serial, round);
     }
 
     pub(super) fn on_vote(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, serial: Serial, vote: End) {
         let Some(round) = self.rounds.get_mut(&serial) else { return };
         if let Err(reason) = vote {
-            return self.give_up(cx, serial, reason);
+            return self.abort_round(cx, serial, reason);
         }
         round.yes.insert(from);
         if round.yes.len() < round.shares.len() && !self.config.breaks(Mutant::CommitOnFirstVote) {
@@ -66,11 +67,11 @@ impl Coordinator {
         let servers = round.shares.keys().copied().collect();
         let decided = Decided { txn: round.txn, servers, items: vec![] };
         self.finish(cx, round.txn, Ok(()), vec![Write::Decided(serial, Some(decided.into()))]);
-        self.tell(cx, serial);
+        self.send_commit(cx, serial);
     }
 
-    /// A round ends without a commit. Nothing but the outcome is written: who asks later hears the same.
-    fn give_up(&mut self, cx: &mut Cx<'_, Node>, serial: Serial, reason: Reason) {
+    /// Aborts a round. Only the outcome is written, because a missing commit record means abort.
+    fn abort_round(&mut self, cx: &mut Cx<'_, Node>, serial: Serial, reason: Reason) {
         let Some(round) = self.rounds.remove(&serial) else { return };
         self.finish(cx, round.txn, Err(reason), vec![]);
         for server in round.shares.keys() {
@@ -78,27 +79,28 @@ impl Coordinator {
         }
     }
 
-    /// Votes are missing: asks again, but not for ever.
-    pub(super) fn ask_again(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Retransmits the prepare requests of all open rounds, and aborts the rounds that have reached the retry
+    /// limit.
+    pub(super) fn resend_prepares(&mut self, cx: &mut Cx<'_, Node>) {
         for serial in self.rounds.keys().copied().collect::<Vec<_>>() {
             let Some(round) = self.rounds.get_mut(&serial) else { continue };
             round.asked += 1;
             if round.asked > self.config.patience {
-                self.give_up(cx, serial, Reason::Silent);
+                self.abort_round(cx, serial, Reason::Silent);
             } else {
-                round.ask(cx, serial);
+                round.send_prepares(cx, serial);
             }
         }
     }
 
     pub(super) fn resend_commits(&mut self, cx: &mut Cx<'_, Node>) {
         for serial in cx.disk().decided.keys().copied().collect::<Vec<_>>() {
-            self.tell(cx, serial);
+            self.send_commit(cx, serial);
         }
     }
 
-    /// Tells of a commit those who have not carried it out yet.
-    pub(super) fn tell(&mut self, cx: &mut Cx<'_, Node>, serial: Serial) {
+    /// Sends a commit to the servers that have not acknowledged it yet.
+    pub(super) fn send_commit(&mut self, cx: &mut Cx<'_, Node>, serial: Serial) {
         let Some(decided) = cx.disk().decided.get(&serial).cloned() else { return };
         let done = self.done.entry(serial).or_default();
         for server in decided.servers.difference(done) {
@@ -111,7 +113,8 @@ impl Coordinator {
         }
     }
 
-    /// When all have carried a commit out, nobody will ask for it any more.
+    /// Records an acknowledgement. Deletes the commit record once all servers have applied it, because none
+    /// will query it again.
     pub(super) fn on_done(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, serial: Serial) {
         let Some(decided) = cx.disk().decided.get(&serial) else { return };
         let all = decided.servers.len();
@@ -123,7 +126,7 @@ impl Coordinator {
         }
     }
 
-    /// What is neither committed nor still voted on was aborted.
+    /// Answers a query for an outcome. A round that is neither open nor committed is presumed aborted.
     pub(super) fn on_inquire(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, serial: Serial, txn: TxnId) {
         if !self.rounds.contains_key(&serial) {
             let commit = cx.disk().decided.contains_key(&serial);
@@ -133,8 +136,8 @@ impl Coordinator {
 }
 
 impl Round {
-    /// Asks those who have not voted.
-    fn ask(&self, cx: &mut Cx<'_, Node>, serial: Serial) {
+    /// Sends the prepare request to the servers that have not voted.
+    fn send_prepares(&self, cx: &mut Cx<'_, Node>, serial: Serial) {
         for (server, share) in self.shares.iter().filter(|(server, _)| !self.yes.contains(*server)) {
             cx.send(*server, Msg::Prepare { serial, txn: self.txn, share: share.clone() });
         }

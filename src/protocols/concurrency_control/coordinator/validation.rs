@@ -1,8 +1,9 @@
-//! Centralized OCC: the coordinator itself finds an order (notes, Example 6.1).
+//! Centralized OCC: the coordinator validates transactions and finds a serial order (lecture notes, Example
+//! 6.1).
 //!
-//! It knows the version of every key. A transaction that has read something older is stale. Those that are
-//! validated together have all read the same state, and none has been answered: any order of them is as good as
-//! any other, if there is one.
+//! The coordinator stores the current version of every key, and aborts a transaction that has read an older
+//! one. The remaining transactions of a batch have all read the same state, and none has finished, so any
+//! order that satisfies their dependencies is strictly serializable.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -48,13 +49,14 @@ impl Coordinator {
         }
     }
 
-    /// Whether something that a transaction has read was overwritten since.
+    /// Returns `true` if a key in the read set has been overwritten since it was read.
     fn is_stale(&self, disk: &Disk, body: &Body) -> bool {
         let old = |(key, seen): &(Arc<str>, u64)| disk.versions.get(key).copied().unwrap_or(0) != *seen;
         body.reads.iter().any(old) && !self.config.breaks(Mutant::SkipReadValidation)
     }
 
-    /// Every transaction of a batch would make the next version of what it writes.
+    /// Returns the read and write sets for validation. Each write is assumed to create the next version of
+    /// its key.
     fn footprint(&self, disk: &Disk, body: &Body) -> Footprint {
         let next = |key: &Arc<str>| disk.versions.get(key).copied().unwrap_or(0) + 1;
         let reads = if self.config.breaks(Mutant::SkipGraph) { vec![] } else { body.reads.clone() };
@@ -75,6 +77,6 @@ impl Coordinator {
         let serial = self.next_serial(cx.disk());
         writes.push(Write::Decided(serial, Some(Decided { txn, servers, items }.into())));
         self.finish(cx, txn, Ok(()), writes);
-        self.tell(cx, serial);
+        self.send_commit(cx, serial);
     }
 }

@@ -1,4 +1,5 @@
-//! Strict two-phase locking at a server: locks are taken one by one, and all given back at the end.
+//! Strict two-phase locking at a server: a transaction acquires locks one by one, and releases them all when
+//! it ends.
 use std::sync::Arc;
 
 use distlab_components::locks::{Changes, Mode, Prevention};
@@ -11,22 +12,30 @@ use crate::concurrency_control::config::{Deadlock, Mutant};
 use crate::concurrency_control::message::{End, Msg, Report, Share, TxnId};
 
 impl Server {
-    /// A transaction needs a lock. It is answered when it has it.
-    pub(super) fn lock(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, step: u32, key: &Arc<str>, alone: bool) {
+    /// Requests a lock for a transaction. The client gets its response when the lock is granted.
+    pub(super) fn lock(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        txn: TxnId,
+        step: u32,
+        key: &Arc<str>,
+        exclusive: bool,
+    ) {
         if self.is_over(txn) {
             return cx.send(txn.client, Msg::Refused { txn, reason: Reason::Lost });
         }
         *self.owners.entry(txn).or_default() = 0;
-        let mode = if alone { Mode::Exclusive } else { Mode::Shared };
+        let mode = if exclusive { Mode::Exclusive } else { Mode::Shared };
         if self.table.held(txn, key).is_some_and(|held| held >= mode) {
             return self.answer(cx, txn, step, key);
         }
         self.waiting.insert(txn, (step, key.clone()));
         let changes = self.table.request(txn, key, mode, self.prevention());
-        self.follow_up(cx, changes);
+        self.notify_lock_changes(cx, changes);
     }
 
-    /// Whether a transaction may commit here: it still has every lock that it was given.
+    /// Votes yes if the transaction still holds all locks that it was granted, and protects it from being
+    /// wounded.
     pub(super) fn vote_locked(
         &mut self,
         cx: &Cx<'_, Node>,
@@ -44,7 +53,7 @@ impl Server {
         Ok(())
     }
 
-    /// What is prepared keeps its locks over a crash; all others have lost theirs.
+    /// Restores the locks of prepared transactions after a restart. All other locks are lost.
     pub(super) fn restore_locks(&mut self, cx: &Cx<'_, Node>) {
         for (txn, prepared) in &cx.disk().prepared {
             let share = &prepared.share;
@@ -55,14 +64,14 @@ impl Server {
         }
     }
 
-    /// A transaction is over here: its locks go to whoever waits for them.
+    /// Ends a transaction at this server, and grants its locks to the waiters.
     pub(super) fn drop_owner(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId) {
         if self.config.deadlock().is_none() {
             return;
         }
         self.forget(txn);
         let changes = self.table.release(txn, self.prevention());
-        self.follow_up(cx, changes);
+        self.notify_lock_changes(cx, changes);
     }
 
     fn forget(&mut self, txn: TxnId) {
@@ -73,13 +82,14 @@ impl Server {
         }
     }
 
-    /// Whether late messages of a transaction count for nothing.
+    /// Returns `true` if this attempt, or a later one on its lane, has finished at this server.
     fn is_over(&self, txn: TxnId) -> bool {
-        self.over.get(&txn.session()).is_some_and(|it| it.place() >= txn.place())
+        self.over.get(&txn.session()).is_some_and(|it| it.lane_order() >= txn.lane_order())
     }
 
-    /// Tells everybody what a change of the table means for him.
-    fn follow_up(&mut self, cx: &mut Cx<'_, Node>, changes: Changes<TxnId>) {
+    /// Notifies the clients whose transactions were aborted or were granted locks, and reports the new
+    /// wait-for graph.
+    fn notify_lock_changes(&mut self, cx: &mut Cx<'_, Node>, changes: Changes<TxnId>) {
         let wound = self.prevention() == Prevention::WoundWait;
         for txn in changes.killed {
             self.forget(txn);
@@ -88,11 +98,11 @@ impl Server {
         }
         for (txn, key) in changes.granted {
             if self.waiting.get(&txn).is_some_and(|(_, wanted)| *wanted == key) {
-                let (step, key) = self.waiting.remove(&txn).expect("it was there");
+                let (step, key) = self.waiting.remove(&txn).expect("the entry was just found");
                 self.answer(cx, txn, step, &key);
                 if self.config.breaks(Mutant::UnlockEarly) {
                     let changes = self.table.release_shared(txn, &key, self.prevention());
-                    self.follow_up(cx, changes);
+                    self.notify_lock_changes(cx, changes);
                 }
             }
         }
@@ -107,7 +117,8 @@ impl Server {
         self.report(cx, true);
     }
 
-    /// Tells the coordinator who waits for whom, when that has changed, or again if there is anybody.
+    /// Sends the wait-for graph to the coordinator if it has changed. With `again`, also resends an unchanged
+    /// graph that has edges.
     fn report(&mut self, cx: &mut Cx<'_, Node>, again: bool) {
         let Some(Deadlock::Detect { .. }) = self.config.deadlock() else { return };
         if !again && self.table.recent().is_some_and(|it| !it.contended) {

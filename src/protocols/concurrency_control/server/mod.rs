@@ -1,12 +1,12 @@
-//! A data server (DB): keeps a share of the keys, and votes on what transactions did with them.
+//! A data server (DB): stores a shard of the keys, and votes on the transactions that access them.
 //!
-//! In timestamp order and under locks a transaction is, at a server,
+//! The states of a transaction at a server, with timestamp ordering or locking:
 //! ```text
 //!  unknown --locks [lock]--> owner --Prepare: yes [vote]--> prepared --commit [decide]--> unknown
 //!                              |                                |
 //!                              '--killed, released [drop_owner]-'--abort [decide]--> unknown
 //! ```
-//! What is prepared is on disk, and waits for the coordinator, whatever happens.
+//! A prepared transaction is durable, and blocks until the coordinator's decision arrives.
 mod locking;
 mod timestamps;
 
@@ -24,40 +24,41 @@ use super::config::{Config, Control, Mutant};
 use super::disk::{Disk, Prepared, Write};
 use super::message::{End, Item, Msg, Report, Serial, Share, Timer, TxnId};
 
-/// A server. All but `config` is volatile: a new one needs nothing else.
+/// A data server. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Server {
-    /// How the cluster is set up.
+    /// The cluster's configuration.
     pub config: Arc<Config>,
-    /// The highest age it has heard of.
+    /// A Lamport clock: the highest transaction age that the server has seen.
     #[serde(default)]
     pub clock: u32,
-    /// Who has locks, and who waits for some.
+    /// The lock table.
     #[serde(default)]
     pub table: LockTable<TxnId>,
-    /// Those the table knows, and how many questions each has left unanswered.
+    /// The transactions in the lock table, each with its number of unanswered probes.
     #[serde(default)]
     pub owners: BTreeMap<TxnId, u32>,
-    /// Of those who wait for a lock: which of their accesses, and the key.
+    /// The transactions that wait for a lock, each with the sequence number and key of its access.
     #[serde(default)]
     waiting: BTreeMap<TxnId, (u32, Arc<str>)>,
-    /// The latest transaction of each lane that is over here: late messages of it count for nothing.
+    /// The latest finished attempt of each client lane. Late lock requests from it and earlier attempts are
+    /// refused.
     #[serde(default)]
     over: BTreeMap<(NodeId, u32), TxnId>,
-    /// What the coordinator was told last.
+    /// The wait-for graph that was last sent to the coordinator.
     #[serde(default)]
     reported: Arc<Report>,
-    /// Whether the sweep timer is set.
+    /// Whether [`Timer::Sweep`] is armed.
     #[serde(default)]
     sweeping: bool,
-    /// In timestamp order: an index of the prepared transactions, while there are many.
+    /// With timestamp ordering, an index of the prepared transactions. It exists only while there are many.
     #[serde(skip)]
     by_key: Aside<Option<ByKey>>,
 }
 
 impl Server {
-    /// A server before its first start.
+    /// Creates a server that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self {
             config,
@@ -77,7 +78,7 @@ impl Server {
         if self.config.deadlock().is_some() {
             self.restore_locks(cx);
         }
-        self.keep_sweeping(cx);
+        self.arm_sweep_timer(cx);
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
@@ -87,7 +88,7 @@ impl Server {
                 self.clock = self.clock.max(txn.age);
                 self.on_access(cx, txn, step, &key, need);
             }
-            // What is prepared is the coordinator's to decide.
+            // Only the coordinator may abort a prepared transaction.
             Msg::Release { txn } if cx.disk().prepared.contains_key(&txn) => {}
             Msg::Release { txn } => self.drop_owner(cx, txn),
             Msg::Alive { txn } => {
@@ -100,7 +101,7 @@ impl Server {
             Msg::Install { serial, items } => self.install(cx, from, serial, &items),
             _ => cx.note("strange message to a server", 0),
         }
-        self.keep_sweeping(cx);
+        self.arm_sweep_timer(cx);
     }
 
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
@@ -108,11 +109,11 @@ impl Server {
         if timer == Timer::Sweep {
             self.sweeping = false;
             self.sweep(cx);
-            self.keep_sweeping(cx);
+            self.arm_sweep_timer(cx);
         }
     }
 
-    /// Drops the index of the disk, which was changed from outside.
+    /// Drops the index of prepared transactions after the disk was edited from outside.
     pub(super) fn edited(&mut self) {
         *self.by_key = None;
     }
@@ -146,7 +147,7 @@ impl Server {
         cx.send(txn.client, Msg::Answer { txn, step, epoch, clock: self.clock, item });
     }
 
-    /// Votes, and keeps a promise for ever: what is voted for can be committed, crashes or not.
+    /// Votes on a transaction. A yes vote is durable, so the server can still commit after a crash.
     fn on_prepare(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -157,7 +158,7 @@ impl Server {
     ) {
         let known = cx.disk().prepared.get(&txn).map(|it| it.serial);
         if known.is_some_and(|known| known > serial) {
-            return; // a round that the coordinator itself has given up
+            return; // an old round, which the coordinator has abandoned
         }
         let vote = match (known, self.config.control) {
             (Some(known), _) if known == serial => Ok(()),
@@ -181,13 +182,13 @@ impl Server {
         if self.config.breaks(Mutant::VoteBeforeSync) { cx.send_at_once(to, msg) } else { cx.send(to, msg) }
     }
 
-    /// The coordinator says how a transaction ended.
+    /// Applies the coordinator's decision, and releases the transaction's locks.
     fn decide(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, serial: Serial, txn: TxnId, commit: bool) {
         let prepared = cx.disk().prepared.get(&txn).filter(|it| it.serial == serial).cloned();
         if let Some(prepared) = prepared {
             let mut writes = vec![Write::Prepared(txn, None)];
             if commit {
-                self.carry_out(cx.disk(), serial, &prepared.share, &mut writes);
+                self.commit_writes(cx.disk(), serial, &prepared.share, &mut writes);
             }
             cx.write(Write::All(writes));
             if let Some(index) = self.by_key.as_mut() {
@@ -202,9 +203,9 @@ impl Server {
         }
     }
 
-    /// The writes of a commit: in timestamp order the version is the timestamp, and nothing older overwrites
-    /// it; under locks it is the next one.
-    fn carry_out(&self, disk: &Disk, serial: Serial, share: &Share, writes: &mut Vec<Write>) {
+    /// Appends the disk writes of a commit to `writes`. With timestamp ordering, the new version is the
+    /// timestamp, and obsolete writes are skipped. With locking, the version is incremented.
+    fn commit_writes(&self, disk: &Disk, serial: Serial, share: &Share, writes: &mut Vec<Write>) {
         let ordered = self.config.control == Control::Timestamp;
         for (key, value) in &share.writes {
             let held = disk.item(key).version;
@@ -240,9 +241,10 @@ impl Server {
         cx.send(from, Msg::Done { serial });
     }
 
-    /// Asks what has become of everybody it keeps something for; gives up those who do not answer.
+    /// Queries the outcomes of prepared transactions, and probes the clients of other lock owners. Releases
+    /// the locks of a transaction after three unanswered probes.
     fn sweep(&mut self, cx: &mut Cx<'_, Node>) {
-        const UNANSWERED: u32 = 3;
+        const MAX_UNANSWERED: u32 = 3;
         for (txn, prepared) in &cx.disk().prepared.clone() {
             cx.send(self.config.coordinator, Msg::Inquire { serial: prepared.serial, txn: *txn });
         }
@@ -252,7 +254,7 @@ impl Server {
             }
             let unanswered = self.owners.entry(txn).or_default();
             *unanswered += 1;
-            if *unanswered > UNANSWERED {
+            if *unanswered > MAX_UNANSWERED {
                 self.drop_owner(cx, txn);
             } else {
                 cx.send(txn.client, Msg::Probe { txn });
@@ -261,7 +263,7 @@ impl Server {
         self.report_again(cx);
     }
 
-    fn keep_sweeping(&mut self, cx: &mut Cx<'_, Node>) {
+    fn arm_sweep_timer(&mut self, cx: &mut Cx<'_, Node>) {
         let needed = !self.owners.is_empty() || !cx.disk().prepared.is_empty();
         if let (true, false, Some(sweep)) = (needed, self.sweeping, self.config.sweep) {
             self.sweeping = true;

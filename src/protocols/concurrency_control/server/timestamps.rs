@@ -1,4 +1,4 @@
-//! Validation in the order of timestamps at a server (notes, Example 6.3).
+//! Timestamp-order validation at a server (lecture notes, Example 6.3).
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -11,11 +11,13 @@ use crate::concurrency_control::config::Mutant;
 use crate::concurrency_control::disk::{Disk, Prepared};
 use crate::concurrency_control::message::{End, Serial, Share, TxnId};
 
-/// Up to this many prepared transactions are scanned. Explorations stay below it: they take equal states for one, whatever
-/// their disks hold, and so must not see an index of the disk.
-const FEW: usize = 32;
+/// Up to this many prepared transactions are scanned without an index. Model checking must stay below this
+/// limit: it merges equal node states regardless of their disks, so a state must not carry an index of the
+/// disk.
+const MAX_SCANNED: usize = 32;
 
-/// The prepared transactions that read or write each key. It may also have some that are no longer prepared.
+/// An index of the prepared transactions that read or write each key. It may include some that are no longer
+/// prepared.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ByKey(SortedMap<Arc<str>, BTreeSet<TxnId>>);
 
@@ -56,10 +58,11 @@ impl Server {
         }
     }
 
-    /// Whether a transaction's part is as if all had run in the order of their timestamps.
+    /// Votes yes if the transaction's reads and writes are consistent with a serial execution in timestamp
+    /// order.
     ///
-    /// A server has one version of a key, so it says NO to some that could have committed: whoever has read,
-    /// or would write, something older than what is there.
+    /// The server keeps only one version of each key, so it also rejects some serializable transactions:
+    /// those that have read an overwritten version, or would write a version older than the stored one.
     pub(super) fn vote_in_order(
         &mut self,
         cx: &Cx<'_, Node>,
@@ -68,14 +71,14 @@ impl Server {
         share: &Share,
     ) -> End {
         let disk = cx.disk();
-        if disk.prepared.len() <= FEW / 2 {
+        if disk.prepared.len() <= MAX_SCANNED / 2 {
             *self.by_key = None;
-        } else if disk.prepared.len() > FEW {
+        } else if disk.prepared.len() > MAX_SCANNED {
             self.by_key.get_or_insert_with(|| ByKey::of(disk));
         }
         for (key, seen) in &share.reads {
             let overwritten = disk.item(key).version != *seen;
-            // One that came before, and may yet write what should have been read.
+            // An earlier prepared transaction may still write a value that this one should have read.
             let pending = self.any_other(disk, txn, key, |it| {
                 it.serial < serial && it.share.writes.iter().any(|(written, _)| written == key)
             });
@@ -85,7 +88,7 @@ impl Server {
         }
         for (key, _) in &share.writes {
             let read_later = disk.read_at.get(key).is_some_and(|it| *it > serial);
-            // One that comes after, and has read what this would have written.
+            // A later prepared transaction should have read the value that this one writes.
             let pending = self.any_other(disk, txn, key, |it| {
                 it.serial > serial && it.share.reads.iter().any(|(read, _)| read == key)
             });

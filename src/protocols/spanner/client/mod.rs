@@ -1,7 +1,7 @@
-//! A client: runs transactions on a private copy, reads without locks, and knows who leads which group.
+//! The client: runs transactions and lock-free reads, and tracks the leader of each group.
 //!
-//! It asks every server once, and is told of every change from then on. Whatever is not answered is asked for again, ever
-//! more rarely; and where that goes on for long, it asks who leads now.
+//! At startup the client subscribes to leader changes at every server. It retransmits unanswered requests at
+//! growing intervals, and queries a group's replicas for the current leader if there is still no response.
 mod reading;
 mod transacting;
 
@@ -11,7 +11,7 @@ use distlab_components::commitment::Txn;
 use distlab_components::store::tablet::Move;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, SortedMap, SortedSet, Status};
-use reading::Looking;
+use reading::PendingRead;
 pub use transacting::Work;
 
 use super::Node;
@@ -20,61 +20,62 @@ use super::config::Config;
 use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer, When};
 
-/// For how many rounds a leader may be silent before everybody is asked who leads.
-const SILENT: u32 = 4;
+/// The number of retry rounds without a response after which the client queries a group's replicas for its
+/// leader.
+const MAX_SILENT_ROUNDS: u32 = 4;
 
-/// A client. All but `config`, `clock` and `zone` is volatile: a new one needs nothing else.
+/// A Spanner client. All fields except `config`, `clock` and `zone` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How the cluster is set up.
+    /// The cluster's configuration.
     pub config: Arc<Config>,
-    /// What it has the time from.
+    /// The client's TrueTime source.
     pub clock: Clock,
-    /// Where it is: it reads the past at the nearest replica.
+    /// The client's zone. Snapshot reads prefer a replica in the same zone.
     #[serde(default)]
     pub zone: u32,
-    /// Who leads each group, as far as it knows.
+    /// The last known leader of each group.
     #[serde(default)]
     pub leaders: Vec<Leader>,
-    /// Ranges of keys that have moved, as far as it knows, the last ones last.
+    /// The known moves of key ranges, oldest first.
     #[serde(default)]
     pub moves: Vec<Arc<Move>>,
-    /// Transactions under way, by the number of the attempt.
+    /// The transactions in flight, by the sequence number of their current attempt.
     #[serde(default)]
     works: SortedMap<u64, Work>,
-    /// Reads under way.
+    /// The lock-free reads in flight, by ID.
     #[serde(default)]
-    reads: SortedMap<u64, Looking>,
-    /// Those that the leader of a group has to answer, by group.
+    reads: SortedMap<u64, PendingRead>,
+    /// For each group, the IDs of the reads that its leader has yet to answer.
     #[serde(default)]
     awaited: SortedMap<u32, SortedSet<u64>>,
-    /// What waits for a clock that is not synchronized yet.
+    /// The calls that are waiting for the clock's first synchronization.
     #[serde(default)]
     early: Vec<(OpId, Call)>,
-    /// How many attempts there were since it came up.
+    /// The number of transaction attempts in this incarnation.
     #[serde(default)]
     attempts: u32,
-    /// How many reads there were.
+    /// The number of lock-free reads in this incarnation.
     #[serde(default)]
     queries: u32,
-    /// Whether the timer is armed by which it asks again.
+    /// Whether [`Timer::Retry`] is armed.
     #[serde(default)]
     retrying: bool,
 }
 
-/// Who leads a group, as far as a client knows.
+/// The last known leader of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Leader {
-    /// Who.
+    /// The leader, or `None` if the client knows none.
     pub node: Option<NodeId>,
-    /// In which term.
+    /// The leader's term.
     pub term: u64,
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: Arc<Config>, clock: Clock) -> Self {
         Self {
             config,
@@ -107,7 +108,7 @@ impl Client {
         }
         if needs_clock && self.clock.now(cx.now()).is_none() {
             self.early.push((op, call));
-            return self.retry_later(cx);
+            return self.arm_retry_timer(cx);
         }
         match call {
             Call::Run { ops } => self.run(cx, op, ops.into()),
@@ -133,12 +134,12 @@ impl Client {
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
             Msg::Time(msg) => self.clock.on_message(cx, from, msg),
-            Msg::Leads { groups } => groups.iter().for_each(|it| self.on_leads(cx, from, *it)),
-            Msg::Held(held) => self.on_held(cx, &held),
+            Msg::Leads { groups } => groups.iter().for_each(|it| self.on_leader_announced(cx, from, *it)),
+            Msg::Held(held) => self.on_lock_granted(cx, &held),
             Msg::Refused { txn, reason } => self.on_refused(cx, txn.seq, reason),
             Msg::Answer { txn, end, waited } => self.on_answer(cx, txn.seq, end, waited),
-            Msg::Seen(seen) => self.on_seen(cx, seen),
-            Msg::Gone { number } => self.on_gone(cx, number),
+            Msg::Seen(seen) => self.on_read_result(cx, seen),
+            Msg::Gone { number } => self.on_read_expired(cx, number),
             Msg::Moved(it) => self.on_moved(cx, it),
             _ => cx.note("request to a client", 0),
         }
@@ -149,7 +150,7 @@ impl Client {
             Timer::Time(timer) => self.clock.on_timer(cx, timer),
             Timer::Retry => self.on_retry(cx),
             Timer::Backoff(seq) => self.try_again(cx, seq),
-            _ => {} // fired by hand
+            _ => {} // a server's timer, fired manually
         }
     }
 
@@ -158,44 +159,45 @@ impl Client {
         vec![("part", "client".into()), ("outstanding", (outstanding as i64).into())]
     }
 
-    /// The transactions that it has asked to commit.
+    /// Iterates over the transactions whose commit requests are in flight.
     pub fn committing(&self) -> impl Iterator<Item = Txn> + '_ {
         self.works.values().filter(|it| it.is_committing()).map(Work::txn)
     }
 
-    /// Whether nothing is under way.
+    /// Returns `true` if no transaction or read is in flight.
     pub fn is_idle(&self) -> bool {
         self.works.is_empty() && self.reads.is_empty() && self.early.is_empty()
     }
 
-    /// Somebody leads a group now.
-    fn on_leads(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, (group, term): (u32, u64)) {
+    /// Records a group's leader, and resends the pending requests to it if it is new.
+    fn on_leader_announced(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, (group, term): (u32, u64)) {
         let Some(known) = self.leaders.get_mut(group as usize).filter(|it| it.term <= term) else { return };
-        let is_news = known.node != Some(from) || known.term != term;
+        let is_new = known.node != Some(from) || known.term != term;
         *known = Leader { node: Some(from), term };
-        if is_news {
+        if is_new {
             let works: Vec<u64> = self.works.keys().copied().collect();
-            works.into_iter().for_each(|seq| self.ask_leader(cx, seq, Some(group)));
+            works.into_iter().for_each(|seq| self.send_request(cx, seq, Some(group)));
             let reads: Vec<u64> = self.awaited.get(&group).into_iter().flatten().copied().collect();
-            reads.into_iter().for_each(|number| self.look(cx, number, Some(group)));
+            reads.into_iter().for_each(|number| self.send_queries(cx, number, Some(group)));
         }
     }
 
-    /// The group that a key belongs to, as far as it knows.
+    /// Returns the group of a key, according to the moves that the client knows.
     fn group_of(&self, key: &str) -> Option<u32> {
         group_of(&self.config, &self.moves, key)
     }
 
-    /// Keys belong to another group than it thought. Who reads them asks there; transactions are refused, and begin anew.
+    /// Records that a range has moved, and restarts the affected reads. Affected transactions are aborted by
+    /// the server and retried.
     fn on_moved(&mut self, cx: &mut Cx<'_, Node>, new: Arc<Move>) {
         if !self.moves.contains(&new) {
             let at = self.moves.partition_point(|it| it.stamp < new.stamp);
             self.moves.insert(at, new);
-            self.read_anew(cx);
+            self.restart_moved_reads(cx);
         }
     }
 
-    /// Sends something to who leads a group; where nobody is known, to all who may.
+    /// Sends a message to a group's leader, or to all its replicas if no leader is known.
     fn send(&self, cx: &mut Cx<'_, Node>, group: u32, msg: impl Fn() -> Msg) {
         let Some(leader) = self.leaders.get(group as usize) else { return };
         match leader.node {
@@ -204,43 +206,45 @@ impl Client {
         }
     }
 
-    /// Asks who leads some groups now.
-    fn ask_who(&self, cx: &mut Cx<'_, Node>, groups: impl IntoIterator<Item = u32>) {
+    /// Queries all replicas of `groups` for the current leaders.
+    fn query_leaders(&self, cx: &mut Cx<'_, Node>, groups: impl IntoIterator<Item = u32>) {
         let replicas: SortedSet<NodeId> =
             groups.into_iter().flat_map(|it| self.config.replicas(it)).copied().collect();
         replicas.into_iter().for_each(|it| cx.send_at_once(it, Msg::Who));
     }
 
-    /// Has the timer go off that asks again, as long as there is anything to ask for.
-    fn retry_later(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Arms the retry timer, unless it is armed already.
+    fn arm_retry_timer(&mut self, cx: &mut Cx<'_, Node>) {
         if let Some(retry) = self.config.retry.filter(|_| !self.retrying) {
             self.retrying = true;
             cx.arm(Timer::Retry, retry);
         }
     }
 
-    /// Whatever was not answered for long is asked for again, ever more rarely.
+    /// Retransmits the requests that are due, and queries for new leaders of groups that have not responded
+    /// for several rounds.
     fn on_retry(&mut self, cx: &mut Cx<'_, Node>) {
         self.retrying = false;
         for (op, call) in std::mem::take(&mut self.early) {
             self.on_call(cx, op, call);
         }
-        let silent = self.remind_transactions(cx).into_iter().chain(self.remind_reads(cx));
+        let silent = self.retransmit_transactions(cx).into_iter().chain(self.retransmit_reads(cx));
         let silent: SortedSet<u32> = silent.collect();
-        self.ask_who(cx, silent);
+        self.query_leaders(cx, silent);
         if !self.is_idle() {
-            self.retry_later(cx);
+            self.arm_retry_timer(cx);
         }
     }
 }
 
-/// The group that a key belongs to, where some ranges have moved.
+/// Returns the group of a key after `moves`.
 fn group_of(config: &Config, moves: &[Arc<Move>], key: &str) -> Option<u32> {
     let moved = moves.iter().rfind(|it| it.has(key));
     moved.map(|it| it.to).or_else(|| config.group_of(key))
 }
 
-/// Whether something is asked for again after so many rounds without an answer.
+/// Returns `true` if a request is retransmitted after `rounds` rounds without a response: after 1, 2, 4, 8,
+/// then every 8.
 fn is_due(rounds: u32) -> bool {
     rounds.is_power_of_two() || rounds.is_multiple_of(8)
 }

@@ -1,36 +1,40 @@
-//! Reads without locks: of one group at its last commit, of several at one time, of the past at the nearest replica.
+//! The client's side of lock-free reads.
+//!
+//! A read-only transaction reads one group at its last commit, or several groups at `TT.now().latest`. A
+//! snapshot read goes to the nearest replicas.
 use std::sync::Arc;
 
 use distlab_components::store::tablet::Stamp;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, SortedMap, Value};
 
-use super::{Client, SILENT, is_due};
+use super::{Client, MAX_SILENT_ROUNDS, is_due};
 use crate::spanner::Node;
 use crate::spanner::message::{Keys, Msg, Query, Reply, Seen};
 
-/// A read under way.
+/// A lock-free read in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) struct Looking {
+#[serde(rename = "Looking")]
+pub(super) struct PendingRead {
     op: OpId,
     keys: Keys,
     parts: Vec<Part>,
-    /// For how many rounds there was no answer.
+    /// The number of retry rounds without a response.
     quiet: u32,
 }
 
-/// What one group is asked.
+/// The part of a read that goes to one group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Part {
     group: u32,
     query: Arc<Query>,
     seen: Option<Arc<Seen>>,
-    /// How many replicas were asked in vain.
+    /// The number of retransmissions. Each goes to the next replica.
     passed: u32,
 }
 
 impl Client {
-    /// Asked to read keys as they are, or as they were at some time.
+    /// Starts a read-only transaction, or a snapshot read if `past` is given.
     pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, op: OpId, keys: Keys, past: Option<Stamp>) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         let mut groups: Vec<(u32, Vec<Arc<str>>)> = Vec::new();
@@ -47,7 +51,7 @@ impl Client {
             return cx.reply_at_once(op, refuse("nothing to read"));
         }
         self.queries += 1;
-        // What was asked before a crash may still be answered.
+        // Include the incarnation, because responses to reads from before a crash may still arrive.
         let number = u64::from(cx.disk().incarnation) << 32 | u64::from(self.queries);
         let now = self.clock.now(cx.now()).filter(|_| groups.len() > 1);
         let (at, anywhere) = (past.or(now.map(|now| now.latest())), past.is_some());
@@ -63,20 +67,20 @@ impl Client {
                 self.awaited.entry(part.group).or_default().insert(number);
             }
         }
-        self.reads.insert(number, Looking { op, keys, parts, quiet: 0 });
-        self.look(cx, number, None);
-        self.retry_later(cx);
+        self.reads.insert(number, PendingRead { op, keys, parts, quiet: 0 });
+        self.send_queries(cx, number, None);
+        self.arm_retry_timer(cx);
     }
 
-    /// Begins anew with reads that have asked groups whose keys have moved.
-    pub(super) fn read_anew(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Restarts the reads that are waiting for a group from which their keys have moved.
+    pub(super) fn restart_moved_reads(&mut self, cx: &mut Cx<'_, Node>) {
         let is_wrong = |it: &Part| {
             it.seen.is_none() && it.query.keys.iter().any(|key| self.group_of(key) != Some(it.group))
         };
         let wrong = self.reads.iter().filter(|(_, it)| it.parts.iter().any(is_wrong));
         let wrong: Vec<u64> = wrong.map(|(number, _)| *number).collect();
         for number in wrong {
-            let Some(Looking { op, keys, parts, .. }) = self.reads.remove(&number) else { continue };
+            let Some(PendingRead { op, keys, parts, .. }) = self.reads.remove(&number) else { continue };
             for awaited in self.awaited.values_mut() {
                 awaited.remove(&number);
             }
@@ -85,10 +89,10 @@ impl Client {
         }
     }
 
-    /// Asks for what a read still lacks: one group, or all.
-    pub(super) fn look(&self, cx: &mut Cx<'_, Node>, number: u64, only: Option<u32>) {
-        let Some(looking) = self.reads.get(&number) else { return };
-        for part in looking.parts.iter().filter(|it| it.seen.is_none()) {
+    /// Sends the unanswered parts of a read: to the group `only` if given, otherwise to all groups.
+    pub(super) fn send_queries(&self, cx: &mut Cx<'_, Node>, number: u64, only: Option<u32>) {
+        let Some(read) = self.reads.get(&number) else { return };
+        for part in read.parts.iter().filter(|it| it.seen.is_none()) {
             let (group, query) = (part.group, &part.query);
             if only.is_some_and(|only| only != group) {
                 continue;
@@ -103,7 +107,7 @@ impl Client {
         }
     }
 
-    /// The nearest replica of a group; or, if some were asked in vain, the next.
+    /// Returns the replica in the client's zone, or the one `passed` positions after it in the group.
     fn nearest(&self, group: u32, passed: u32) -> Option<NodeId> {
         let replicas = self.config.replicas(group);
         let is_near = |it: &NodeId| self.config.zones.contains(&(*it, self.zone));
@@ -112,21 +116,21 @@ impl Client {
         replicas.get((first + passed as usize) % count).copied()
     }
 
-    /// A group has answered.
-    pub(super) fn on_seen(&mut self, cx: &mut Cx<'_, Node>, seen: Arc<Seen>) {
+    /// Records a group's response, and replies to the caller once all groups have responded.
+    pub(super) fn on_read_result(&mut self, cx: &mut Cx<'_, Node>, seen: Arc<Seen>) {
         let number = seen.number;
-        let Some(looking) = self.reads.get_mut(&number) else { return };
-        let part = looking.parts.iter_mut().find(|it| it.group == seen.group && it.seen.is_none());
+        let Some(read) = self.reads.get_mut(&number) else { return };
+        let part = read.parts.iter_mut().find(|it| it.group == seen.group && it.seen.is_none());
         let Some(part) = part else { return };
         if let Some(awaited) = self.awaited.get_mut(&seen.group) {
             awaited.remove(&number);
         }
         part.seen = Some(seen);
-        looking.quiet = 0;
-        if looking.parts.iter().any(|it| it.seen.is_none()) {
+        read.quiet = 0;
+        if read.parts.iter().any(|it| it.seen.is_none()) {
             return;
         }
-        let Some(Looking { op, keys, parts, .. }) = self.reads.remove(&number) else { return };
+        let Some(PendingRead { op, keys, parts, .. }) = self.reads.remove(&number) else { return };
         let each = parts.iter().filter_map(|it| Some((&it.query.keys, it.seen.as_ref()?)));
         let known: SortedMap<&Arc<str>, &Value> =
             each.flat_map(|(keys, seen)| keys.iter().zip(&seen.values)).collect();
@@ -135,34 +139,35 @@ impl Client {
         cx.reply(op, Reply::Values { stamp, values });
     }
 
-    /// The time of a read is too long ago.
-    pub(super) fn on_gone(&mut self, cx: &mut Cx<'_, Node>, number: u64) {
-        if let Some(looking) = self.reads.remove(&number) {
+    /// Fails a read whose timestamp is older than the retained versions.
+    pub(super) fn on_read_expired(&mut self, cx: &mut Cx<'_, Node>, number: u64) {
+        if let Some(read) = self.reads.remove(&number) {
             for awaited in self.awaited.values_mut() {
                 awaited.remove(&number);
             }
             let reason = "its versions are not kept any more";
-            cx.reply(looking.op, Reply::Refused { reason: reason.into() });
+            cx.reply(read.op, Reply::Refused { reason: reason.into() });
         }
     }
 
-    /// Asks again for what was not answered. The groups whose leaders have been silent for long.
-    pub(super) fn remind_reads(&mut self, cx: &mut Cx<'_, Node>) -> Vec<u32> {
+    /// Retransmits the reads that are due. Returns the groups whose leaders have not responded for several
+    /// rounds.
+    pub(super) fn retransmit_reads(&mut self, cx: &mut Cx<'_, Node>) -> Vec<u32> {
         let (mut silent, mut due) = (Vec::new(), Vec::new());
-        for (number, looking) in &mut self.reads {
-            looking.quiet += 1;
-            if !is_due(looking.quiet) {
+        for (number, read) in &mut self.reads {
+            read.quiet += 1;
+            if !is_due(read.quiet) {
                 continue;
             }
             due.push(*number);
-            for part in looking.parts.iter_mut().filter(|it| it.seen.is_none()) {
+            for part in read.parts.iter_mut().filter(|it| it.seen.is_none()) {
                 part.passed += 1;
-                if looking.quiet >= SILENT && !part.query.anywhere {
+                if read.quiet >= MAX_SILENT_ROUNDS && !part.query.anywhere {
                     silent.push(part.group);
                 }
             }
         }
-        due.into_iter().for_each(|number| self.look(cx, number, None));
+        due.into_iter().for_each(|number| self.send_queries(cx, number, None));
         silent
     }
 }

@@ -1,17 +1,18 @@
-//! Transactions, as their client runs them.
+//! The client's side of read-write transactions.
 //!
 //! ```text
 //!             .--more to read [proceed]--.
 //!             v                          |
 //!  begun --> reading -------------------'          .--committed [on_answer]--> over
-//!             |  '--through [proceed]--> committing
+//!             |  '--all read [proceed]-> committing
 //!             |                                    '--aborted [on_answer]--.
 //!             '--refused [on_refused]--> waiting <-------------------------'
 //!             ^                            |  '--no attempts left--> over
 //!             '-------[try_again]----------'
 //! ```
-//! What is read is locked, and what is written stays here until the end. Every attempt has a name of its own, and all have
-//! the age of the first: so the oldest is never in anybody's way for long.
+//! Reads take locks, and writes are buffered at the client until the commit. Each attempt has its own ID but
+//! keeps the age of the first attempt, so under wound-wait a transaction eventually becomes the oldest and
+//! cannot starve.
 use std::sync::Arc;
 
 use distlab_components::commitment::Txn;
@@ -20,49 +21,49 @@ use distlab_components::store::tablet::{Owner, Stamp, Writes};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, OpId, SortedMap, Span, Time};
 
-use super::{Client, SILENT, group_of, is_due};
+use super::{Client, MAX_SILENT_ROUNDS, group_of, is_due};
 use crate::spanner::Node;
 use crate::spanner::message::{Held, Msg, Reply, Share, Ticket, Timer};
 
-/// A transaction under way.
+/// A transaction in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Work {
-    /// Who waits for it: for its end, or for a step.
+    /// The call that is waiting for the transaction's outcome or for its current step.
     op: Option<OpId>,
     owner: Owner,
     attempt: u32,
     program: Arc<[Op]>,
     run: Run,
-    /// Whether it goes step by step, as its user says.
+    /// Whether the transaction is interactive: the user drives it call by call.
     begun: bool,
-    /// Whether all steps are known.
+    /// Whether `program` is complete, so that the transaction commits at its end.
     whole: bool,
-    /// How many reads it has asked for.
+    /// The number of locking reads that the current attempt has requested.
     step: u32,
-    /// What shows its locks, by group.
+    /// The tokens for the transaction's read locks, by group.
     tickets: SortedMap<u32, Ticket>,
-    /// For how many rounds there was no answer.
+    /// The number of retry rounds without a response.
     quiet: u32,
     phase: Phase,
 }
 
-/// What a transaction waits for.
+/// The phase of a transaction at its client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Phase {
-    /// Its user.
+    /// Waiting for the user's next call.
     Idle,
-    /// A key, and the lock on it.
+    /// Waiting for this group to lock and return this key.
     Reading(u32, Arc<str>),
-    /// The coordinator.
+    /// Waiting for the coordinator's decision.
     Committing(Arc<[(u32, Arc<Share>)]>),
-    /// Time.
+    /// Backing off before the next attempt.
     Waiting,
-    /// Nothing: it was aborted, and its user does not know yet.
+    /// Aborted. The user's next call returns the reason.
     Over(Reason),
 }
 
 impl Work {
-    /// Its name.
+    /// Returns the ID of the current attempt.
     pub fn txn(&self) -> Txn {
         self.owner.txn
     }
@@ -72,25 +73,25 @@ impl Work {
 }
 
 impl Client {
-    /// Asked for a whole transaction.
+    /// Starts a transaction whose operations are all known.
     pub(super) fn run(&mut self, cx: &mut Cx<'_, Node>, op: OpId, program: Arc<[Op]>) {
-        if let Some(reason) = self.problem(&program) {
+        if let Some(reason) = self.check_program(&program) {
             return cx.reply_at_once(op, Reply::Refused { reason: reason.into() });
         }
         let seq = self.add(cx, Some(op), program, false);
         self.proceed(cx, seq);
     }
 
-    /// Asked for one that goes step by step.
+    /// Starts an interactive transaction.
     pub(super) fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId) {
         let txn = self.add(cx, None, Arc::new([]), true);
         cx.reply(op, Reply::Begun { txn });
     }
 
-    /// The next step reads a key.
+    /// Reads a key in an interactive transaction.
     pub(super) fn get(&mut self, cx: &mut Cx<'_, Node>, op: OpId, txn: u64, key: Arc<str>) {
         let program: Arc<[Op]> = Arc::new([Op::Get { key }]);
-        if let Some(reason) = self.problem(&program) {
+        if let Some(reason) = self.check_program(&program) {
             return cx.reply_at_once(op, Reply::Refused { reason: reason.into() });
         }
         if let Some(work) = self.next_step(cx, op, txn, program) {
@@ -99,9 +100,9 @@ impl Client {
         }
     }
 
-    /// It is to commit.
+    /// Commits an interactive transaction.
     pub(super) fn commit_begun(&mut self, cx: &mut Cx<'_, Node>, op: OpId, txn: u64, program: Arc<[Op]>) {
-        if let Some(reason) = self.problem(&program) {
+        if let Some(reason) = self.check_program(&program) {
             return cx.reply_at_once(op, Reply::Refused { reason: reason.into() });
         }
         if let Some(work) = self.next_step(cx, op, txn, program) {
@@ -111,14 +112,14 @@ impl Client {
         }
     }
 
-    /// It is given up.
+    /// Aborts an interactive transaction, unless it is already committing.
     pub(super) fn roll_back(&mut self, cx: &mut Cx<'_, Node>, op: OpId, txn: u64) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         if self.works.get(&txn).is_some_and(Work::is_committing) {
             return cx.reply_at_once(op, refuse("it is to commit already"));
         }
         if let Some(work) = self.works.remove(&txn) {
-            self.let_go(cx, &work);
+            self.release_locks(cx, &work);
             if let Some(step) = work.op {
                 cx.reply(step, refuse("its transaction is given up"));
             }
@@ -126,7 +127,8 @@ impl Client {
         cx.reply(op, Reply::Done);
     }
 
-    /// What a transaction that goes step by step does next, if it is there and waits for its user.
+    /// Assigns the next call to an idle interactive transaction and returns it. Otherwise replies with an
+    /// error and returns `None`.
     fn next_step(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -154,8 +156,8 @@ impl Client {
         Some(work)
     }
 
-    /// Why operations are no transaction here.
-    fn problem(&self, program: &[Op]) -> Option<&'static str> {
+    /// Returns the reason why `program` is not a valid transaction, if any.
+    fn check_program(&self, program: &[Op]) -> Option<&'static str> {
         match program {
             [] => Some("nothing to do"),
             _ if program.iter().all(|op| self.group_of(op.key()).is_some()) => None,
@@ -164,7 +166,7 @@ impl Client {
     }
 
     fn add(&mut self, cx: &mut Cx<'_, Node>, op: Option<OpId>, program: Arc<[Op]>, begun: bool) -> u64 {
-        let owner = Owner { age: cx.now(), txn: self.name(cx) };
+        let owner = Owner { age: cx.now(), txn: self.next_id(cx) };
         let work = Work {
             op,
             owner,
@@ -179,17 +181,17 @@ impl Client {
             phase: Phase::Idle,
         };
         self.works.insert(owner.txn.seq, work);
-        self.retry_later(cx);
+        self.arm_retry_timer(cx);
         owner.txn.seq
     }
 
-    /// A name that nothing had before.
-    fn name(&mut self, cx: &Cx<'_, Node>) -> Txn {
+    /// Returns a new, unique transaction ID.
+    fn next_id(&mut self, cx: &Cx<'_, Node>) -> Txn {
         self.attempts += 1;
         Txn::new(cx.id, cx.disk().incarnation, self.attempts)
     }
 
-    /// Goes on with a transaction: to the next key, or to commit.
+    /// Continues a transaction: reads its next key, or requests the commit.
     fn proceed(&mut self, cx: &mut Cx<'_, Node>, seq: u64) {
         let Some(work) = self.works.get_mut(&seq) else { return };
         work.quiet = 0;
@@ -198,7 +200,7 @@ impl Client {
                 let Some(group) = group_of(&self.config, &self.moves, &key) else { return };
                 work.step += 1;
                 work.phase = Phase::Reading(group, key);
-                self.ask_leader(cx, seq, None);
+                self.send_request(cx, seq, None);
             }
             Next::Failed(reason) => self.fail(cx, seq, reason),
             Next::Done if !work.whole => {
@@ -213,12 +215,13 @@ impl Client {
                 if let Some(work) = self.works.get_mut(&seq) {
                     work.phase = Phase::Committing(shares);
                 }
-                self.ask_leader(cx, seq, None);
+                self.send_request(cx, seq, None);
             }
         }
     }
 
-    /// What each group has to do with a transaction. The one decides whose key comes last.
+    /// Splits a transaction into one commit request per group. The group of the last operation's key is the
+    /// coordinator.
     fn shares(&self, seq: u64) -> Arc<[(u32, Arc<Share>)]> {
         let Some(work) = self.works.get(&seq) else { return Arc::new([]) };
         let of = |key: &str| self.group_of(key).unwrap_or(0);
@@ -248,8 +251,9 @@ impl Client {
         groups.iter().map(share).collect()
     }
 
-    /// Sends what a transaction waits for: to one group, or to all that it concerns.
-    pub(super) fn ask_leader(&self, cx: &mut Cx<'_, Node>, seq: u64, only: Option<u32>) {
+    /// Sends a transaction's pending request: to the group `only` if given, otherwise to all groups that it
+    /// concerns.
+    pub(super) fn send_request(&self, cx: &mut Cx<'_, Node>, seq: u64, only: Option<u32>) {
         let Some(work) = self.works.get(&seq) else { return };
         let (owner, step) = (work.owner, work.step);
         let concerns = |group: u32| only.is_none_or(|only| only == group);
@@ -266,21 +270,21 @@ impl Client {
         }
     }
 
-    /// A transaction has a lock, and is told what the key holds.
-    pub(super) fn on_held(&mut self, cx: &mut Cx<'_, Node>, held: &Held) {
+    /// Handles a granted lock and the value that comes with it.
+    pub(super) fn on_lock_granted(&mut self, cx: &mut Cx<'_, Node>, held: &Held) {
         let seq = held.txn.seq;
         let work = self.works.get_mut(&seq).filter(|it| it.owner.txn == held.txn);
         let Some(work) = work.filter(|it| !matches!(it.phase, Phase::Waiting | Phase::Over(_))) else {
             let (group, txn) = (held.group, held.txn);
-            return self.send(cx, group, || Msg::Release { group, txn }); // it is over
+            return self.send(cx, group, || Msg::Release { group, txn }); // already ended
         };
         if work.step != held.step || !matches!(work.phase, Phase::Reading(..)) {
-            return; // answered before
+            return; // a duplicate or late response
         }
-        // Another ticket: the locks that came with the first are gone.
+        // A different ticket means that the earlier locks in this group were lost.
         let first = *work.tickets.entry(held.group).or_insert(held.ticket);
         if first != held.ticket {
-            return self.abort(cx, seq, first.gone(held.ticket.term));
+            return self.abort(cx, seq, first.loss_reason(held.ticket.term));
         }
         match work.run.take(&work.program, Style::Copied, &held.value, 0) {
             Ok(()) => self.proceed(cx, seq),
@@ -288,7 +292,7 @@ impl Client {
         }
     }
 
-    /// Once it has asked to commit, only the coordinator says how a transaction ends.
+    /// Aborts a running attempt. After the commit request, only the coordinator may decide the outcome.
     pub(super) fn on_refused(&mut self, cx: &mut Cx<'_, Node>, seq: u64, reason: Reason) {
         let work = self.works.get(&seq);
         if work.is_some_and(|it| matches!(it.phase, Phase::Reading(..) | Phase::Idle)) {
@@ -296,7 +300,7 @@ impl Client {
         }
     }
 
-    /// The coordinator says how a transaction ended.
+    /// Handles the coordinator's decision.
     pub(super) fn on_answer(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -319,22 +323,22 @@ impl Client {
         self.works.remove(&seq);
     }
 
-    /// An attempt has failed: locks are given back, and there may be another one.
+    /// Aborts the current attempt, releases its locks, and schedules a retry if one is allowed.
     fn abort(&mut self, cx: &mut Cx<'_, Node>, seq: u64, reason: Reason) {
         let Some(mut work) = self.works.remove(&seq) else { return };
         cx.note(reason.label(), u64::from(work.attempt));
-        self.let_go(cx, &work);
+        self.release_locks(cx, &work);
         if let (Reason::Lost, Phase::Committing(shares)) = (reason, &work.phase) {
-            // Its coordinator has not heard of it: perhaps somebody else leads there now.
-            self.ask_who(cx, shares.iter().map(|(group, _)| *group));
+            // The coordinator did not know the transaction, so a leader may have changed.
+            self.query_leaders(cx, shares.iter().map(|(group, _)| *group));
         }
         if work.begun && work.op.is_none() {
             work.phase = Phase::Over(reason);
             self.works.insert(seq, work);
             return;
         }
-        let is_last = self.config.attempts.is_some_and(|most| work.attempt >= most);
-        // Its user has seen what it read: only he can begin anew.
+        let is_last = self.config.attempts.is_some_and(|max| work.attempt >= max);
+        // An interactive transaction is not retried, because the user has already seen its reads.
         if work.begun || !reason.may_pass() || is_last {
             let (accesses, attempts) = (work.run.accesses(), work.attempt);
             if let Some(op) = work.op {
@@ -342,32 +346,32 @@ impl Client {
             }
             return;
         }
-        // The more attempts have failed, the longer the next one may wait.
-        let longer = self.config.backoff.max.saturating_mul(1 << (work.attempt - 1).min(6));
+        // Exponential backoff.
+        let max_backoff = self.config.backoff.max.saturating_mul(1 << (work.attempt - 1).min(6));
         work.attempt += 1;
-        work.owner.txn = self.name(cx);
+        work.owner.txn = self.next_id(cx);
         (work.run, work.step, work.quiet, work.phase) = (Run::default(), 0, 0, Phase::Waiting);
         work.tickets.clear();
         let seq = work.owner.txn.seq;
         self.works.insert(seq, work);
-        cx.arm(Timer::Backoff(seq), Span { min: self.config.backoff.min, max: longer });
+        cx.arm(Timer::Backoff(seq), Span { min: self.config.backoff.min, max: max_backoff });
     }
 
-    /// What the transaction itself cannot do will not be otherwise next time.
+    /// Aborts a transaction because one of its own operations failed, which a retry would not change.
     fn fail(&mut self, cx: &mut Cx<'_, Node>, seq: u64, reason: Reason) {
         self.abort(cx, seq, reason);
     }
 
-    /// Gives back the locks of a transaction.
-    fn let_go(&self, cx: &mut Cx<'_, Node>, work: &Work) {
+    /// Releases a transaction's locks in all groups.
+    fn release_locks(&self, cx: &mut Cx<'_, Node>, work: &Work) {
         let txn = work.owner.txn;
-        let asked = match &work.phase {
+        let pending = match &work.phase {
             Phase::Reading(group, _) => vec![*group],
             Phase::Committing(shares) => shares.iter().map(|(group, _)| *group).collect(),
             _ => Vec::new(),
         };
-        let others = work.tickets.keys().filter(|it| !asked.contains(it));
-        for group in others.chain(&asked).copied() {
+        let others = work.tickets.keys().filter(|it| !pending.contains(it));
+        for group in others.chain(&pending).copied() {
             self.send(cx, group, || Msg::Release { group, txn });
         }
     }
@@ -375,13 +379,13 @@ impl Client {
     pub(super) fn try_again(&mut self, cx: &mut Cx<'_, Node>, seq: u64) {
         if self.works.get(&seq).is_some_and(|it| it.phase == Phase::Waiting) {
             self.proceed(cx, seq);
-            self.retry_later(cx);
+            self.arm_retry_timer(cx);
         }
     }
 
-    /// Asks again for what was not answered, and shows that transactions are still under way. The groups whose leaders
-    /// have been silent for long.
-    pub(super) fn remind_transactions(&mut self, cx: &mut Cx<'_, Node>) -> Vec<u32> {
+    /// Retransmits the requests that are due, and sends keepalives. Returns the groups whose leaders have not
+    /// responded for several rounds.
+    pub(super) fn retransmit_transactions(&mut self, cx: &mut Cx<'_, Node>) -> Vec<u32> {
         let (mut silent, mut due) = (Vec::new(), Vec::new());
         for (seq, work) in &mut self.works {
             work.quiet += 1;
@@ -390,14 +394,14 @@ impl Client {
             }
             due.push(*seq);
             match &work.phase {
-                Phase::Reading(group, _) if work.quiet >= SILENT => silent.push(*group),
-                Phase::Committing(shares) if work.quiet >= SILENT => {
+                Phase::Reading(group, _) if work.quiet >= MAX_SILENT_ROUNDS => silent.push(*group),
+                Phase::Committing(shares) if work.quiet >= MAX_SILENT_ROUNDS => {
                     silent.extend(shares.iter().map(|(group, _)| *group));
                 }
                 _ => {}
             }
         }
-        due.into_iter().for_each(|seq| self.ask_leader(cx, seq, None));
+        due.into_iter().for_each(|seq| self.send_request(cx, seq, None));
         for work in self.works.values() {
             let txn = work.owner.txn;
             if matches!(work.phase, Phase::Idle | Phase::Reading(..)) {

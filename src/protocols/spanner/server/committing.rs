@@ -1,4 +1,5 @@
-//! Commits: participants are prepared, the coordinator stamps and decides, and everybody writes down how it ended.
+//! Two-phase commit: participants prepare, the coordinator chooses the timestamp and decides, and all log the
+//! outcome.
 //!
 //! ```text
 //!  client --Commit--> participants: lock, log a prepare --Vote(stamp)--> coordinator
@@ -7,8 +8,9 @@
 //!                                                                           v
 //!  client <--Answer-- coordinator --Outcome--> participants: log it, wait likewise, unlock
 //! ```
-//! The coordinator logs no prepare: as long as it has not decided, it may abort. Once it was asked, only its log says how a
-//! transaction ends; so whoever asks in vain has the abort written first, and a commit message that comes late finds it.
+//! The coordinator logs no prepare record, because it may abort as long as it has not decided. Only its log
+//! determines the outcome. So it answers a query for an unknown transaction by logging an abort first, and a
+//! late commit request then finds that abort.
 use std::sync::Arc;
 
 use distlab_components::commitment::Txn;
@@ -17,118 +19,120 @@ use distlab_components::program::Reason;
 use distlab_components::store::tablet::{End, Owner, Prepared, Record, Stamp};
 use distlab_sim::{NodeId, Time};
 
-use super::moving::Whose;
-use super::office::{Member, Proposal, Stage};
+use super::leader::{Proposal, Stage, TxnState};
+use super::moving::Ownership;
 use super::{Group, Turn};
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Share};
-use crate::spanner::rules::{Asked, asked, commit_stamp};
+use crate::spanner::rules::{Asked, commit_stamp, inquiry_action};
 
 impl Group {
-    /// A client wants to commit; or has waited long, and asks again.
+    /// Handles a client's commit request, which may be a retransmission.
     pub(super) fn on_commit(&mut self, turn: &mut Turn<'_, '_>, owner: Owner, share: Arc<Share>) {
         let txn = owner.txn;
         let coordinates = share.coordinator == turn.group;
         if self.tablet().outcome(txn).is_some() {
-            if coordinates && let Some(end) = self.told(turn, txn) {
+            if coordinates && let Some(end) = self.visible_outcome(turn, txn) {
                 answer(turn, txn, end, Reason::Lost, 0);
             }
             return;
         }
         let Some(now) = turn.now() else { return };
-        let Some(office) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
-        if let Some(member) = office.members.get_mut(&txn) {
+        let Some(state) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
+        if let Some(member) = state.members.get_mut(&txn) {
             if !matches!(member.stage, Stage::Prepared { .. }) {
-                member.quiet = 0; // what is prepared waits for its coordinator, not for its client
+                member.quiet = 0; // a prepared transaction waits for its coordinator, not for its client
             }
             match &mut member.stage {
                 Stage::Reading { .. } => {}
                 Stage::Prepared { leader, .. } => {
-                    *leader = None; // whom it has told may lead no longer: it will ask
+                    *leader = None; // the coordinator's leader may have changed; the next sweep queries it
                     return;
                 }
                 _ => return,
             }
         }
-        let whose = self.whose_share(turn, &share);
-        match &whose {
-            Whose::Ours => {}
-            Whose::Unknown => return, // it is asked again
-            Whose::Gone(to) => turn.cx.send_at_once(txn.client, Msg::Moved(to.clone())),
+        let ownership = self.share_ownership(turn, &share);
+        match &ownership {
+            Ownership::Ours => {}
+            Ownership::Unknown => return, // the client will retry
+            Ownership::Gone(to) => turn.cx.send_at_once(txn.client, Msg::Moved(to.clone())),
         }
-        if matches!(whose, Whose::Gone(_)) || !self.has_kept_locks(turn, owner, &share) {
+        if matches!(ownership, Ownership::Gone(_)) || !self.has_kept_locks(turn, owner, &share) {
             let term = self.office.as_ref().map_or(0, |it| it.term);
             if share.ticket.is_some_and(|it| it.term > term) {
-                return; // this leader is deposed: it cannot know
+                return; // this leader has been deposed, so its state is outdated
             }
-            let reason = share.ticket.map_or(Reason::Lost, |it| it.gone(term));
+            let reason = share.ticket.map_or(Reason::Lost, |it| it.loss_reason(term));
             if share.groups.len() > 1 || share.ticket.is_none() {
                 return self.decline(turn, txn, &share, reason);
             }
-            // Nobody else has to do with it, and its ticket is never good again: that needs no record.
+            // No other group is involved, and the ticket can never become valid again, so the abort needs no
+            // log record.
             self.release(turn, txn);
             return answer(turn, txn, End::Aborted, reason, 0);
         }
-        let Some(office) = &mut self.office else { return };
+        let Some(state) = &mut self.office else { return };
         let stage = Stage::Committing { share: share.clone(), came: now.latest() };
-        match office.members.get_mut(&txn) {
+        match state.members.get_mut(&txn) {
             Some(member) => member.stage = stage,
             None => {
-                let ticket = office.number();
-                office.members.insert(txn, Member { owner, ticket, quiet: 0, stage });
+                let ticket = state.number();
+                state.members.insert(txn, TxnState { owner, ticket, quiet: 0, stage });
             }
         }
         turn.busy = true;
         self.lock_all(turn, txn);
     }
 
-    /// Asks for all locks that a transaction still lacks to commit.
+    /// Requests all locks that a committing transaction does not hold yet.
     pub(super) fn lock_all(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
         let member = self.office.as_ref().and_then(|it| it.members.get(&txn));
-        let Some(Member { owner, stage: Stage::Committing { share, .. }, .. }) = member else { return };
+        let Some(TxnState { owner, stage: Stage::Committing { share, .. }, .. }) = member else { return };
         let (owner, share) = (*owner, share.clone());
         let reads = share.reads.iter().map(|key| (key, Mode::Shared));
         for (key, mode) in reads.chain(share.writes.iter().map(|(key, _)| (key, Mode::Exclusive))) {
-            let Some(office) = &mut self.office else { return };
-            if office.table.held(owner, key) >= Some(mode) {
+            let Some(state) = &mut self.office else { return };
+            if state.table.held(owner, key) >= Some(mode) {
                 continue;
             }
-            if !matches!(office.members.get(&txn), Some(Member { stage: Stage::Committing { .. }, .. })) {
-                return; // it was wounded meanwhile
+            if !matches!(state.members.get(&txn), Some(TxnState { stage: Stage::Committing { .. }, .. })) {
+                return; // wounded in the meantime
             }
-            let mut changes = office.table.request(owner, key, mode, Prevention::WoundWait);
-            changes.granted.retain(|(it, _)| *it != owner); // it is being dealt with
-            self.changed(turn, changes);
+            let mut changes = state.table.request(owner, key, mode, Prevention::WoundWait);
+            changes.granted.retain(|(it, _)| *it != owner); // this loop handles its own grants
+            self.on_lock_changes(turn, changes);
         }
         self.advance(turn, txn);
     }
 
-    /// Goes on with a transaction that commits, if it has all its locks and, where it is coordinated, all votes.
+    /// Prepares a committing transaction once it holds all its locks. On the coordinator, decides it once all
+    /// votes are in too.
     pub(super) fn advance(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
         let Some(now) = turn.now() else { return };
-        let Some(office) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
-        let Some(member) = office.members.get_mut(&txn) else { return };
+        let Some(state) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
+        let Some(member) = state.members.get_mut(&txn) else { return };
         let Stage::Committing { share, came } = &member.stage else { return };
         let (owner, share, came) = (member.owner, share.clone(), *came);
-        let has = |key: &Arc<str>, mode| office.table.held(owner, key) >= Some(mode);
+        let has = |key: &Arc<str>, mode| state.table.held(owner, key) >= Some(mode);
         if !share.reads.iter().all(|key| has(key, Mode::Shared))
             || !share.writes.iter().all(|(key, _)| has(key, Mode::Exclusive))
         {
             return;
         }
         if share.coordinator != turn.group {
-            let stamp = commit_stamp(now.latest(), [], office.last);
-            office.last = stamp;
+            let stamp = commit_stamp(now.latest(), [], state.last);
+            state.last = stamp;
             let (coordinator, leader) = (share.coordinator, share.leader);
             member.stage = Stage::Prepared { stamp, coordinator, leader, logged: false, over: false };
             if !turn.breaks(Mutant::WoundPrepared) {
-                office.table.pin(owner);
+                state.table.pin(owner);
             }
             let (reads, writes) = (share.reads.clone(), share.writes.clone());
             let prepared = Prepared { owner, stamp, coordinator, reads, writes };
             return self.propose(turn, Record::Prepare(prepared.into()), Proposal::Prepare(txn));
         }
-        let votes = office.votes.get(&txn);
+        let votes = state.votes.get(&txn);
         if let Some(reason) = votes.and_then(|it| it.refused) {
             return self.abort(turn, txn, reason);
         }
@@ -136,34 +140,34 @@ impl Group {
         let others = share.groups.iter().filter(|it| **it != turn.group);
         let Some(prepared) = others.map(stamp_of).collect::<Option<Vec<Stamp>>>() else { return };
         let prepared = if turn.breaks(Mutant::IgnoreVotes) { Vec::new() } else { prepared };
-        let stamp = commit_stamp(came, prepared, office.last);
-        office.last = office.last.max(stamp);
-        office.table.pin(owner);
+        let stamp = commit_stamp(came, prepared, state.last);
+        state.last = state.last.max(stamp);
+        state.table.pin(owner);
         member.stage = Stage::Deciding { stamp: Some(stamp) };
         let record = Record::Commit { txn, stamp, writes: share.writes.clone() };
         self.propose(turn, record, Proposal::Decision(txn, Some(stamp), Reason::Lost));
     }
 
-    /// A transaction cannot commit here. Whoever coordinates it has to say so, by its log.
+    /// Rejects a transaction that cannot commit here. The coordinator logs an abort; a participant votes no.
     pub(super) fn decline(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, share: &Share, reason: Reason) {
         if share.coordinator == turn.group {
             return self.abort(turn, txn, reason);
         }
         self.release(turn, txn);
         let (group, of, vote) = (share.coordinator, turn.group, Err(reason));
-        to_leader(turn, group, None, || Msg::Vote { group, of, txn, vote }); // nobody will ask
+        to_leader(turn, group, None, || Msg::Vote { group, of, txn, vote }); // sent only once
     }
 
-    /// The coordinator has it written that a transaction is aborted.
+    /// Proposes the coordinator's abort record.
     fn abort(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, reason: Reason) {
-        let Some(office) = &mut self.office else { return };
-        if let Some(member) = office.members.get_mut(&txn) {
+        let Some(state) = &mut self.office else { return };
+        if let Some(member) = state.members.get_mut(&txn) {
             member.stage = Stage::Deciding { stamp: None };
         }
         self.propose(turn, Record::Abort { txn }, Proposal::Decision(txn, None, reason));
     }
 
-    /// A participant has it in its log that it is prepared.
+    /// Sends the participant's vote once its prepare record is committed.
     pub(super) fn on_prepared(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
         let stage = self.office.as_mut().and_then(|it| it.members.get_mut(&txn)).map(|it| &mut it.stage);
         if let Some(Stage::Prepared { logged, .. }) = stage {
@@ -172,7 +176,7 @@ impl Group {
         }
     }
 
-    /// Tells the coordinator that it is prepared.
+    /// Sends a yes vote with the prepare timestamp to the coordinator.
     fn vote(&self, turn: &mut Turn<'_, '_>, txn: Txn) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Prepared { stamp, coordinator: group, leader, .. }) = stage {
@@ -181,7 +185,7 @@ impl Group {
         }
     }
 
-    /// A participant is prepared, or cannot commit.
+    /// Records a participant's vote, or sends it the outcome if the transaction is already decided.
     pub(super) fn on_vote(
         &mut self,
         turn: &mut Turn<'_, '_>,
@@ -190,30 +194,30 @@ impl Group {
         vote: Result<Stamp, Reason>,
     ) {
         if self.tablet().outcome(txn).is_some() {
-            return self.tell(turn, from, txn);
+            return self.send_outcome(turn, from, txn);
         }
-        let Some(office) = &mut self.office else { return };
-        let votes = office.votes.entry(txn).or_default();
+        let Some(state) = &mut self.office else { return };
+        let votes = state.votes.entry(txn).or_default();
         match vote {
             Ok(stamp) => drop(votes.ready.insert(from.0, (from.1, stamp))),
             Err(reason) => votes.refused = Some(reason),
         }
         turn.busy = true;
-        let is_open = matches!(office.members.get(&txn).map(|it| &it.stage), Some(Stage::Committing { .. }));
+        let is_open = matches!(state.members.get(&txn).map(|it| &it.stage), Some(Stage::Committing { .. }));
         match vote {
             Err(reason) if is_open => self.abort(turn, txn, reason),
             _ => self.advance(turn, txn),
         }
     }
 
-    /// Tells a participant how a transaction ended, if that can be told.
-    fn tell(&self, turn: &mut Turn<'_, '_>, (group, node): (u32, NodeId), txn: Txn) {
-        if let Some(end) = self.told(turn, txn) {
+    /// Sends a transaction's outcome to a participant, if the outcome may be exposed.
+    fn send_outcome(&self, turn: &mut Turn<'_, '_>, (group, node): (u32, NodeId), txn: Txn) {
+        if let Some(end) = self.visible_outcome(turn, txn) {
             turn.cx.send_at_once(node, Msg::Outcome { group, txn, end });
         }
     }
 
-    /// Asks the coordinator's group what has become of a transaction that is prepared here.
+    /// Queries the coordinator's group for the outcome of a prepared transaction.
     pub(super) fn inquire(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, wanted: bool) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Prepared { stamp, coordinator: group, .. }) = stage {
@@ -222,7 +226,7 @@ impl Group {
         }
     }
 
-    /// A participant does not know what has become of a transaction.
+    /// Handles a participant's query for the outcome of a transaction.
     pub(super) fn on_inquire(
         &mut self,
         turn: &mut Turn<'_, '_>,
@@ -232,20 +236,20 @@ impl Group {
         wanted: bool,
     ) {
         let outcome = self.tablet().outcome(txn);
-        let Some(office) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
-        let deciding = match office.members.get(&txn).map(|it| &it.stage) {
-            Some(Stage::Reading { .. }) => false, // nobody has asked it to
+        let Some(state) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
+        let deciding = match state.members.get(&txn).map(|it| &it.stage) {
+            Some(Stage::Reading { .. }) => false, // no commit request has arrived
             stage => stage.is_some(),
         };
-        match asked(outcome, deciding) {
-            Asked::Ended(_) => self.tell(turn, from, txn),
+        match inquiry_action(outcome, deciding) {
+            Asked::Ended(_) => self.send_outcome(turn, from, txn),
             Asked::WriteAbort if turn.breaks(Mutant::AbortUnwritten) => {
                 let (group, end) = (from.0, End::Aborted);
                 turn.cx.send_at_once(from.1, Msg::Outcome { group, txn, end });
             }
-            asked => {
-                office.votes.entry(txn).or_default().ready.insert(from.0, (from.1, stamp));
-                if asked == Asked::WriteAbort && !self.decides(txn) {
+            action => {
+                state.votes.entry(txn).or_default().ready.insert(from.0, (from.1, stamp));
+                if action == Asked::WriteAbort && !self.has_pending_decision(txn) {
                     return self.abort(turn, txn, Reason::Lost);
                 }
                 self.advance(turn, txn);
@@ -257,22 +261,23 @@ impl Group {
         }
     }
 
-    /// Whether a decision about a transaction is on its way into the log.
-    fn decides(&self, txn: Txn) -> bool {
-        let is_it = |it: &Proposal| matches!(it, Proposal::Decision(it, ..) if *it == txn);
-        self.office.as_ref().is_some_and(|it| it.proposals.values().any(is_it))
+    /// Returns `true` if a decision on `txn` has been proposed but is not committed yet.
+    fn has_pending_decision(&self, txn: Txn) -> bool {
+        let is_decision = |it: &Proposal| matches!(it, Proposal::Decision(it, ..) if *it == txn);
+        self.office.as_ref().is_some_and(|it| it.proposals.values().any(is_decision))
     }
 
-    /// The coordinator's decision is in the log: what counts is the first that is there.
-    pub(super) fn decided(
+    /// Acts on the coordinator's committed decision record. If the log has several for the transaction, the
+    /// first one is binding.
+    pub(super) fn on_decision_logged(
         &mut self,
         turn: &mut Turn<'_, '_>,
         txn: Txn,
         stamp: Option<Stamp>,
         reason: Reason,
     ) {
-        if turn.breaks(Mutant::LastOutcomeCounts) && self.decides(txn) {
-            return; // it goes by what comes after this
+        if turn.breaks(Mutant::LastOutcomeCounts) && self.has_pending_decision(txn) {
+            return; // the mutant waits for the later record
         }
         let own = stamp.map_or(End::Aborted, End::Committed);
         let end = match self.tablet().outcome(txn) {
@@ -280,7 +285,7 @@ impl Group {
             _ => own,
         };
         match end {
-            End::Committed(stamp) => self.committed(turn, txn, stamp, true),
+            End::Committed(stamp) => self.start_commit_wait(turn, txn, stamp, true),
             End::Aborted => {
                 answer(turn, txn, end, reason, 0);
                 self.announce(turn, txn, end);
@@ -289,30 +294,31 @@ impl Group {
         }
     }
 
-    /// The outcome of a transaction that others coordinate is in the log.
-    pub(super) fn settled(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    /// Acts on a participant's committed outcome record.
+    pub(super) fn on_outcome_logged(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
         match self.tablet().outcome(txn) {
-            Some(End::Committed(stamp)) => self.committed(turn, txn, stamp, false),
+            Some(End::Committed(stamp)) => self.start_commit_wait(turn, txn, stamp, false),
             _ => self.release(turn, txn),
         }
     }
 
-    /// A transaction is committed: it keeps its locks until its stamp has passed.
-    fn committed(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, stamp: Stamp, decided: bool) {
+    /// Starts the commit wait. The transaction keeps its locks until its timestamp has passed.
+    fn start_commit_wait(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, stamp: Stamp, decided: bool) {
         let since = turn.cx.now();
         let member = self.office.as_mut().and_then(|it| it.members.get_mut(&txn));
         if let Some(member) = member {
             member.stage = Stage::Passing { since, decided };
         }
         if turn.has_passed(stamp) || turn.breaks(Mutant::AnswerEarly) {
-            self.end(turn, txn, stamp);
+            self.end_commit_wait(turn, txn, stamp);
         } else {
             self.await_passed(turn, stamp, txn);
         }
     }
 
-    /// The stamp of a commit has passed: everybody may know.
-    pub(super) fn end(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, stamp: Stamp) {
+    /// Ends the commit wait: releases the locks and, on the coordinator, notifies the client and the
+    /// participants.
+    pub(super) fn end_commit_wait(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, stamp: Stamp) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Passing { since, decided: true }) = stage {
             let (end, waited) = (End::Committed(stamp), Self::waited(turn, *since));
@@ -322,7 +328,7 @@ impl Group {
         self.release(turn, txn);
     }
 
-    /// Tells all participants that are known to be prepared how a transaction ended.
+    /// Sends the outcome to all participants that have voted yes.
     fn announce(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, end: End) {
         let Some(votes) = self.office.as_mut().and_then(|it| it.votes.remove(&txn)) else { return };
         for (group, (node, _)) in votes.ready {
@@ -330,11 +336,11 @@ impl Group {
         }
     }
 
-    /// The coordinator says how a transaction ended.
+    /// Logs the coordinator's decision at a participant.
     pub(super) fn on_outcome(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, end: End) {
         let is_prepared = self.tablet().prepared().contains_key(&txn);
-        let Some(office) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
-        match office.members.get_mut(&txn).map(|it| &mut it.stage) {
+        let Some(state) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
+        match state.members.get_mut(&txn).map(|it| &mut it.stage) {
             Some(Stage::Prepared { over: true, .. }) => return,
             Some(Stage::Prepared { over, .. }) if is_prepared => *over = true,
             Some(Stage::Reading { .. } | Stage::Committing { .. }) => return self.release(turn, txn),
@@ -345,7 +351,7 @@ impl Group {
             End::Aborted => Record::Abort { txn },
             End::Committed(stamp) => {
                 if !turn.breaks(Mutant::KeepLast) {
-                    office.last = office.last.max(stamp);
+                    state.last = state.last.max(stamp);
                 }
                 Record::Commit { txn, stamp, writes: Arc::default() }
             }
@@ -354,7 +360,7 @@ impl Group {
     }
 }
 
-/// Tells a client how its transaction ended.
+/// Sends a transaction's outcome to its client.
 fn answer(turn: &mut Turn<'_, '_>, txn: Txn, end: End, reason: Reason, waited: Time) {
     let end = match end {
         End::Committed(stamp) => Ok(stamp),
@@ -363,7 +369,7 @@ fn answer(turn: &mut Turn<'_, '_>, txn: Txn, end: End, reason: Reason, waited: T
     turn.cx.send_at_once(txn.client, Msg::Answer { txn, end, waited });
 }
 
-/// Sends a message to who leads a group; where nobody knows him, to all who may.
+/// Sends a message to a group's leader, or to all its replicas if the leader is unknown.
 pub(super) fn to_leader(turn: &mut Turn<'_, '_>, group: u32, leader: Option<NodeId>, msg: impl Fn() -> Msg) {
     match leader {
         Some(leader) => turn.cx.send_at_once(leader, msg()),

@@ -1,18 +1,19 @@
-//! What a leader keeps beside its log: who has which lock, what it coordinates, the last stamp that it gave.
+//! A leader's volatile state: the lock table, the transactions in progress, and the last timestamp that it
+//! assigned.
 //!
 //! ```text
-//!                   .------------- lost: another term, or none [mind_office] ----------.
-//!                   v                                                                  |
-//!  Raft's follower --is elected, and has applied its no-op [take]--> in office ---------'
+//!  follower --elected, and has applied its no-op [become_leader]--> serving leader
+//!      ^                                                                  |
+//!      '------------- loses leadership [update_leadership] ---------------'
 //!
-//!  A transaction here:
+//!  The stages of a transaction at a leader:
 //!                            the client commits                 has all its locks
-//!  nothing --Lock--> Reading ------------------> Committing ---.-- participant --> Prepared --outcome--.
+//!  unknown --Lock--> Reading ------------------> Committing ---.-- participant --> Prepared --outcome--.
 //!     [on_lock]                  [on_commit]        |          '-- coordinator, with all votes --.     |
-//!                                                   |              [advance]                     v     v
-//!                    wounded, silent, lost: declined|                                        Deciding  |
-//!                                          [decline]v                                            |     |
-//!  over <--its stamp has passed [end]-- Passing <--committed [decided, settled]------------------'<----'
+//!                                                   |              [advance]                     v     |
+//!                   wounded, timed out, locks lost: |                                        Deciding  |
+//!                                 aborted [decline] v                                            |     |
+//!  ended <--timestamp has passed [end_commit_wait]-- Passing <--committed------------------------'<----'
 //! ```
 use std::sync::Arc;
 
@@ -29,150 +30,155 @@ use crate::raft;
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Reply, Share, Timer};
 
-/// What only a leader that serves knows; new with every term.
+/// The state of a serving leader. It is created afresh in each term.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Office {
-    /// Its term.
+#[serde(rename = "Office")]
+pub struct LeaderState {
+    /// The leader's term.
     pub term: u64,
-    /// Nothing gets this stamp or a lower one any more.
+    /// The highest timestamp that was assigned or reserved for a read (the paper's `s_max`). All later
+    /// timestamps are greater.
     pub last: Stamp,
-    /// Who has which lock, and who waits.
+    /// The lock table.
     pub table: LockTable<Owner>,
-    /// The transactions that it has to do with.
-    pub members: SortedMap<Txn, Member>,
-    /// What participants say of transactions that this group coordinates.
+    /// The transactions in progress at this leader.
+    pub members: SortedMap<Txn, TxnState>,
+    /// The participants' votes on the transactions that this group coordinates.
     pub votes: SortedMap<Txn, Votes>,
-    /// What waits for its stamp to pass.
+    /// The transactions that wait for a timestamp to pass, ordered by that timestamp.
     pub(super) passing: SortedSet<(Stamp, Txn)>,
-    /// What becomes of what it has proposed.
+    /// The pending Raft calls by number, each with its purpose.
     pub(super) proposals: SortedMap<u64, Proposal>,
-    /// How many numbers it has given.
+    /// The counter for ticket and proposal numbers.
     pub(super) count: u64,
-    /// Whether a round is under way that confirms its office.
+    /// Whether a round that confirms leadership is in flight.
     pub(super) confirming: bool,
-    /// A promise on its way into the log, because somebody needs it.
+    /// The timestamp of the `Promise` record that is being replicated, if any.
     pub(super) promising: Option<Stamp>,
-    /// To whom it hands its office over, and who wants it so.
+    /// The target of a leadership transfer in progress, and the call that requested it.
     pub(super) leaving: Option<(NodeId, OpId)>,
-    /// A range of keys that goes to another group, or is cut.
+    /// The range move or split in progress, if any.
     #[serde(default)]
-    pub(super) giving: Option<Giving>,
+    pub(super) giving: Option<PendingMove>,
 }
 
-/// A range of keys on its way.
+/// A range move or split in progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) struct Giving {
-    /// Which, and when; 0: as soon as nobody has a lock there.
+#[serde(rename = "Giving")]
+pub(super) struct PendingMove {
+    /// The range and its destination. Its timestamp is 0 until the move is proposed.
     pub(super) what: Arc<Move>,
-    /// Who wants it so.
+    /// The call that requested the move.
     pub(super) op: OpId,
 }
 
-impl Giving {
-    /// Whether it stays, and only becomes a range of its own.
-    pub(super) fn is_cut(&self) -> bool {
+impl PendingMove {
+    /// Returns `true` for a split, in which the range stays in its group.
+    pub(super) fn is_split(&self) -> bool {
         self.what.from == self.what.to
     }
 }
 
-/// A transaction at a leader.
+/// The state of a transaction at a leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Member {
-    /// Which, and how old.
+#[serde(rename = "Member")]
+pub struct TxnState {
+    /// The transaction's ID and age.
     pub owner: Owner,
-    /// The number that shows its locks.
+    /// The number in the ticket for its read locks.
     pub ticket: u64,
-    /// For how many sweeps nothing was heard of it.
+    /// The number of sweeps since the last message from its client.
     pub quiet: u32,
-    /// How far it has come.
+    /// The transaction's stage.
     pub stage: Stage,
 }
 
-/// How far a transaction has come.
+/// The stage of a transaction at a leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// It reads.
+    /// The transaction is acquiring read locks.
     Reading {
-        /// The read that is not answered yet: its number, and the key.
+        /// The sequence number and key of its latest read request.
         wants: Option<(u32, Arc<str>)>,
     },
-    /// Its client wants to commit: it collects locks, and votes where it is coordinated.
+    /// The client has requested the commit. The leader acquires the write locks and, as coordinator, collects
+    /// the votes.
     Committing {
-        /// Its part here.
+        /// The transaction's reads and writes in this group.
         share: Arc<Share>,
-        /// The latest that it could be when the commit message came.
+        /// `TT.now().latest` when the commit request arrived.
         came: Stamp,
     },
-    /// A participant waits for the coordinator.
+    /// The participant is waiting for the coordinator's decision.
     Prepared {
-        /// Its stamp will be no less.
+        /// The prepare timestamp, a lower bound for the commit timestamp.
         stamp: Stamp,
-        /// The group that decides.
+        /// The coordinator's group.
         coordinator: u32,
-        /// Who leads it, as far as is known.
+        /// The leader of the coordinator's group, if known.
         leader: Option<NodeId>,
-        /// Whether that is in the log.
+        /// Whether the prepare record is committed.
         logged: bool,
-        /// Whether the outcome is on its way into the log.
+        /// Whether the outcome has been received and proposed.
         over: bool,
     },
-    /// The coordinator's decision is on its way into the log: with this stamp, or to abort.
+    /// The coordinator has proposed its decision, which is not committed yet.
     Deciding {
-        /// The stamp.
+        /// The commit timestamp, or `None` for an abort.
         stamp: Option<Stamp>,
     },
-    /// It is committed, and its stamp has not passed.
+    /// Commit wait: the transaction is committed, but its timestamp may not have passed yet.
     Passing {
-        /// When it was committed, by the leader's own clock.
+        /// The start of the commit wait, on the leader's local clock.
         since: Reading,
-        /// Whether it is coordinated here.
+        /// Whether this group is the coordinator.
         decided: bool,
     },
 }
 
-/// What participants say of a transaction.
+/// The participants' votes on one transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Votes {
-    /// Who leads a group that is prepared, and with which stamp.
+    /// The groups that have voted yes, each with its leader and its prepare timestamp.
     pub ready: SortedMap<u32, (NodeId, Stamp)>,
-    /// Why some group cannot commit.
+    /// The reason of a no vote, if there was one.
     pub refused: Option<Reason>,
-    /// For how many sweeps nobody has decided.
+    /// The number of sweeps since the first vote.
     pub quiet: u32,
 }
 
-/// What a leader has proposed.
+/// The purpose of a pending Raft call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) enum Proposal {
-    /// To be prepared.
+    /// A participant's prepare record.
     Prepare(Txn),
-    /// How a transaction ends that it coordinates; why, if it aborts.
+    /// The coordinator's decision: the commit timestamp, or `None` and the reason for the abort.
     Decision(Txn, Option<Stamp>, Reason),
-    /// How a transaction ended that others coordinate.
+    /// A participant's record of the outcome.
     Outcome(Txn),
-    /// A promise, and whether somebody waits for it.
+    /// A record that advances the safe time. The flag is `true` if a follower is waiting for it.
     Promise(bool),
-    /// Nothing: it wants to know that it still leads.
+    /// A round that confirms leadership and renews the lease.
     Confirm,
-    /// To be relieved.
+    /// A leadership transfer.
     HandOver,
-    /// That a range belongs to another group.
+    /// The record that moves a range to another group, or splits it.
     Give,
-    /// That one comes from there; who has sent it, and when it was given.
+    /// The record that adopts a range from another group.
     Take {
-        /// Who.
+        /// The server that sent the range.
         from: NodeId,
-        /// The group that had it.
+        /// The group that gave up the range.
         group: u32,
-        /// When.
+        /// The timestamp of the move.
         at: Stamp,
     },
-    /// That the other group has what was given at this time.
+    /// The record that the destination has received the range that moved at this timestamp.
     Given(Stamp),
 }
 
-impl Office {
+impl LeaderState {
     fn new(term: u64, last: Stamp) -> Self {
         Self {
             term,
@@ -190,26 +196,27 @@ impl Office {
         }
     }
 
-    /// A number that no other of its terms gives.
+    /// Returns a number that is unique across all terms of the group.
     pub(super) fn number(&mut self) -> u64 {
         self.count += 1;
         self.term << 32 | self.count
     }
 
-    /// What is prepared keeps its locks, whoever leads.
+    /// Restores a prepared transaction and its locks on a new leader.
     fn restore(&mut self, it: &Prepared) {
         it.reads.iter().for_each(|key| self.table.restore(it.owner, key, Mode::Shared));
         it.writes.iter().for_each(|(key, _)| self.table.restore(it.owner, key, Mode::Exclusive));
         self.table.pin(it.owner);
         let (stamp, coordinator, ticket) = (it.stamp, it.coordinator, self.number());
         let stage = Stage::Prepared { stamp, coordinator, leader: None, logged: true, over: false };
-        self.members.insert(it.owner.txn, Member { owner: it.owner, ticket, quiet: 0, stage });
+        self.members.insert(it.owner.txn, TxnState { owner: it.owner, ticket, quiet: 0, stage });
     }
 }
 
 impl Group {
-    /// Takes its office when Raft has made it the leader and it knows all that was committed before; or loses it.
-    pub(super) fn mind_office(&mut self, turn: &mut Turn<'_, '_>) {
+    /// Creates the leader state once Raft has elected this replica and it has applied all earlier entries.
+    /// Drops the state when the replica loses leadership.
+    pub(super) fn update_leadership(&mut self, turn: &mut Turn<'_, '_>) {
         let server = self.server();
         let leads = matches!(server.role, raft::Role::Leader(_));
         if !leads && self.office.is_none() {
@@ -219,7 +226,7 @@ impl Group {
         let term = disk.term;
         let serves = leads && disk.log.term_at(server.applied) == Some(term);
         match &self.office {
-            Some(office) if serves && office.term == term => {}
+            Some(state) if serves && state.term == term => {}
             None if !serves => {}
             _ => {
                 turn.progressed = true;
@@ -232,145 +239,152 @@ impl Group {
                     turn.cx.reply_at_once(giving.op, Reply::Refused { reason });
                 }
                 if serves {
-                    self.take(turn, term);
+                    self.become_leader(turn, term);
                 } else {
-                    self.waiting.retain(|(_, query)| query.anywhere); // the others are for the next leader
+                    self.waiting.retain(|(_, query)| query.anywhere); // clients resend the others
                 }
             }
         }
     }
 
-    /// Takes its office.
-    fn take(&mut self, turn: &mut Turn<'_, '_>, term: u64) {
-        let mut office = Office::new(term, self.tablet().highest());
+    /// Starts serving as leader: restores prepared transactions, notifies clients, and resumes pending work.
+    fn become_leader(&mut self, turn: &mut Turn<'_, '_>, term: u64) {
+        let mut state = LeaderState::new(term, self.tablet().highest());
         if !turn.breaks(Mutant::ForgetPrepared) {
-            self.tablet().prepared().values().for_each(|it| office.restore(it));
+            self.tablet().prepared().values().for_each(|it| state.restore(it));
         }
         turn.cx.note("serves", u64::from(turn.group));
         let groups: Arc<[_]> = [(turn.group, term)].into();
-        for client in turn.curious {
+        for client in turn.subscribers {
             turn.cx.send_at_once(*client, Msg::Leads { groups: groups.clone() });
         }
         if let Some(every) = turn.config.promise {
             turn.cx.arm(Timer::Promise(turn.group), Span::exactly(every));
         }
-        let open: Vec<Txn> = office.members.keys().copied().collect();
+        let open: Vec<Txn> = state.members.keys().copied().collect();
         turn.busy |= !open.is_empty();
-        self.office = Some(office.into());
+        self.office = Some(state.into());
         for txn in open {
             self.inquire(turn, txn, false);
         }
-        self.hand_on(turn);
+        self.send_ranges(turn);
     }
 
-    /// Has a record put into the log.
+    /// Proposes a record for the group's log.
     pub(super) fn propose(&mut self, turn: &mut Turn<'_, '_>, record: Record, what: Proposal) {
-        self.ask(turn, what, raft::Call::Propose { op: Op::Tablet(record.into()) });
+        self.call_raft(turn, what, raft::Call::Propose { op: Op::Tablet(record.into()) });
     }
 
-    /// Asks Raft for something, and remembers what for.
-    pub(super) fn ask(&mut self, turn: &mut Turn<'_, '_>, what: Proposal, call: raft::Call) {
-        let Some(office) = &mut self.office else { return };
-        let number = office.number();
-        office.proposals.insert(number, what);
+    /// Makes a call to Raft, and remembers its purpose until the reply arrives.
+    pub(super) fn call_raft(&mut self, turn: &mut Turn<'_, '_>, what: Proposal, call: raft::Call) {
+        let Some(state) = &mut self.office else { return };
+        let number = state.number();
+        state.proposals.insert(number, what);
         self.lift(turn, |node, cx| on_call(node, cx, OpId(number), call));
     }
 
-    /// Raft has answered. That something is lost says nothing of what becomes of it: others may have it in their logs.
+    /// Handles Raft's reply to a call. A failed proposal may still commit, because other replicas may have it
+    /// in their logs.
     pub(super) fn on_reply(&mut self, turn: &mut Turn<'_, '_>, op: OpId, reply: raft::Reply) {
-        let Some(office) = &mut self.office else { return };
-        let Some(what) = office.proposals.remove(&op.0) else { return };
+        let Some(state) = &mut self.office else { return };
+        let Some(what) = state.proposals.remove(&op.0) else { return };
         let done = matches!(reply, raft::Reply::Done { .. });
         match what {
-            Proposal::Confirm => office.confirming = false,
+            Proposal::Confirm => state.confirming = false,
             Proposal::Promise(wanted) => {
-                office.promising = None;
+                state.promising = None;
                 if wanted && done {
-                    self.confirm(turn); // by which its followers hear of the commit
+                    self.confirm(turn); // this round tells the followers that the record is committed
                 }
             }
             Proposal::HandOver => self.on_handed_over(turn, done),
             Proposal::Prepare(txn) if done => self.on_prepared(turn, txn),
-            Proposal::Decision(txn, stamp, reason) if done => self.decided(turn, txn, stamp, reason),
-            Proposal::Outcome(txn) if done => self.settled(turn, txn),
-            Proposal::Give if done => self.gave(turn),
+            Proposal::Decision(txn, stamp, reason) if done => {
+                self.on_decision_logged(turn, txn, stamp, reason)
+            }
+            Proposal::Outcome(txn) if done => self.on_outcome_logged(turn, txn),
+            Proposal::Give if done => self.on_move_logged(turn),
             Proposal::Take { from, group, at } if done => {
                 turn.cx.send_at_once(from, Msg::Adopted { group, at });
             }
-            Proposal::Given(at) if done => self.has_given(turn, at),
-            Proposal::Give | Proposal::Take { .. } | Proposal::Given(_) => {} // it is lost with its office, or sent again
+            Proposal::Given(at) if done => self.finish_move(turn, at),
+            Proposal::Give | Proposal::Take { .. } | Proposal::Given(_) => {} // a later sweep or leader retries
             Proposal::Prepare(txn) | Proposal::Decision(txn, ..) => self.release(turn, txn),
             Proposal::Outcome(txn) => {
-                let stage = office.members.get_mut(&txn).map(|it| &mut it.stage);
+                let stage = state.members.get_mut(&txn).map(|it| &mut it.stage);
                 if let Some(Stage::Prepared { over, .. }) = stage {
-                    *over = false; // it is told again, or asks
+                    *over = false; // the next sweep queries the outcome again
                 }
             }
         }
     }
 
-    /// Some stamps may have passed.
+    /// Resumes the transactions, and any leadership transfer, whose timestamps have passed.
     pub(super) fn on_passed(&mut self, turn: &mut Turn<'_, '_>) {
         (self.alarm, turn.progressed) = (None, true);
         while let Some((stamp, txn)) = self.office.as_ref().and_then(|it| it.passing.first().copied()) {
             if !turn.has_passed(stamp) {
                 return self.wake_at(turn, stamp);
             }
-            // An entry may be left from a read of the transaction. That must not end its commit wait.
+            // An entry may be left over from a read of the transaction, and must not end its commit wait.
             let is_stale = matches!(self.tablet().outcome(txn), Some(End::Committed(it)) if stamp < it);
-            let Some(office) = &mut self.office else { return };
-            office.passing.pop_first();
-            match office.members.get(&txn).map(|it| &it.stage) {
+            let Some(state) = &mut self.office else { return };
+            state.passing.pop_first();
+            match state.members.get(&txn).map(|it| &it.stage) {
                 Some(Stage::Reading { .. }) => self.answer_lock(turn, txn),
-                Some(Stage::Passing { .. }) if !is_stale => self.end(turn, txn, stamp),
+                Some(Stage::Passing { .. }) if !is_stale => self.end_commit_wait(turn, txn, stamp),
                 _ => {}
             }
         }
-        self.leave_if_passed(turn);
+        self.transfer_if_passed(turn);
     }
 
-    /// Goes on with a transaction when a time has passed.
+    /// Suspends a transaction until `stamp` has passed.
     pub(super) fn await_passed(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp, txn: Txn) {
-        if let Some(office) = &mut self.office {
-            office.passing.insert((stamp, txn));
+        if let Some(state) = &mut self.office {
+            state.passing.insert((stamp, txn));
             self.wake_at(turn, stamp);
         }
     }
 
-    /// Looks after transactions of which nothing was heard for long.
+    /// Queries the coordinators of prepared transactions, aborts transactions whose clients have timed out,
+    /// and resends moved ranges.
     pub(super) fn sweep(&mut self, turn: &mut Turn<'_, '_>) {
-        let Some(office) = &mut self.office else { return };
-        let patience = turn.config.patience;
+        let Some(state) = &mut self.office else { return };
+        let max_quiet = turn.config.patience;
         turn.progressed = true;
-        let is_prepared = |it: &Member| matches!(it.stage, Stage::Prepared { logged: true, over: false, .. });
+        let is_prepared =
+            |it: &TxnState| matches!(it.stage, Stage::Prepared { logged: true, over: false, .. });
         let mut wanted = SortedSet::new();
-        if office.members.values().any(is_prepared) {
-            wanted.extend(office.table.blocking_older());
-            // Nobody can queue for keys that are to go, so an older one may wait for whoever holds them up.
-            let going = office.giving.as_ref().filter(|it| !it.is_cut());
-            let held_up = office.table.holders().filter(|(key, _)| going.is_some_and(|it| it.what.has(key)));
+        if state.members.values().any(is_prepared) {
+            wanted.extend(state.table.blocking_older());
+            // Requests for moving keys are not queued, so an older transaction may be waiting for any holder
+            // of such a key.
+            let moving = state.giving.as_ref().filter(|it| !it.is_split());
+            let held_up = state.table.holders().filter(|(key, _)| moving.is_some_and(|it| it.what.has(key)));
             wanted.extend(held_up.flat_map(|(_, it)| it.keys().copied()));
         }
-        office.votes.retain(|txn, it| {
+        state.votes.retain(|txn, it| {
             it.quiet += 1;
-            it.quiet <= patience || office.members.contains_key(txn)
+            it.quiet <= max_quiet || state.members.contains_key(txn)
         });
-        let mut silent = Vec::new();
-        for (txn, it) in &mut office.members {
+        let mut stalled = Vec::new();
+        for (txn, it) in &mut state.members {
             it.quiet += 1;
             match &it.stage {
-                // Who is in the way of an older one may be waiting for it elsewhere: that is asked about first.
-                _ if is_prepared(it) && wanted.contains(&it.owner) => silent.push((*txn, true)),
-                _ if is_prepared(it) && it.quiet > 1 => silent.push((*txn, false)),
-                Stage::Reading { .. } | Stage::Committing { .. } if it.quiet > patience => {
-                    silent.push((*txn, false))
+                // A transaction that blocks an older one may be waiting for it in another group, so query its
+                // coordinator right away.
+                _ if is_prepared(it) && wanted.contains(&it.owner) => stalled.push((*txn, true)),
+                _ if is_prepared(it) && it.quiet > 1 => stalled.push((*txn, false)),
+                Stage::Reading { .. } | Stage::Committing { .. } if it.quiet > max_quiet => {
+                    stalled.push((*txn, false))
                 }
                 _ => {}
             }
         }
-        turn.busy |= !office.members.is_empty() || !office.votes.is_empty();
-        self.hand_on(turn);
-        for (txn, wanted) in silent {
+        turn.busy |= !state.members.is_empty() || !state.votes.is_empty();
+        self.send_ranges(turn);
+        for (txn, wanted) in stalled {
             let stage = self.office.as_ref().and_then(|it| Some(it.members.get(&txn)?.stage.clone()));
             match stage {
                 Some(Stage::Prepared { .. }) => self.inquire(turn, txn, wanted),
@@ -381,40 +395,41 @@ impl Group {
         }
     }
 
-    /// Asked to hand its office over. Whoever takes it may have a clock that is behind, and must not give a stamp that is
-    /// lower than one of this leader's: so that goes first.
+    /// Starts a leadership transfer. It first waits until this leader's last timestamp has passed, because
+    /// the successor's clock may be behind and must not produce a lower timestamp.
     pub(super) fn hand_over(&mut self, turn: &mut Turn<'_, '_>, op: OpId, to: NodeId) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         match &mut self.office {
             None => turn.cx.reply_at_once(op, refuse("it does not lead the group")),
-            Some(office) if office.leaving.is_some() => {
+            Some(state) if state.leaving.is_some() => {
                 turn.cx.reply_at_once(op, refuse("it is handing it over already"));
             }
-            Some(office) => {
-                office.leaving = Some((to, op));
-                self.leave_if_passed(turn);
+            Some(state) => {
+                state.leaving = Some((to, op));
+                self.transfer_if_passed(turn);
             }
         }
     }
 
-    fn leave_if_passed(&mut self, turn: &mut Turn<'_, '_>) {
-        let Some(office) = &self.office else { return };
-        let (Some((to, _)), last) = (office.leaving, office.last) else { return };
-        if office.proposals.values().any(|it| *it == Proposal::HandOver) {
+    fn transfer_if_passed(&mut self, turn: &mut Turn<'_, '_>) {
+        let Some(state) = &self.office else { return };
+        let (Some((to, _)), last) = (state.leaving, state.last) else { return };
+        if state.proposals.values().any(|it| *it == Proposal::HandOver) {
             return;
         }
         if turn.has_passed(last) || turn.breaks(Mutant::LeaveEarly) {
-            self.ask(turn, Proposal::HandOver, raft::Call::Transfer { to });
+            self.call_raft(turn, Proposal::HandOver, raft::Call::Transfer { to });
         } else {
             self.wake_at(turn, last);
         }
     }
 
-    /// Nothing has come of it, or there is a new leader.
+    /// Replies to the call that requested a leadership transfer, and resumes the transactions that the
+    /// transfer held up.
     fn on_handed_over(&mut self, turn: &mut Turn<'_, '_>, done: bool) {
-        let Some(office) = &mut self.office else { return };
-        let Some((_, op)) = office.leaving.take() else { return };
-        let open: Vec<Txn> = office.members.keys().copied().collect();
+        let Some(state) = &mut self.office else { return };
+        let Some((_, op)) = state.leaving.take() else { return };
+        let open: Vec<Txn> = state.members.keys().copied().collect();
         turn.cx.reply_at_once(
             op,
             match done {
@@ -427,13 +442,14 @@ impl Group {
         }
     }
 
-    /// How long a transaction has waited for its stamp to pass.
+    /// Returns the duration of a commit wait that started at `since`.
     pub(super) fn waited(turn: &Turn<'_, '_>, since: Reading) -> Time {
         Time::try_from(turn.cx.now().saturating_sub(since)).unwrap_or(0)
     }
 
-    /// How a transaction ended, if that can be told: a commit only when its stamp has passed.
-    pub(super) fn told(&self, turn: &Turn<'_, '_>, txn: Txn) -> Option<End> {
+    /// Returns a transaction's outcome if it may be exposed. A commit may be exposed only after its timestamp
+    /// has passed.
+    pub(super) fn visible_outcome(&self, turn: &Turn<'_, '_>, txn: Txn) -> Option<End> {
         self.tablet().outcome(txn).filter(|end| match end {
             End::Committed(stamp) => turn.has_passed(*stamp) || turn.breaks(Mutant::AnswerEarly),
             End::Aborted => true,

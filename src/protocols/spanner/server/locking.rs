@@ -1,8 +1,10 @@
-//! Locks: shared for what a transaction reads, alone for what it writes, the latter only when it commits.
+//! Two-phase locking at a leader: shared locks for reads, and exclusive locks for writes, which are taken at
+//! commit.
 //!
-//! Who is younger waits for who is older, and gives way to him, unless it is prepared: others may have committed it by
-//! then. An older one that waits for it has the coordinator asked, who aborts what still lacks votes: so nobody waits in
-//! a circle.
+//! Wound-wait prevents deadlocks: a younger transaction waits for an older one, and an older one aborts a
+//! younger one. A prepared transaction cannot be wounded, because its coordinator may have committed it. If
+//! an older transaction waits for it, the leader notifies that coordinator, which aborts it if votes are
+//! still missing.
 use std::sync::Arc;
 
 use distlab_components::commitment::Txn;
@@ -10,63 +12,64 @@ use distlab_components::locks::{Changes, Mode, Prevention};
 use distlab_components::program::Reason;
 use distlab_components::store::tablet::{Owner, Stamp};
 
-use super::moving::Whose;
-use super::office::{Member, Stage};
+use super::leader::{Stage, TxnState};
+use super::moving::Ownership;
 use super::{Group, Turn};
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Held, Msg, Share, Ticket};
 
 impl Group {
-    /// A transaction wants to read a key. It is answered when it has the lock.
+    /// Requests a shared lock for a read. The client gets its response when the lock is granted.
     pub(super) fn on_lock(&mut self, turn: &mut Turn<'_, '_>, owner: Owner, step: u32, key: Arc<str>) {
-        let (over, whose) = (self.tablet().outcome(owner.txn).is_some(), self.whose(turn, [&key]));
-        let Some(office) = &mut self.office else { return };
-        if office.leaving.is_some() {
-            return; // its successor is asked again
+        let (over, ownership) = (self.tablet().outcome(owner.txn).is_some(), self.ownership(turn, [&key]));
+        let Some(state) = &mut self.office else { return };
+        if state.leaving.is_some() {
+            return; // the client will retry at the next leader
         }
-        match &whose {
-            Whose::Ours => {}
-            Whose::Unknown => return, // it is asked again
-            Whose::Gone(to) => turn.cx.send_at_once(owner.txn.client, Msg::Moved(to.clone())),
+        match &ownership {
+            Ownership::Ours => {}
+            Ownership::Unknown => return, // the client will retry
+            Ownership::Gone(to) => turn.cx.send_at_once(owner.txn.client, Msg::Moved(to.clone())),
         }
-        if over || matches!(whose, Whose::Gone(_)) {
+        if over || matches!(ownership, Ownership::Gone(_)) {
             let (txn, reason) = (owner.txn, Reason::Lost);
             return turn.cx.send_at_once(txn.client, Msg::Refused { txn, reason });
         }
-        if !office.members.contains_key(&owner.txn) {
-            let (ticket, stage) = (office.number(), Stage::Reading { wants: None });
-            office.members.insert(owner.txn, Member { owner, ticket, quiet: 0, stage });
+        if !state.members.contains_key(&owner.txn) {
+            let (ticket, stage) = (state.number(), Stage::Reading { wants: None });
+            state.members.insert(owner.txn, TxnState { owner, ticket, quiet: 0, stage });
             turn.busy = true;
         }
-        let Some(member) = office.members.get_mut(&owner.txn) else { return };
+        let Some(member) = state.members.get_mut(&owner.txn) else { return };
         member.quiet = 0;
         let Stage::Reading { wants } = &mut member.stage else { return };
         *wants = Some((step, key.clone()));
-        if office.table.held(owner, &key).is_some() {
+        if state.table.held(owner, &key).is_some() {
             return self.answer_lock(turn, owner.txn);
         }
-        let changes = office.table.request(owner, &key, Mode::Shared, Prevention::WoundWait);
-        self.changed(turn, changes);
+        let changes = state.table.request(owner, &key, Mode::Shared, Prevention::WoundWait);
+        self.on_lock_changes(turn, changes);
     }
 
-    /// A transaction has the lock that it wants: it is told what the key holds, once that is so for everybody.
+    /// Responds to a locking read whose lock is granted, once the timestamp of the key's latest version has
+    /// passed.
     pub(super) fn answer_lock(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
-        let Some(office) = &self.office else { return };
-        let Some(member) = office.members.get(&txn) else { return };
+        let Some(state) = &self.office else { return };
+        let Some(member) = state.members.get(&txn) else { return };
         let Stage::Reading { wants: Some((step, key)) } = &member.stage else { return };
         let version = self.tablet().get(key, Stamp::MAX);
         if !turn.has_passed(version.stamp) {
             return self.await_passed(turn, version.stamp, txn);
         }
-        let ticket = Ticket { term: office.term, number: member.ticket };
+        let ticket = Ticket { term: state.term, number: member.ticket };
         let held = Held { txn, step: *step, group: turn.group, ticket, value: version.value };
         turn.cx.send_at_once(txn.client, Msg::Held(Arc::new(held)));
     }
 
-    /// Tells everybody what a change of the table means for him.
-    pub(super) fn changed(&mut self, turn: &mut Turn<'_, '_>, changes: Changes<Owner>) {
+    /// Aborts the transactions that were wounded, and resumes those that were granted a lock.
+    pub(super) fn on_lock_changes(&mut self, turn: &mut Turn<'_, '_>, changes: Changes<Owner>) {
         for owner in changes.killed {
-            self.wounded(turn, owner.txn);
+            self.on_wounded(turn, owner.txn);
         }
         for (owner, key) in changes.granted {
             let stage =
@@ -81,12 +84,12 @@ impl Group {
         }
     }
 
-    /// An older transaction was in need of its locks, and has taken them all.
-    fn wounded(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
-        let Some(office) = &mut self.office else { return };
-        match office.members.get(&txn).map(|it| it.stage.clone()) {
+    /// Aborts a transaction that has lost its locks to an older one.
+    fn on_wounded(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+        let Some(state) = &mut self.office else { return };
+        match state.members.get(&txn).map(|it| it.stage.clone()) {
             Some(Stage::Reading { .. }) => {
-                office.members.remove(&txn);
+                state.members.remove(&txn);
                 turn.cx.send_at_once(txn.client, Msg::Refused { txn, reason: Reason::Wounded });
             }
             Some(Stage::Committing { share, .. }) => self.decline(turn, txn, &share, Reason::Wounded),
@@ -94,25 +97,25 @@ impl Group {
         }
     }
 
-    /// A transaction is over here: its locks go to whoever waits for them.
+    /// Ends a transaction at this leader, and grants its locks to the waiters.
     pub(super) fn release(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
-        let Some(office) = &mut self.office else { return };
-        if let Some(member) = office.members.remove(&txn) {
-            let changes = office.table.release(member.owner, Prevention::WoundWait);
-            self.changed(turn, changes);
+        let Some(state) = &mut self.office else { return };
+        if let Some(member) = state.members.remove(&txn) {
+            let changes = state.table.release(member.owner, Prevention::WoundWait);
+            self.on_lock_changes(turn, changes);
         }
     }
 
-    /// Its client is still there; or asks for one that has lost its locks.
+    /// Handles a keepalive. Refuses it if the transaction has lost its locks.
     pub(super) fn on_alive(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
-        let Some(office) = &mut self.office else { return };
-        match office.members.get_mut(&txn) {
+        let Some(state) = &mut self.office else { return };
+        match state.members.get_mut(&txn) {
             Some(member) => member.quiet = 0,
             None => turn.cx.send_at_once(txn.client, Msg::Refused { txn, reason: Reason::Lost }),
         }
     }
 
-    /// A client gives a transaction up. What is prepared waits for its coordinator.
+    /// Handles a client's abort. A prepared transaction keeps waiting for its coordinator.
     pub(super) fn on_release(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Reading { .. } | Stage::Committing { .. }) = stage {
@@ -120,15 +123,16 @@ impl Group {
         }
     }
 
-    /// Whether a transaction still has all the locks that it was given for its reads: by this leader, in this term.
+    /// Returns `true` if the transaction still holds all its read locks, and this leader granted them in the
+    /// current term.
     pub(super) fn has_kept_locks(&self, turn: &Turn<'_, '_>, owner: Owner, share: &Share) -> bool {
         if turn.breaks(Mutant::IgnoreTerm) {
             return true;
         }
         let Some(Ticket { term, number }) = share.ticket else { return share.reads.is_empty() };
-        let Some(office) = &self.office else { return false };
-        office.term == term
-            && office.members.get(&owner.txn).is_some_and(|it| it.ticket == number)
-            && share.reads.iter().all(|key| office.table.held(owner, key).is_some())
+        let Some(state) = &self.office else { return false };
+        state.term == term
+            && state.members.get(&owner.txn).is_some_and(|it| it.ticket == number)
+            && share.reads.iter().all(|key| state.table.held(owner, key).is_some())
     }
 }

@@ -1,11 +1,12 @@
-//! A server: replicas of some groups, each with a Raft of its own, and what their leaders keep beside it.
+//! The server: hosts replicas of several groups, each with its own Raft instance and, on the leader,
+//! transaction state.
 //!
-//! Whatever comes to a group is a [`Turn`]: the replies that Raft gives meanwhile are dealt with before it ends, one after
-//! another, so that no call goes round in circles.
+//! Each input for a group is handled in one [`Turn`]. Replies from Raft are queued and processed before the
+//! turn ends, so that handlers never call each other recursively.
 mod committing;
+mod leader;
 mod locking;
 mod moving;
-mod office;
 mod reading;
 
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ use distlab_components::store::tablet::{Owner, Prepared, Stamp};
 use distlab_components::store::{Machine, Tablet};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Effect, NodeId, OpId, SortedMap, Span, Status, Time, Value};
-pub use office::{Member, Office, Stage, Votes};
+pub use leader::{LeaderState, Stage, TxnState, Votes};
 
 use super::Node;
 use super::clock::Clock;
@@ -27,21 +28,21 @@ use super::disk::{Disk, Write};
 use super::message::{Call, InDoubt, Keys, Look, Msg, Query, Reply, Timer};
 use crate::raft;
 
-/// A server. All but `config` and `clock` is volatile: a new one needs nothing else.
+/// A Spanner server. All fields except `config` and `clock` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Server {
-    /// How the cluster is set up.
+    /// The cluster's configuration.
     pub config: Arc<Config>,
-    /// What it has the time from.
+    /// The server's TrueTime source.
     pub clock: Clock,
-    /// Its replicas, by group.
+    /// The server's replicas, by group.
     #[serde(default)]
     pub groups: SortedMap<u32, Group>,
-    /// Clients that want to know who leads.
+    /// The clients that have subscribed to leader changes, sorted.
     #[serde(default)]
     curious: Vec<NodeId>,
-    /// Whether the timer is armed by which it looks after transactions.
+    /// Whether [`Timer::Sweep`] is armed.
     #[serde(default)]
     sweeping: bool,
 }
@@ -49,52 +50,54 @@ pub struct Server {
 /// A replica of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Group {
-    /// What replicates the log.
+    /// The Raft instance that replicates the group's log.
     pub raft: Box<raft::Node>,
-    /// What it keeps as the leader, from when it may serve.
-    pub office: Option<Box<Office>>,
-    /// Reads that cannot be answered yet, and whose they are.
+    /// The leader state, or `None` unless this replica is the leader and ready to serve.
+    pub office: Option<Box<LeaderState>>,
+    /// The reads that cannot be served yet, each with its client.
     pub waiting: Vec<(NodeId, Arc<Query>)>,
-    /// The reads that were answered last, all at once: for whoever watches.
+    /// The most recently served batch of reads. Only the invariant monitor uses it.
     pub shown: Arc<[Shown]>,
-    /// The time for which a timer is armed.
+    /// The timestamp for which [`Timer::Passed`] is armed, if any.
     alarm: Option<Stamp>,
 }
 
-/// Keys that somebody has read, and when.
+/// A read that a replica has served.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Shown {
-    /// Which.
+    /// The keys that were read.
     pub keys: Keys,
-    /// At which time.
+    /// The timestamp at which they were read.
     pub at: Stamp,
 }
 
-/// What happens to a group at once.
+/// The context for handling one input to a group.
 struct Turn<'t, 'c> {
     cx: &'t mut Cx<'c, Node>,
     config: &'t Config,
     clock: &'t Clock,
-    curious: &'t [NodeId],
+    subscribers: &'t [NodeId],
     group: u32,
-    /// What Raft has answered.
+    /// The replies from Raft that have not been processed yet.
     replies: VecDeque<(OpId, raft::Reply)>,
-    /// Whether there are transactions to look after.
+    /// Whether there is pending work that needs the sweep timer.
     busy: bool,
-    /// Whether something has happened that may end the wait of a read.
+    /// Whether something happened that may unblock a waiting read.
     progressed: bool,
 }
 
-/// Up to this many waiting reads are tried again after every turn; more only after a turn that has made progress.
-const FEW_READS: usize = 16;
+/// Up to this many waiting reads are retried after every turn. More are retried only after a turn that has
+/// made progress.
+const MAX_POLLED_READS: usize = 16;
 
 impl Turn<'_, '_> {
-    /// TT.now().
+    /// Returns `TT.now()`, if the clock is usable.
     fn now(&self) -> Option<Interval> {
         self.clock.now(self.cx.now())
     }
 
-    /// Whether a time has passed for certain. What was never written has been so for ever.
+    /// Returns `TT.after(stamp)`. It is always `true` without commit wait, and for the timestamp 0 of
+    /// unwritten keys.
     fn has_passed(&self, stamp: Stamp) -> bool {
         stamp <= 0 || !self.config.commit_wait || self.now().is_some_and(|now| now.after(stamp))
     }
@@ -105,7 +108,7 @@ impl Turn<'_, '_> {
 }
 
 impl Server {
-    /// A server before its first start.
+    /// Creates a server that has not started yet.
     pub fn new(config: Arc<Config>, clock: Clock) -> Self {
         Self { config, clock, groups: SortedMap::new(), curious: Vec::new(), sweeping: false }
     }
@@ -125,13 +128,13 @@ impl Server {
             return self.clock.on_message(cx, from, msg);
         }
         if self.clock.is_wrong() {
-            return; // it is out of service, and others take over
+            return; // an evicted server goes silent, so that other replicas take over
         }
         match msg {
             Msg::Raft { group, msg } => {
                 self.turn(cx, group, |it, turn| it.lift(turn, |node, cx| on_message(node, cx, from, msg)));
             }
-            Msg::Who => self.on_who(cx, from),
+            Msg::Who => self.on_subscribe(cx, from),
             Msg::Lock { group, owner, step, key } => {
                 self.turn(cx, group, |it, turn| it.on_lock(turn, owner, step, key));
             }
@@ -174,7 +177,7 @@ impl Server {
             }
             Timer::Passed(group) => self.turn(cx, group, Group::on_passed),
             Timer::Promise(group) => self.turn(cx, group, Group::on_promise),
-            Timer::First(group) => self.turn(cx, group, Group::run_first),
+            Timer::First(group) => self.turn(cx, group, Group::start_first_election),
             Timer::Sweep => self.sweep(cx),
             Timer::Time(_) | Timer::Retry | Timer::Backoff(_) => {}
         }
@@ -187,11 +190,11 @@ impl Server {
             }
             Call::Look { group, key } if self.groups.contains_key(&group) => {
                 let now = self.clock.now(cx.now()).map_or(0, |now| now.latest());
-                let look = self.groups[&group].look_at(now, key.as_deref());
+                let look = self.groups[&group].inspect(now, key.as_deref());
                 cx.reply_at_once(op, Reply::Looked(look.into()));
             }
             Call::Move { group, key, to } if self.groups.contains_key(&group) => {
-                self.turn(cx, group, |it, turn| it.give(turn, op, &key, to));
+                self.turn(cx, group, |it, turn| it.start_move(turn, op, &key, to));
             }
             Call::HandOver { .. } | Call::Look { .. } | Call::Move { .. } => {
                 cx.reply_at_once(op, Reply::Refused { reason: "it has no replica of the group".into() });
@@ -205,7 +208,7 @@ impl Server {
 
     pub(super) fn status(&self) -> Status {
         let count = |it: usize| (it as i64).into();
-        let offices = || self.groups.values().filter_map(|it| it.office.as_ref());
+        let states = || self.groups.values().filter_map(|it| it.office.as_ref());
         let led = self.groups.iter().filter_map(|(group, it)| Some((*group, it.office.as_ref()?.term)));
         let pair = |(group, term): (u32, u64)| [i64::from(group).into(), (term as i64).into()];
         let leads: Vec<Value> = led.map(|it| pair(it).into_iter().collect()).collect();
@@ -215,21 +218,22 @@ impl Server {
             ("role", if leads.is_empty() { "follower" } else { "leader" }.into()),
             ("groups", count(self.groups.len())),
             ("leads", leads.into_iter().collect()),
-            ("transactions", count(offices().map(|it| it.members.len()).sum())),
+            ("transactions", count(states().map(|it| it.members.len()).sum())),
             ("prepared", count(prepared)),
             ("reads", count(self.groups.values().map(|it| it.waiting.len()).sum())),
         ]
     }
 
-    /// A group takes a turn, if there is a replica of it here.
+    /// Runs `body` on this server's replica of `group`, if it has one, and then processes the consequences.
     fn turn(&mut self, cx: &mut Cx<'_, Node>, group: u32, body: impl FnOnce(&mut Group, &mut Turn<'_, '_>)) {
         let Some(it) = self.groups.get_mut(&group) else { return };
-        let (config, clock, curious) = (&*self.config, &self.clock, &self.curious[..]);
+        let (config, clock, subscribers) = (&*self.config, &self.clock, &self.curious[..]);
         let replies = VecDeque::new();
-        let mut turn = Turn { cx, config, clock, curious, group, replies, busy: false, progressed: false };
+        let mut turn =
+            Turn { cx, config, clock, subscribers, group, replies, busy: false, progressed: false };
         let applied = it.server().applied;
-        if let Some(office) = &mut it.office {
-            office.table.track();
+        if let Some(state) = &mut it.office {
+            state.table.track();
         }
         body(it, &mut turn);
         turn.progressed |= it.server().applied != applied;
@@ -241,8 +245,8 @@ impl Server {
         }
     }
 
-    /// A client wants to know who leads, now and later.
-    fn on_who(&mut self, cx: &mut Cx<'_, Node>, from: NodeId) {
+    /// Subscribes a client to leader changes, and sends it the groups that this server leads now.
+    fn on_subscribe(&mut self, cx: &mut Cx<'_, Node>, from: NodeId) {
         if let Err(at) = self.curious.binary_search(&from) {
             self.curious.insert(at, from);
         }
@@ -253,7 +257,7 @@ impl Server {
         }
     }
 
-    /// Looks after the transactions of all groups that it leads.
+    /// Checks for stalled transactions in all groups that this server leads.
     fn sweep(&mut self, cx: &mut Cx<'_, Node>) {
         self.sweeping = false;
         let led: Vec<u32> =
@@ -280,24 +284,24 @@ impl Group {
         Self { raft, office: None, waiting: Vec::new(), shown: Arc::new([]), alarm: None }
     }
 
-    /// The server that replicates the log.
+    /// Returns the replica's Raft server.
     pub fn server(&self) -> &raft::Server {
         match &*self.raft {
             raft::Node::Server(server) => server,
-            raft::Node::Client(_) => unreachable!("a group is made of servers"),
+            raft::Node::Client(_) => unreachable!("a group's Raft node is always a server"),
         }
     }
 
-    /// What the log has made of the group.
+    /// Returns the replica's state machine.
     pub fn tablet(&self) -> &Tablet {
         match &self.server().replica.machine {
             Machine::Tablet(tablet) => tablet,
-            _ => unreachable!("its log drives a tablet"),
+            _ => unreachable!("a group's state machine is always a tablet"),
         }
     }
 
-    /// What there is to know of it, at a time that it takes for the latest possible.
-    fn look_at(&self, now: Stamp, key: Option<&str>) -> Look {
+    /// Returns the replica's state for [`Call::Look`]. `now` is `TT.now().latest`.
+    fn inspect(&self, now: Stamp, key: Option<&str>) -> Look {
         let tablet = self.tablet();
         let in_doubt = |it: &Arc<Prepared>| InDoubt {
             txn: it.owner.txn,
@@ -325,17 +329,18 @@ impl Group {
         let disk = turn.cx.disk().groups.get(&turn.group);
         let is_new = disk.is_none_or(|disk| disk.term == 0);
         if is_new && turn.config.replicas(turn.group).first() == Some(&turn.cx.id) {
-            turn.cx.arm(Timer::First(turn.group), Span::exactly(1)); // when all have come up
+            turn.cx.arm(Timer::First(turn.group), Span::exactly(1)); // after all nodes have started
         }
     }
 
-    /// Nobody has led this group yet, so nobody can have a lease.
-    fn run_first(&mut self, turn: &mut Turn<'_, '_>) {
+    /// Starts the group's first election without a timeout. No lease can exist, because the group has never
+    /// had a leader.
+    fn start_first_election(&mut self, turn: &mut Turn<'_, '_>) {
         let me = turn.cx.id;
         self.lift(turn, |node, cx| on_message(node, cx, me, raft::Msg::TimeoutNow { term: 0 }));
     }
 
-    /// Hands something to Raft. What it answers is dealt with before the turn ends.
+    /// Runs `body` on the embedded Raft instance, and queues its replies in `turn`.
     fn lift(&mut self, turn: &mut Turn<'_, '_>, body: impl FnOnce(&mut raft::Node, &mut Cx<'_, raft::Node>)) {
         let (group, led) = (turn.group, matches!(self.server().role, raft::Role::Leader(_)));
         let (node, replies) = (&mut *self.raft, &mut turn.replies);
@@ -344,7 +349,7 @@ impl Group {
                 replies.push_back((op, reply));
                 None
             }
-            // The leaders of many groups on few servers are not to be heard all at once.
+            // Randomize the first heartbeat, so that the groups on one server do not all send theirs at once.
             Effect::Arm(raft::Timer::Heartbeat, span) if !led => {
                 let timer = Timer::Raft(group, raft::Timer::Heartbeat);
                 Some(Effect::Arm(timer, Span { min: 0, max: span.max }))
@@ -363,16 +368,17 @@ impl Group {
         );
     }
 
-    /// Deals with all that a turn has brought about.
+    /// Ends a turn: processes Raft's replies, leader changes, range moves and waiting reads, until no reply
+    /// is left.
     fn settle(&mut self, turn: &mut Turn<'_, '_>) {
         loop {
             while let Some((op, reply)) = turn.replies.pop_front() {
                 turn.progressed = true;
                 self.on_reply(turn, op, reply);
             }
-            self.mind_office(turn);
-            self.give_if_free(turn);
-            if !self.waiting.is_empty() && (turn.progressed || self.waiting.len() <= FEW_READS) {
+            self.update_leadership(turn);
+            self.propose_move_if_free(turn);
+            if !self.waiting.is_empty() && (turn.progressed || self.waiting.len() <= MAX_POLLED_READS) {
                 self.serve(turn);
             }
             if turn.replies.is_empty() {
@@ -381,12 +387,13 @@ impl Group {
         }
     }
 
-    /// Has a timer go off when a time has passed for certain.
+    /// Arms the timer for when `stamp` is guaranteed to have passed, unless it is armed for an earlier
+    /// timestamp.
     fn wake_at(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp) {
         if self.alarm.is_some_and(|alarm| alarm <= stamp) {
             return;
         }
-        // A clock that is not synchronized yet cannot tell how long that is: look again soon.
+        // An unsynchronized clock cannot compute the delay, so check again after a heartbeat interval.
         let wait = turn.now().map_or(turn.config.heartbeat, |now| turn.clock.until(stamp, now));
         self.alarm = Some(stamp);
         turn.cx.arm(Timer::Passed(turn.group), Span::exactly(wait));

@@ -1,7 +1,9 @@
-//! Reads without locks: at the leader as of now, or at any replica in the past.
+//! The server's side of lock-free reads: at the leader for the current time, or at any replica for an earlier
+//! timestamp.
 //!
-//! A replica answers at a time when nothing more can come at that time or before: the log says so up to its safe time. A
-//! leader that has a lease can promise more by itself, since nobody else gives stamps until the lease is over.
+//! A replica serves a read at a timestamp only if no write can still get that timestamp or an earlier one.
+//! The log guarantees this up to the safe time. A leader with a lease can go beyond the safe time by
+//! reserving the timestamp, because no other replica assigns timestamps until the lease expires.
 use std::sync::Arc;
 
 use distlab_components::commitment::Txn;
@@ -9,56 +11,57 @@ use distlab_components::store::Op;
 use distlab_components::store::tablet::{Move, Record, Stamp};
 use distlab_sim::{NodeId, Reading, Span, Time};
 
-use super::moving::Whose;
-use super::office::{Proposal, Stage};
+use super::leader::{Proposal, Stage};
+use super::moving::Ownership;
 use super::{Group, Shown, Turn};
 use crate::raft;
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Query, Seen, Timer};
 
-/// How far ahead of a leader's clock somebody may read at once, beside what clocks may differ.
-const AHEAD: Time = 100_000_000;
+/// The distance in nanoseconds, beyond the clock uncertainty, by which a read may be in the future and still
+/// be served at once.
+const MAX_READ_AHEAD: Time = 100_000_000;
 
-/// What a replica can say to a read.
-enum Look {
-    /// This.
+/// The result of trying to serve a read.
+enum ReadResult {
+    /// The values are available.
     Seen(Seen),
-    /// Not yet.
+    /// The read must wait.
     Wait,
-    /// That is forgotten.
+    /// The versions at this timestamp were garbage collected.
     Gone,
-    /// Another group has to be asked.
+    /// The keys have moved to another group.
     Elsewhere(Arc<Move>),
 }
 
 impl Group {
-    /// Somebody wants to read.
+    /// Serves a lock-free read, or queues it if it must wait.
     pub(super) fn on_query(&mut self, turn: &mut Turn<'_, '_>, from: NodeId, query: Arc<Query>) {
         if self.office.is_none() && !query.anywhere {
-            return; // its leader is asked, too, or will be
+            return; // the client has sent it to the leader too, or will retry
         }
-        let query = self.dated(turn, query);
+        let query = self.with_timestamp(turn, query);
         let is_same = |it: &(NodeId, Arc<Query>)| it.0 == from && it.1.number == query.number;
         self.waiting.retain(|it| !is_same(it));
-        match self.look(turn, &query) {
-            Look::Wait => {
+        match self.try_read(turn, &query) {
+            ReadResult::Wait => {
                 self.ask_for_promise(turn, query.at);
                 self.waiting.push((from, query));
             }
             answer => {
-                self.shown = show(turn, from, &query, answer).into_iter().collect();
+                self.shown = respond(turn, from, &query, answer).into_iter().collect();
             }
         }
     }
 
-    /// Answers those who have waited long enough.
+    /// Serves the waiting reads that have become possible.
     pub(super) fn serve(&mut self, turn: &mut Turn<'_, '_>) {
         let mut shown = Vec::new();
         for (from, query) in std::mem::take(&mut self.waiting) {
-            let query = self.dated(turn, query);
-            match self.look(turn, &query) {
-                Look::Wait => self.waiting.push((from, query)),
-                answer => shown.extend(show(turn, from, &query, answer)),
+            let query = self.with_timestamp(turn, query);
+            match self.try_read(turn, &query) {
+                ReadResult::Wait => self.waiting.push((from, query)),
+                answer => shown.extend(respond(turn, from, &query, answer)),
             }
         }
         if !shown.is_empty() {
@@ -66,21 +69,23 @@ impl Group {
         }
     }
 
-    /// A leader that could have a successor at any time, since it has asked for one, cannot know what was committed last.
-    /// Its log can: so the read is as of now, like one of several groups. So is one of what is being written: it waits for
-    /// those who have their stamps, and for nobody who comes later.
-    fn dated(&self, turn: &Turn<'_, '_>, query: Arc<Query>) -> Arc<Query> {
-        let is_late = || self.has_asked_for_a_successor() || self.is_being_written(&query);
+    /// Assigns `TT.now().latest` to a read without a timestamp if it cannot use the last commit. There are
+    /// two such cases:
+    /// - The leader has started a leadership transfer, so a successor may already have committed more.
+    /// - A key is being written. With a fixed timestamp, the read waits only for the writes that already have
+    ///   their timestamps.
+    fn with_timestamp(&self, turn: &Turn<'_, '_>, query: Arc<Query>) -> Arc<Query> {
+        let is_late = || self.is_transferring() || self.is_being_written(&query);
         match turn.now().filter(|_| query.at.is_none() && is_late()) {
             Some(now) => Arc::new(Query { at: Some(now.latest()), ..(*query).clone() }),
             None => query,
         }
     }
 
-    /// Whether somebody has a stamp for what he writes there, and it is not in the log yet.
+    /// Returns `true` if a transaction with a timestamp, but no logged outcome, is writing one of the keys.
     fn is_being_written(&self, query: &Query) -> bool {
-        let Some(office) = &self.office else { return false };
-        let stage = |key: &Arc<str>| Some(&office.members.get(&office.table.alone(key)?.txn)?.stage);
+        let Some(state) = &self.office else { return false };
+        let stage = |key: &Arc<str>| Some(&state.members.get(&state.table.exclusive_holder(key)?.txn)?.stage);
         query
             .keys
             .iter()
@@ -88,26 +93,27 @@ impl Group {
             .any(|it| matches!(it, Stage::Prepared { .. } | Stage::Deciding { stamp: Some(_) }))
     }
 
-    fn has_asked_for_a_successor(&self) -> bool {
+    fn is_transferring(&self) -> bool {
         matches!(&self.server().role, raft::Role::Leader(leader) if leader.handed)
     }
 
-    /// What there is to say to a read now.
-    fn look(&mut self, turn: &mut Turn<'_, '_>, query: &Query) -> Look {
-        match self.whose(turn, query.keys.iter()) {
-            Whose::Ours => {}
-            Whose::Unknown => return Look::Wait,
-            Whose::Gone(to) => return Look::Elsewhere(to),
+    /// Tries to serve a read now.
+    fn try_read(&mut self, turn: &mut Turn<'_, '_>, query: &Query) -> ReadResult {
+        match self.ownership(turn, query.keys.iter()) {
+            Ownership::Ours => {}
+            Ownership::Unknown => return ReadResult::Wait,
+            Ownership::Gone(to) => return ReadResult::Elsewhere(to),
         }
         let tablet = self.tablet();
         if query.at.is_some_and(|at| at < tablet.horizon()) {
-            return Look::Gone;
+            return ReadResult::Gone;
         }
-        let careless = turn.breaks(Mutant::UnsafeTime);
-        let safe = |key: &Arc<str>| if careless { tablet.highest() } else { tablet.safe_time_of(key) };
+        let ignores_prepared = turn.breaks(Mutant::UnsafeTime);
+        let safe =
+            |key: &Arc<str>| if ignores_prepared { tablet.highest() } else { tablet.safe_time_of(key) };
         let is_safe = query.at.is_some_and(|at| query.keys.iter().all(|key| at <= safe(key)));
-        if !is_safe && !self.vouches(turn, query) {
-            return Look::Wait;
+        if !is_safe && !self.try_reserve(turn, query) {
+            return ReadResult::Wait;
         }
         let at = query.at.unwrap_or(Stamp::MAX);
         let mut values = Vec::with_capacity(query.keys.len());
@@ -115,17 +121,17 @@ impl Group {
             let version = self.tablet().get(key, at);
             if !turn.has_passed(version.stamp) && !turn.breaks(Mutant::ShowEarly) {
                 self.wake_at(turn, version.stamp);
-                return Look::Wait;
+                return ReadResult::Wait;
             }
             values.push(version.value);
         }
         let stamp = query.at.unwrap_or(self.tablet().committed());
-        Look::Seen(Seen { number: query.number, group: turn.group, stamp, values })
+        ReadResult::Seen(Seen { number: query.number, group: turn.group, stamp, values })
     }
 
-    /// Whether a leader can say that nothing more comes to these keys up to a time, or that has not come for everybody: then
-    /// it keeps to that.
-    fn vouches(&mut self, turn: &mut Turn<'_, '_>, query: &Query) -> bool {
+    /// Tries to guarantee, as the leader, that the keys get no further write at or before the read's
+    /// timestamp, by assigning only later timestamps from now on. Returns `true` if the read can be served.
+    fn try_reserve(&mut self, turn: &mut Turn<'_, '_>, query: &Query) -> bool {
         let Some(now) = turn.now() else { return false };
         if self.office.as_ref().is_none_or(|it| it.leaving.is_some()) {
             return false;
@@ -135,12 +141,12 @@ impl Group {
         }
         let ahead = now.earliest().saturating_sub(turn.cx.now());
         let needed = query.at.unwrap_or(now.earliest());
-        if self.has_asked_for_a_successor() && !turn.breaks(Mutant::IgnoreLease) {
+        if self.is_transferring() && !turn.breaks(Mutant::IgnoreLease) {
             let promising = self.office.as_ref().and_then(|it| it.promising);
             if promising.is_none_or(|it| it < needed) {
                 self.promise(turn, needed.max(now.latest()), false);
             }
-            return false; // the log will say it
+            return false; // wait until the log advances the safe time
         }
         if !self.is_leased(turn, needed, ahead) {
             let lease = Reading::try_from(turn.config.lease).unwrap_or(Reading::MAX);
@@ -150,23 +156,27 @@ impl Group {
             }
             return false;
         }
-        let careless = turn.breaks(Mutant::UnsafeTime);
-        let Some(office) = &mut self.office else { return false };
-        // Whoever reads as of now comes after all that has ended by now anywhere: what he misses gets a later stamp.
-        office.last = office.last.max(query.at.unwrap_or(now.latest()));
-        let writes = |key: &Arc<str>| match &office.members.get(&office.table.alone(key)?.txn)?.stage {
-            Stage::Prepared { stamp, .. } if !careless => Some(query.at.is_none_or(|at| *stamp <= at)),
+        let ignores_prepared = turn.breaks(Mutant::UnsafeTime);
+        let Some(state) = &mut self.office else { return false };
+        // A read of the current state follows every commit that has finished, so any commit that it misses
+        // must get a later timestamp.
+        state.last = state.last.max(query.at.unwrap_or(now.latest()));
+        let writes = |key: &Arc<str>| match &state.members.get(&state.table.exclusive_holder(key)?.txn)?.stage
+        {
+            Stage::Prepared { stamp, .. } if !ignores_prepared => {
+                Some(query.at.is_none_or(|at| *stamp <= at))
+            }
             Stage::Deciding { stamp: Some(stamp) } => Some(query.at.is_none_or(|at| *stamp <= at)),
             _ => None,
         };
         !query.keys.iter().any(|key| writes(key) == Some(true))
     }
 
-    /// Whether a time is further ahead than clocks may be. Who asks for it has to wait until it is nearer: if the leader kept
-    /// to it now, all who write would wait instead.
+    /// Returns `true`, and arms a timer, if `at` is further in the future than clock errors explain. Such a
+    /// read must wait, because reserving its timestamp now would delay all writers instead.
     fn is_far_ahead(&mut self, turn: &mut Turn<'_, '_>, at: Stamp) -> bool {
         let Some(now) = turn.now() else { return false };
-        let near = AHEAD.saturating_add(now.commit_wait());
+        let near = MAX_READ_AHEAD.saturating_add(now.commit_wait());
         if at <= now.latest().saturating_add_unsigned(near) {
             return false;
         }
@@ -174,22 +184,23 @@ impl Group {
         true
     }
 
-    /// Whether nobody else can have been elected by some time, as far as TrueTime knows.
+    /// Returns `true` if the leader's lease covers the timestamp `at`. `ahead` converts local clock readings
+    /// to TrueTime.
     fn is_leased(&self, turn: &Turn<'_, '_>, at: Stamp, ahead: Reading) -> bool {
         let Some(disk) = turn.cx.disk().groups.get(&turn.group) else { return false };
         let until = self.server().lease_until(turn.cx.id, disk);
         until.is_some_and(|until| at < until.saturating_add(ahead)) || turn.breaks(Mutant::IgnoreLease)
     }
 
-    /// Begins a round that renews the lease, and by which followers hear what is committed.
+    /// Starts a round that renews the lease and sends the commit index to the followers.
     pub(super) fn confirm(&mut self, turn: &mut Turn<'_, '_>) {
-        let Some(office) = self.office.as_mut().filter(|it| !it.confirming) else { return };
-        office.confirming = true;
+        let Some(state) = self.office.as_mut().filter(|it| !it.confirming) else { return };
+        state.confirming = true;
         let call = raft::Call::Read { op: Op::Read, mode: raft::ReadMode::ReadIndex };
-        self.ask(turn, Proposal::Confirm, call);
+        self.call_raft(turn, Proposal::Confirm, call);
     }
 
-    /// A replica that is not safe yet has its leader promise that nothing earlier comes.
+    /// Requests that the leader advance the safe time to `at`.
     fn ask_for_promise(&self, turn: &mut Turn<'_, '_>, at: Option<Stamp>) {
         let (Some(stamp), Some(leader)) = (at, self.server().leader) else { return };
         if leader != turn.cx.id {
@@ -197,67 +208,69 @@ impl Group {
         }
     }
 
-    /// A replica needs a promise, or has not heard of it.
+    /// Handles a follower's request to advance the safe time. If the log already has, only sends the commit
+    /// index.
     pub(super) fn on_behind(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp) {
         let Some(now) = turn.now() else { return };
         let highest = self.tablet().highest();
         if highest < stamp && self.is_far_ahead(turn, stamp) {
-            return; // it is asked again
+            return; // the client's retry will cause another request
         }
         let ahead = now.earliest().saturating_sub(turn.cx.now());
         let is_leased = self.is_leased(turn, stamp, ahead);
-        let Some(office) = self.office.as_ref().filter(|it| it.leaving.is_none()) else { return };
+        let Some(state) = self.office.as_ref().filter(|it| it.leaving.is_none()) else { return };
         if highest >= stamp || !is_leased {
             self.confirm(turn);
-        } else if office.promising.is_none_or(|it| it < stamp) {
+        } else if state.promising.is_none_or(|it| it < stamp) {
             self.promise(turn, stamp.max(now.latest()), true);
         }
     }
 
-    /// It is time to promise that nothing earlier comes: so replicas can answer though nobody writes.
+    /// Advances the safe time periodically, so that followers can serve reads even if there are no writes.
     pub(super) fn on_promise(&mut self, turn: &mut Turn<'_, '_>) {
-        let (Some(every), Some(office)) = (turn.config.promise, &self.office) else { return };
-        let leaves = office.leaving.is_some();
+        let (Some(every), Some(state)) = (turn.config.promise, &self.office) else { return };
+        let leaves = state.leaving.is_some();
         turn.cx.arm(Timer::Promise(turn.group), Span::exactly(every));
         if let Some(now) = turn.now().filter(|_| !leaves) {
             self.promise(turn, now.latest(), false);
         }
     }
 
-    /// Writes a promise. What is older than versions are kept goes with it.
+    /// Proposes a record that advances the safe time to `stamp`, and garbage collects the versions that are
+    /// no longer retained.
     fn promise(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp, wanted: bool) {
-        let Some(office) = &mut self.office else { return };
-        let stamp = stamp.max(office.last.saturating_add(1));
-        office.last = stamp;
-        office.promising = Some(stamp);
+        let Some(state) = &mut self.office else { return };
+        let stamp = stamp.max(state.last.saturating_add(1));
+        state.last = stamp;
+        state.promising = Some(stamp);
         let horizon = stamp.saturating_sub_unsigned(turn.config.keep);
         self.propose(turn, Record::Promise { stamp, horizon }, Proposal::Promise(wanted));
     }
 
-    /// The transactions that it has to do with.
+    /// Iterates over the transactions in progress at this leader.
     pub fn transactions(&self) -> impl Iterator<Item = Txn> + '_ {
         self.office.iter().flat_map(|it| it.members.keys().copied())
     }
 }
 
-/// Tells a client what it asked for; what it was shown, for whoever watches.
-fn show(turn: &mut Turn<'_, '_>, to: NodeId, query: &Query, answer: Look) -> Option<Shown> {
+/// Sends the result of a read to the client. Returns the record of a served read, for the invariant monitor.
+fn respond(turn: &mut Turn<'_, '_>, to: NodeId, query: &Query, answer: ReadResult) -> Option<Shown> {
     match answer {
-        Look::Seen(seen) => {
-            // Whoever reads as of now has seen all that was over by now.
+        ReadResult::Seen(seen) => {
+            // A read of the current state has seen every commit that has finished by now.
             let now = turn.now().filter(|_| query.at.is_none()).map_or(seen.stamp, |now| now.earliest());
             let shown = Shown { keys: query.keys.clone(), at: seen.stamp.max(now) };
             turn.cx.send_at_once(to, Msg::Seen(Arc::new(seen)));
             Some(shown)
         }
-        Look::Gone => {
+        ReadResult::Gone => {
             turn.cx.send_at_once(to, Msg::Gone { number: query.number });
             None
         }
-        Look::Elsewhere(it) => {
+        ReadResult::Elsewhere(it) => {
             turn.cx.send_at_once(to, Msg::Moved(it));
             None
         }
-        Look::Wait => None,
+        ReadResult::Wait => None,
     }
 }
