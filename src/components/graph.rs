@@ -1,8 +1,8 @@
-//! Directed graphs of a few vertices: orders, cycles, and what lies on cycles.
+//! Small directed graphs: topological orders, cycles and feedback vertex sets.
 use std::collections::VecDeque;
 
-/// A directed graph on the vertices `0..n`. Edges are kept once each and in order, so that every answer is a
-/// function of the set of edges.
+/// A directed graph on the vertices `0..n`. Edges are deduplicated and sorted, so results do not depend on
+/// the order of insertion.
 ///
 /// ```
 /// use distlab_components::graph::Digraph;
@@ -18,39 +18,39 @@ pub struct Digraph {
 }
 
 impl Digraph {
-    /// `n` vertices and no edge.
+    /// Creates a graph with `n` vertices and no edges.
     pub fn new(n: usize) -> Self {
         Self { next: vec![Vec::new(); n] }
     }
 
     /// Adds an edge. An edge from a vertex to itself is a cycle.
     pub fn add(&mut self, from: usize, to: usize) {
-        if let Err(place) = self.next[from].binary_search(&to) {
-            self.next[from].insert(place, to);
+        if let Err(position) = self.next[from].binary_search(&to) {
+            self.next[from].insert(position, to);
         }
     }
 
-    /// How many vertices there are.
+    /// Returns the number of vertices.
     pub fn len(&self) -> usize {
         self.next.len()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if the graph has no vertices.
     pub fn is_empty(&self) -> bool {
         self.next.is_empty()
     }
 
-    /// Whether there is this edge.
+    /// Returns `true` if there is an edge from `from` to `to`.
     pub fn has(&self, from: usize, to: usize) -> bool {
         self.next[from].binary_search(&to).is_ok()
     }
 
-    /// All edges, in order.
+    /// Iterates over all edges in sorted order.
     pub fn edges(&self) -> impl Iterator<Item = (usize, usize)> + '_ {
         self.next.iter().enumerate().flat_map(|(from, next)| next.iter().map(move |to| (from, *to)))
     }
 
-    /// The same vertices with only those edges whose ends both stay.
+    /// Returns a graph with the same vertices, and only the edges whose two ends satisfy `stays`.
     #[must_use]
     pub fn only(&self, stays: impl Fn(usize) -> bool) -> Self {
         let mut part = Self::new(self.len());
@@ -60,9 +60,9 @@ impl Digraph {
         part
     }
 
-    /// An order in which every edge leads forward; `None` if there is a cycle.
+    /// Returns a topological order, or `None` if there is a cycle.
     ///
-    /// What follows a vertex and has become free comes right after it.
+    /// The order is depth first: a vertex comes as soon as possible after its last predecessor.
     pub fn order(&self) -> Option<Vec<usize>> {
         let mut before = vec![0; self.len()];
         self.edges().for_each(|(_, to)| before[to] += 1);
@@ -80,19 +80,21 @@ impl Digraph {
         (order.len() == self.len()).then_some(order)
     }
 
-    /// Whether every edge leads forward in `order`, which names every vertex once.
+    /// Returns `true` if `order` is a topological order: it lists every vertex once, and every edge leads
+    /// forward.
     pub fn is_order(&self, order: &[usize]) -> bool {
-        let mut place = vec![usize::MAX; self.len()];
+        let mut position = vec![usize::MAX; self.len()];
         for (at, vertex) in order.iter().enumerate() {
-            match place.get_mut(*vertex) {
+            match position.get_mut(*vertex) {
                 Some(slot) if *slot == usize::MAX => *slot = at,
                 _ => return false,
             }
         }
-        order.len() == self.len() && self.edges().all(|(from, to)| place[from] < place[to])
+        order.len() == self.len() && self.edges().all(|(from, to)| position[from] < position[to])
     }
 
-    /// A shortest cycle, each vertex once; its last vertex is its largest. `None` if there is none.
+    /// Returns a shortest cycle, rotated so that its largest vertex is last, or `None` if the graph is
+    /// acyclic.
     pub fn cycle(&self) -> Option<Vec<usize>> {
         if self.order().is_some() {
             return None;
@@ -116,7 +118,7 @@ impl Digraph {
         Some(cycle)
     }
 
-    /// A shortest cycle through a vertex, beginning there.
+    /// Returns a shortest cycle that begins at `vertex`, if any.
     pub fn cycle_through(&self, vertex: usize) -> Option<Vec<usize>> {
         self.cycle_within(vertex, |_| true)
     }
@@ -144,9 +146,10 @@ impl Digraph {
         None
     }
 
-    /// The vertices that lie on a cycle, in order.
+    /// Returns the vertices that lie on a cycle, in ascending order.
     pub fn on_cycles(&self) -> Vec<usize> {
-        // Kosaraju's algorithm: in this order, a search against the edges finds one strongly connected component.
+        // Kosaraju's algorithm: in reverse postorder, each search along reversed edges finds one strongly
+        // connected component.
         let mut before = vec![Vec::new(); self.len()];
         self.edges().for_each(|(from, to)| before[to].push(from));
         let (mut seen, mut found) = (vec![false; self.len()], Vec::new());
@@ -188,33 +191,35 @@ impl Digraph {
         order
     }
 
-    /// A smallest set of vertices without which there is no cycle, in order; of several, the one that a search
-    /// along shortest cycles finds first. Exponential in the size of the answer: after `most` steps of the
-    /// search the best set found so far is given, which is one, but perhaps not a smallest.
-    pub fn smallest_breaking_all_cycles(&self, most: u64) -> Vec<usize> {
+    /// Returns a minimum feedback vertex set, sorted: a smallest set of vertices whose removal leaves no
+    /// cycle.
+    ///
+    /// The search branches on shortest cycles, and takes time exponential in the size of the result. After
+    /// `max_steps` steps it returns the best set so far, which breaks all cycles but may not be minimal.
+    pub fn smallest_breaking_all_cycles(&self, max_steps: u64) -> Vec<usize> {
         let mut best = self.on_cycles();
-        let mut left = most.max(1);
+        let mut left = max_steps.max(1);
         self.break_cycles(&mut Vec::new(), &mut best, &mut left);
         best.sort_unstable();
         best
     }
 
-    fn break_cycles(&self, gone: &mut Vec<usize>, best: &mut Vec<usize>, left: &mut u64) {
-        if *left == 0 || gone.len() >= best.len() {
+    fn break_cycles(&self, removed: &mut Vec<usize>, best: &mut Vec<usize>, left: &mut u64) {
+        if *left == 0 || removed.len() >= best.len() {
             return;
         }
         *left -= 1;
         let Some(cycle) = self.cycle() else {
-            best.clone_from(gone);
+            best.clone_from(removed);
             return;
         };
-        // One vertex of every cycle has to go; the largest, which came last, is tried first.
+        // One vertex of the cycle must be removed. Try the largest first, which callers use for the newest.
         let mut members = cycle;
         members.sort_unstable_by(|a, b| b.cmp(a));
         for vertex in members {
-            gone.push(vertex);
-            self.only(|it| it != vertex).break_cycles(gone, best, left);
-            gone.pop();
+            removed.push(vertex);
+            self.only(|it| it != vertex).break_cycles(removed, best, left);
+            removed.pop();
         }
     }
 }
@@ -236,7 +241,7 @@ mod tests {
         graph
     }
 
-    /// By trying every order.
+    /// Searches all permutations for a topological order.
     fn has_order(graph: &Digraph, order: &mut Vec<usize>) -> bool {
         if order.len() == graph.len() {
             return graph.is_order(order);
@@ -252,7 +257,7 @@ mod tests {
         })
     }
 
-    /// By trying every set of vertices.
+    /// Returns the size of a minimum feedback vertex set, by trying all subsets.
     fn smallest(graph: &Digraph) -> usize {
         let sets = 0..1_u32 << graph.len();
         let breaks = |set: &u32| graph.only(|it| set & (1 << it) == 0).order().is_some();
@@ -260,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn orders_cycles_and_smallest_sets_agree_with_trying_everything() {
+    fn orders_cycles_and_feedback_sets_match_brute_force() {
         let mut rng = Rng::stream(1, Purpose::Workload, 0, 0);
         let (mut cyclic, mut several) = (0, 0);
         for _ in 0..3_000 {

@@ -1,9 +1,10 @@
-//! How stale reads of quorums are: what delays make of N, R and W.
+//! Monte Carlo estimates of stale reads with partial quorums (probabilistically bounded staleness).
 //!
-//! Bailis et al., *Probabilistically Bounded Staleness for Practical Partial Quorums* (2012), section 5.1. A write goes to all N
-//! replicas, which get it after W and acknowledge it after A; it is answered when W of them have. A read goes to all N, which
-//! get it after R and answer after S; it is answered by the first R of them. The read is fresh if one of those had the write
-//! when the read came.
+//! This is the WARS model of Bailis et al., *Probabilistically Bounded Staleness for Practical Partial
+//! Quorums* (2012), section 5.1. A write reaches each of the `n` replicas after a delay W, and its
+//! acknowledgement takes A. The write completes with the first `w` acknowledgements. A read reaches each
+//! replica after R, and its response takes S. The read completes with the first `r` responses, and is fresh
+//! if one of those replicas had the write when the read arrived.
 //!
 //! ```
 //! use distlab_components::staleness::{Delays, Quorum};
@@ -18,49 +19,54 @@
 use distlab_sim::{Distribution, Invalid, Purpose, Rng};
 use rayon::prelude::*;
 
-/// On how many replicas everything is, and how many of them answer a read and a write.
+/// The replication factor and the quorum sizes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
-    /// Replicas.
+    /// The number of replicas.
     pub n: u32,
-    /// Answers that a read waits for.
+    /// The number of responses that a read waits for.
     pub r: u32,
-    /// Acknowledgements that a write waits for.
+    /// The number of acknowledgements that a write waits for.
     pub w: u32,
 }
 
-/// How long messages between a coordinator and a replica take, with what the replica does first.
+/// The distributions of the one-way delays between a coordinator and a replica, including the replica's
+/// processing time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delays {
-    /// W: a write.
+    /// W: the delay of a write request.
     pub write: Distribution,
-    /// A: its acknowledgement.
+    /// A: the delay of a write's acknowledgement.
     pub ack: Distribution,
-    /// R: a read.
+    /// R: the delay of a read request.
     pub read: Distribution,
-    /// S: its answer.
+    /// S: the delay of a read's response.
     pub reply: Distribution,
 }
 
-/// What came of each of many writes, and of a read that follows. In nanoseconds.
+/// The results of many trials, each a write followed by a read. All values are in nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trials {
-    /// How long after the write's answer a read must begin to be fresh; at most 0: at once.
+    /// The time after the write's completion from which a read is fresh. At most 0 if it is fresh
+    /// immediately.
     pub fresh_after: Vec<i64>,
-    /// How long the write took.
+    /// The latency of the write.
     pub written: Vec<i64>,
-    /// How long the read took.
+    /// The latency of the read.
     pub read: Vec<i64>,
 }
 
-/// More replicas than that nobody simulates.
-pub const MOST_REPLICAS: u32 = 1_000;
+/// The maximum number of replicas.
+pub const MAX_REPLICAS: u32 = 1_000;
+#[doc(hidden)]
+pub use MAX_REPLICAS as MOST_REPLICAS;
 
-/// Trials that share a stream of random numbers: what comes out depends on no number of cores.
+/// The number of trials that share a random stream. It is fixed, so that results do not depend on the number
+/// of threads.
 const CHUNK: usize = 1 << 14;
 
 impl Delays {
-    /// Whether the distributions make sense.
+    /// Returns an error if a distribution is invalid.
     pub fn check(&self) -> Result<(), Invalid> {
         let all = [("write", &self.write), ("ack", &self.ack), ("read", &self.read), ("reply", &self.reply)];
         all.into_iter().try_for_each(|(name, it)| it.check().map_err(|error| error.within(name)))
@@ -68,9 +74,9 @@ impl Delays {
 }
 
 impl Quorum {
-    /// Whether the numbers make sense.
+    /// Returns an error if `n`, `r` or `w` is out of range.
     pub fn check(self) -> Result<(), Invalid> {
-        if !(1..=MOST_REPLICAS).contains(&self.n) {
+        if !(1..=MAX_REPLICAS).contains(&self.n) {
             return Err(Invalid::new("n", self.n, "from 1 to 1,000"));
         }
         for (name, it) in [("r", self.r), ("w", self.w)] {
@@ -81,8 +87,10 @@ impl Quorum {
         Ok(())
     }
 
-    /// Writes, each with one read after it. With `local`, each coordinator is one of the replicas, drawn for the write and for
-    /// the read, and these are the delays of its own copy. Whoever says that it must not go on gets what there is.
+    /// Simulates `trials` writes, each followed by one read.
+    ///
+    /// With `local`, the write and the read each have a random replica as coordinator, and `local` gives the
+    /// delays to that replica. Once `go_on` returns `false`, the remaining trials are skipped and stay 0.
     pub fn trials(
         self,
         delays: &Delays,
@@ -112,7 +120,7 @@ impl Quorum {
         all
     }
 
-    /// One write and the read after it.
+    /// Simulates one write and one read. Returns the three values of [`Trials`].
     #[inline]
     fn trial(
         self,
@@ -133,32 +141,34 @@ impl Quorum {
         }
         for (replica, copy) in copies.iter_mut().enumerate() {
             let delays = of(replica, reader);
-            let asked = delays.read.sample(rng);
-            (copy.answers, copy.ahead) = (asked + delays.reply.sample(rng), copy.ahead - asked);
+            let read_delay = delays.read.sample(rng);
+            (copy.response_time, copy.ahead) =
+                (read_delay + delays.reply.sample(rng), copy.ahead - read_delay);
         }
         let written = smallest(scratch, self.w as usize);
-        // The read began `t` after the write's answer and came `asked` later: fresh if the write had arrived by then.
+        // A read that starts `t` after the write completes reaches a replica `read_delay` later, and is fresh
+        // if the write has arrived by then.
         let (read, arrived) = if self.r == 1 {
             let first = copies.iter().copied().min().unwrap_or_default();
-            (first.answers, first.ahead)
+            (first.response_time, first.ahead)
         } else {
-            let last = copies.select_nth_unstable(self.r as usize - 1).1.answers;
+            let last = copies.select_nth_unstable(self.r as usize - 1).1.response_time;
             (last, copies[..self.r as usize].iter().map(|it| it.ahead).min().unwrap_or_default())
         };
         (arrived.saturating_sub(written), written, read)
     }
 }
 
-/// One replica in a trial. The first to answer is the least.
+/// One replica in a trial. Replicas are ordered by the time at which they respond to the read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Replica {
-    /// When its answer to the read is there.
-    answers: i64,
-    /// How much later the write comes than the read, if both begin at once.
+    /// The time from the start of the read until this replica's response arrives.
+    response_time: i64,
+    /// The arrival time of the write minus that of the read, if both start at the same time.
     ahead: i64,
 }
 
-/// The delays, as they are drawn.
+/// The samplers for the four delays.
 struct Samplers<'a> {
     write: Sampler<'a>,
     ack: Sampler<'a>,
@@ -181,9 +191,10 @@ impl<'a> Samplers<'a> {
     }
 }
 
-/// How a delay is drawn.
+/// A sampler for one delay.
 enum Sampler<'a> {
-    /// With this mean: what most formulas are about, and without a logarithm.
+    /// An exponential distribution with this mean. It is the most common case, and uses the faster ziggurat
+    /// method.
     Exponential(f64, &'a Layers),
     Other(&'a Distribution),
 }
@@ -195,22 +206,24 @@ impl Sampler<'_> {
             Self::Exponential(mean, layers) => {
                 ((mean * layers.exponential(rng) + 0.5) as i64).min(Distribution::LONGEST as i64)
             }
-            Self::Other(it) => it.sample(rng) as i64, // no duration is longer than half of what fits
+            Self::Other(it) => it.sample(rng) as i64, // durations are below `i64::MAX`
         }
     }
 }
 
-/// The area under the exponential curve, cut into layers of one size (Marsaglia and Tsang, *The Ziggurat Method for
-/// Generating Random Variables*, 2000): nearly every point of a layer is under the curve, and needs no logarithm.
+/// The ziggurat for the exponential distribution: the area under the density, cut into layers of equal area
+/// (Marsaglia and Tsang, *The Ziggurat Method for Generating Random Variables*, 2000). Nearly all points of a
+/// layer are under the curve, so most samples need no logarithm.
 struct Layers {
-    /// Where each layer ends, from the lowest on; that counts as wider, since it has the tail.
+    /// The right edge of each layer, from the bottom up. The bottom layer is widened to include the area of
+    /// the tail.
     ends: [f64; LAYERS + 1],
-    /// How high the curve is there.
+    /// The density at each edge.
     heights: [f64; LAYERS + 1],
 }
 
 const LAYERS: usize = 256;
-/// Where the tail begins, if there are so many layers.
+/// The start of the tail for a ziggurat with 256 layers.
 const TAIL: f64 = 7.697_117_470_131_05;
 
 impl Layers {
@@ -227,26 +240,26 @@ impl Layers {
         Self { ends, heights }
     }
 
-    /// A number from the exponential distribution of mean 1.
+    /// Samples the exponential distribution with mean 1.
     #[inline]
     fn exponential(&self, rng: &mut Rng) -> f64 {
         let bits = rng.next_u64();
         let layer = bits as usize % LAYERS;
         let x = (bits >> 11) as f64 * (1.0 / (1_u64 << 53) as f64) * self.ends[layer];
-        if x < self.ends[layer + 1] { x } else { self.at_the_edge(layer, x, rng) }
+        if x < self.ends[layer + 1] { x } else { self.sample_edge(layer, x, rng) }
     }
 
     #[cold]
-    fn at_the_edge(&self, layer: usize, x: f64, rng: &mut Rng) -> f64 {
+    fn sample_edge(&self, layer: usize, x: f64, rng: &mut Rng) -> f64 {
         if layer == 0 {
-            return TAIL - libm::log(1.0 - rng.unit()); // what is left of it looks as all of it does
+            return TAIL - libm::log(1.0 - rng.unit()); // the distribution is memoryless
         }
         let (low, high) = (self.heights[layer], self.heights[layer + 1]);
         if low + (high - low) * rng.unit() < libm::exp(-x) { x } else { self.exponential(rng) }
     }
 }
 
-/// The `nth` smallest, counted from 1.
+/// Returns the `nth` smallest value, counted from 1.
 #[inline]
 fn smallest(values: &mut [i64], nth: usize) -> i64 {
     match nth {
@@ -283,9 +296,10 @@ mod tests {
         }
     }
 
-    /// Slow writes and instant answers: who answers first says nothing about who has the write.
+    /// With very slow writes, the order of the read responses is independent of which replicas have the
+    /// write.
     #[test]
-    fn with_slow_writes_alone_it_is_the_closed_form() {
+    fn slow_writes_match_the_closed_form() {
         let instant = Distribution::Constant(0);
         let reply = Distribution::Uniform { min: 0, max: MS };
         let delays = Delays {
@@ -294,7 +308,7 @@ mod tests {
             read: instant,
             reply,
         };
-        // C(n - w, r) / C(n, r) of all reads miss it.
+        // A fraction C(n - w, r) / C(n, r) of all reads misses the write.
         for (n, r, w, misses) in [(3, 1, 1, 2.0 / 3.0), (3, 1, 2, 1.0 / 3.0), (5, 2, 2, 0.3)] {
             let found = fresh(Quorum { n, r, w }, &delays, None);
             assert!((found - (1.0 - misses)).abs() < 0.007, "{n} {r} {w}: {found}");
@@ -302,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_coordinators_own_copy_is_there_at_once() {
+    fn a_coordinator_has_its_own_writes_immediately() {
         let (delays, own) = (
             exponential(1_000 * MS, MS),
             Delays {
@@ -313,7 +327,7 @@ mod tests {
             },
         );
         let found = fresh(Quorum { n: 4, r: 1, w: 1 }, &delays, Some(&own));
-        assert!((found - 0.25).abs() < 0.01, "only if both have one coordinator: {found}");
+        assert!((found - 0.25).abs() < 0.01, "a read is fresh only at the write's coordinator: {found}");
     }
 
     #[test]
@@ -327,7 +341,8 @@ mod tests {
         );
         let mut drawn: Vec<f64> = (0..1_000_000).map(|_| layers.exponential(&mut rng)).collect();
         drawn.sort_unstable_by(f64::total_cmp);
-        // The greatest distance from the true share of shorter ones (Kolmogorov, Smirnov): above this once in a million.
+        // Kolmogorov-Smirnov test. A correct sampler exceeds this distance with a probability of one in a
+        // million.
         let share = |at: usize| at as f64 / drawn.len() as f64;
         let distance =
             (0..drawn.len()).map(|at| (1.0 - libm::exp(-drawn[at]) - share(at)).abs()).fold(0.0, f64::max);
@@ -337,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn chunks_do_not_matter_and_who_is_stopped_stops() {
+    fn results_are_independent_of_chunks_and_cancellation_works() {
         let (quorum, delays) = (Quorum { n: 3, r: 2, w: 1 }, exponential(MS, MS));
         let many = quorum.trials(&delays, None, 2 * CHUNK + 5, 1, &|| true);
         let few = quorum.trials(&delays, None, CHUNK + 1, 1, &|| true);

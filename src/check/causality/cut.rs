@@ -1,42 +1,43 @@
-//! Cuts through an execution: what of it is inside, and whether that could have been all at some time.
+//! Cuts through an execution, and the check whether a cut is consistent (closed under happens-before).
 use super::{Causality, Error};
 
-/// Why a cut is not consistent: something inside whose cause is outside.
+/// A reason why a cut is inconsistent: an event inside the cut has a cause outside it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Gap {
-    /// A message that is received inside and sent outside.
+    /// A message is delivered inside the cut but sent outside it.
     Message {
         /// The row of the send.
         send: usize,
         /// The row of the delivery.
         delivery: usize,
     },
-    /// An event inside whose node did something outside before it.
+    /// An event is inside the cut, but an earlier event of the same node is outside it.
     Earlier {
-        /// The row outside.
+        /// The row of the earlier event, outside the cut.
         missing: usize,
-        /// The row inside.
+        /// The row of the later event, inside the cut.
         present: usize,
     },
 }
 
-/// What a cut says.
+/// The result of checking a cut.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
-    /// What contradicts it; none: it is consistent.
+    /// The violations of consistency. Empty if the cut is consistent.
     pub gaps: Vec<Gap>,
-    /// Messages sent inside and received outside, as pairs of send and delivery: in transit where it cuts.
+    /// The messages that are sent inside the cut and delivered outside it, as pairs of the send row and the
+    /// delivery row.
     pub in_transit: Vec<(usize, usize)>,
 }
 
 impl Causality {
-    /// A cut of the first `frontier[node]` events of each node. O(deliveries).
+    /// Checks the cut that contains the first `frontier[node]` events of each node, in O(deliveries) time.
     pub fn cut_at(&self, frontier: &[u32]) -> Cut {
         let layout = self.layout();
-        self.cut(|row| layout.place(row) <= frontier[layout.node(row)])
+        self.cut(|row| layout.local_index(row) <= frontier[layout.node(row)])
     }
 
-    /// A cut of the events in the rows of a mask. Rows that are no events do not count. O(rows).
+    /// Checks the cut given by a mask of rows, in O(rows) time. Ignores rows that are not events.
     pub fn cut_of(&self, inside: &[bool]) -> Result<Cut, Error> {
         let layout = self.layout();
         if inside.len() != layout.rows() {

@@ -1,48 +1,49 @@
-//! The events of an execution in their chains, and which send each delivery belongs to.
+//! The structure of an execution: the sequence of events on each node, and the send that matches each
+//! delivery.
 use distlab_sim::RowKind;
 use rustc_hash::FxBuildHasher;
 
 use super::Error;
 
-/// No row, no delivery, no node.
+/// The sentinel for a missing row, delivery or node.
 pub const NONE: u32 = u32::MAX;
 
-/// An execution as columns, a row each, in the order in which things happened.
+/// An execution in columnar form, with its rows in chronological order.
 #[derive(Clone, Copy, Debug)]
 pub struct Columns<'a> {
-    /// Where it happened; at no node of the execution: the row is no event.
+    /// The node of each row. A row with an ID outside the execution's nodes is not an event.
     pub node: &'a [u32],
-    /// What happened: codes of [`RowKind`].
+    /// The kind of each row, as a [`RowKind`] code.
     pub kind: &'a [u8],
-    /// Which message it is about: equal in a send and its delivery.
+    /// The message ID of each row. A send and its delivery have the same ID.
     pub id: &'a [u64],
-    /// For a copy of a message: the id of the message.
+    /// For a duplicated message, the ID of the original.
     pub cause: &'a [u64],
 }
 
-/// A message that arrived.
+/// A message delivery, linked to its send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Delivery {
-    /// The row of its arrival.
+    /// The row of the delivery.
     pub row: u32,
-    /// The row of its send.
+    /// The row of the send.
     pub send: u32,
-    /// The delivery before it at the same node; [`NONE`]: it is the first.
+    /// The index of the previous delivery at the same node, or [`NONE`] for the first.
     pub previous: u32,
 }
 
-/// Chains, and who sent what is received.
+/// The sequence of events on each node, and the send that matches each delivery.
 #[derive(Clone, Debug)]
 pub struct Layout {
     nodes: usize,
-    /// The node of each row; [`NONE`]: no event.
+    /// The node of each row, or [`NONE`] if the row is not an event.
     node: Vec<u32>,
-    /// The place of each event in its chain, from 1.
-    place: Vec<u32>,
-    /// The last delivery at the node up to here, this row included.
+    /// The index of each event among the events of its node, from 1.
+    local_index: Vec<u32>,
+    /// For each row, the index of the latest delivery at its node, up to and including that row.
     delivery: Vec<u32>,
     deliveries: Vec<Delivery>,
-    /// Deliveries whose send is not in the trace.
+    /// The number of deliveries whose send is not in the trace.
     unmatched: usize,
 }
 
@@ -59,7 +60,7 @@ impl Layout {
         let mut layout = Self {
             nodes,
             node: Vec::with_capacity(rows),
-            place: Vec::with_capacity(rows),
+            local_index: Vec::with_capacity(rows),
             delivery: Vec::with_capacity(rows),
             deliveries: Vec::new(),
             unmatched: 0,
@@ -67,15 +68,15 @@ impl Layout {
         let mut last = vec![(0_u32, NONE); nodes];
         for row in 0..rows {
             let kind = columns.kind[row];
-            // A drop happens in the network, and a copy is made there.
-            let nowhere = kind == RowKind::Drop as u8 || kind == RowKind::Duplicate as u8;
+            // Drops and duplications happen in the network, not at a node.
+            let in_network = kind == RowKind::Drop as u8 || kind == RowKind::Duplicate as u8;
             let node = columns.node[row];
-            if nowhere || node as usize >= nodes {
+            if in_network || node as usize >= nodes {
                 layout.push(NONE, 0, NONE);
                 continue;
             }
-            let (place, delivery) = &mut last[node as usize];
-            *place += 1;
+            let (local_index, delivery) = &mut last[node as usize];
+            *local_index += 1;
             if kind == RowKind::Deliver as u8 {
                 match sends.row_of(columns.id[row]) {
                     Some(send) if send as usize >= row => {
@@ -89,73 +90,75 @@ impl Layout {
                     _ => layout.unmatched += 1,
                 }
             }
-            let (place, delivery) = (*place, *delivery);
-            layout.push(node, place, delivery);
+            let (local_index, delivery) = (*local_index, *delivery);
+            layout.push(node, local_index, delivery);
         }
         Ok(layout)
     }
 
-    fn push(&mut self, node: u32, place: u32, delivery: u32) {
+    fn push(&mut self, node: u32, local_index: u32, delivery: u32) {
         self.node.push(node);
-        self.place.push(place);
+        self.local_index.push(local_index);
         self.delivery.push(delivery);
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn nodes(&self) -> usize {
         self.nodes
     }
 
-    /// How many rows there are.
+    /// Returns the number of rows.
     pub fn rows(&self) -> usize {
         self.node.len()
     }
 
-    /// How many deliveries have no send in the trace: its ring has let it go, and what it carried is not known.
+    /// Returns the number of deliveries whose send was evicted from the trace's ring buffer. Their causal
+    /// past is incomplete.
     pub fn unmatched(&self) -> usize {
         self.unmatched
     }
 
-    /// Whether the row is an event of a node.
+    /// Returns `true` if the row is an event of a node.
     #[inline]
     pub fn is_event(&self, row: usize) -> bool {
         self.node[row] != NONE
     }
 
-    /// The node of an event.
+    /// Returns the node of an event.
     #[inline]
     pub fn node(&self, row: usize) -> usize {
         self.node[row] as usize
     }
 
-    /// The nodes of all rows; [`NONE`]: no event.
+    /// Returns the node of every row, with [`NONE`] for rows that are not events.
     pub fn node_column(&self) -> &[u32] {
         &self.node
     }
 
-    /// The place of an event in its chain, from 1; its node's own entry in its stamp.
+    /// Returns the index of an event on its node, from 1. It is the node's own entry in the event's vector
+    /// timestamp.
     #[inline]
-    pub fn place(&self, row: usize) -> u32 {
-        self.place[row]
+    pub fn local_index(&self, row: usize) -> u32 {
+        self.local_index[row]
     }
 
-    /// The places of all rows; 0: no event.
-    pub fn place_column(&self) -> &[u32] {
-        &self.place
+    /// Returns the [local index](Self::local_index) of every row, with 0 for rows that are not events.
+    pub fn local_index_column(&self) -> &[u32] {
+        &self.local_index
     }
 
-    /// The last delivery at the node of an event, up to and including it.
+    /// Returns the index of the latest delivery at the event's node, up to and including the event.
     #[inline]
     pub fn delivery_before(&self, row: usize) -> Option<usize> {
         (self.delivery[row] != NONE).then_some(self.delivery[row] as usize)
     }
 
-    /// All deliveries whose send is known, in the order of their rows.
+    /// Returns all deliveries whose send is known, in row order.
     pub fn delivery_column(&self) -> &[Delivery] {
         &self.deliveries
     }
 
-    /// The row of the send whose message is received in `row`, if that is a delivery.
+    /// Returns the row of the matching send if `row` is a delivery.
     #[inline]
     pub fn send_of(&self, row: usize) -> Option<usize> {
         let last = self.deliveries[self.delivery_before(row)?];
@@ -163,14 +166,14 @@ impl Layout {
     }
 }
 
-/// The row of each send, by the id of its message.
+/// A map from message IDs to the rows of their sends.
 enum Sends {
-    /// Ids that lie close together: the usual case, for they are counted.
-    Near {
+    /// A dense table, for IDs in a narrow range. This is the usual case, because IDs come from a counter.
+    Dense {
         first: u64,
         rows: Vec<u32>,
     },
-    Far(indexmap::IndexMap<u64, u32, FxBuildHasher>),
+    Sparse(indexmap::IndexMap<u64, u32, FxBuildHasher>),
 }
 
 impl Sends {
@@ -180,11 +183,11 @@ impl Sends {
             || columns.kind.iter().zip(columns.id).filter(move |(kind, _)| sends(**kind)).map(|(_, id)| *id);
         let (first, last) = ids().fold((u64::MAX, 0), |(low, high), id| (low.min(id), high.max(id)));
         let mut found = match last.checked_sub(first) {
-            // Other things than messages take numbers too.
+            // IDs have gaps, because the counter also numbers other events.
             Some(width) if width <= 16 * (columns.node.len() as u64 + 64) => {
-                Self::Near { first, rows: vec![NONE; width as usize + 1] }
+                Self::Dense { first, rows: vec![NONE; width as usize + 1] }
             }
-            _ => Self::Far(indexmap::IndexMap::with_hasher(FxBuildHasher)),
+            _ => Self::Sparse(indexmap::IndexMap::with_hasher(FxBuildHasher)),
         };
         for row in 0..columns.node.len() {
             let kind = columns.kind[row];
@@ -199,8 +202,8 @@ impl Sends {
         found
     }
 
-    /// The send of the message that a row copies: the message that it names as its cause, if that is the node's own,
-    /// or else the row before it.
+    /// Returns the send of the message that `row` duplicates. That is the message in its `cause` column if
+    /// the same node sent it, and otherwise the preceding row.
     fn original(&self, columns: &Columns, row: usize) -> Option<u32> {
         let own = |send: &u32| columns.node[*send as usize] == columns.node[row];
         let before = row.checked_sub(1).filter(|before| columns.kind[*before] == RowKind::Send as u8);
@@ -210,8 +213,8 @@ impl Sends {
 
     fn insert(&mut self, id: u64, row: u32) {
         match self {
-            Self::Near { first, rows } => rows[(id - *first) as usize] = row,
-            Self::Far(rows) => {
+            Self::Dense { first, rows } => rows[(id - *first) as usize] = row,
+            Self::Sparse(rows) => {
                 rows.insert(id, row);
             }
         }
@@ -220,11 +223,11 @@ impl Sends {
     #[inline]
     fn row_of(&self, id: u64) -> Option<u32> {
         match self {
-            Self::Near { first, rows } => {
+            Self::Dense { first, rows } => {
                 let at = usize::try_from(id.checked_sub(*first)?).ok()?;
                 rows.get(at).copied().filter(|row| *row != NONE)
             }
-            Self::Far(rows) => rows.get(&id).copied(),
+            Self::Sparse(rows) => rows.get(&id).copied(),
         }
     }
 }

@@ -1,17 +1,18 @@
-//! Who can have caused what: the happens-before order of a recorded execution (Lamport 1978; notes, Definition 3.4).
+//! The happens-before order of a recorded execution (Lamport 1978; lecture notes, Definition 3.4).
 //!
-//! An event is a row of a trace at a node. Events of one node form a chain, and a delivery follows its send; the
-//! order is what follows from these two. Every event has a vector stamp ([`Causality::entry`]), but an execution of
-//! `n` nodes does not keep `n` numbers for each event:
+//! An event is a row of a trace that belongs to a node. The order is the transitive closure of two rules: the
+//! events of one node are ordered, and a send precedes its delivery. Every event has a vector timestamp
+//! ([`Causality::entry`]), but for `n` nodes the module stores far fewer than `n` integers per event:
 //!
-//! - between two deliveries the vector of a node changes in its own entry only, which is the event's place in its
-//!   chain: events share the vector of the last delivery before them ([`Layout`]);
-//! - the vectors of deliveries are cut into windows. What is kept of each is what is alive where it begins: a vector
-//!   for each node, and one for each message under way; the rest is worked out again when somebody asks, and kept
-//!   as long as it fits into a budget (`vectors.rs`).
+//! - Between two deliveries only the node's own entry changes, and that entry is the event's index on its
+//!   node. So events share the vector of the preceding delivery ([`Layout`]).
+//! - Deliveries are divided into windows. Each window has a checkpoint of the vectors that are live at its
+//!   start: one for each node and one for each message in flight. The other vectors are recomputed on demand
+//!   and cached within a memory budget (`vectors.rs`).
 
 mod cut;
 mod layout;
+mod old_names;
 mod path;
 mod vectors;
 
@@ -20,40 +21,40 @@ use distlab_components::clocks::Relation;
 pub use layout::{Columns, Delivery, Layout, NONE};
 use vectors::Vectors;
 
-/// How much memory the vectors may take, where nothing else is said: 512 MiB.
+/// The default memory budget for vector timestamps: 512 MiB.
 pub const BUDGET_BYTES: usize = 512 << 20;
 
-/// Why an execution cannot be ordered, or a question not answered.
+/// An error in a trace, or in a query about its order.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Columns of different lengths.
+    /// The input columns have different lengths.
     #[error("columns of different lengths: {0}")]
     Ragged(&'static str),
-    /// More rows than are counted.
+    /// The trace has more rows than a `u32` can index.
     #[error("more than 2^32 - 2 rows")]
     TooLong,
-    /// A message that arrives before it is sent.
+    /// A message is delivered before it is sent.
     #[error("row {row}: message {id} is delivered before it is sent, in row {send}")]
     Reversed {
-        /// The delivery.
+        /// The row of the delivery.
         row: usize,
-        /// The message.
+        /// The ID of the message.
         id: u64,
-        /// The send.
+        /// The row of the send.
         send: usize,
     },
-    /// No such row.
+    /// A row index is out of range.
     #[error("row {row}: there are {rows} rows")]
     UnknownRow {
-        /// What was asked for.
+        /// The requested row.
         row: usize,
-        /// How many there are.
+        /// The number of rows in the trace.
         rows: usize,
     },
-    /// A row that is no event of a node.
-    #[error("row {row} is no event of a node: it has no place in the order")]
+    /// A row does not belong to any node, such as a message drop.
+    #[error("row {row} is not an event of a node, so it is not part of the happens-before order")]
     NoEvent {
-        /// What was asked for.
+        /// The requested row.
         row: usize,
     },
 }
@@ -78,29 +79,30 @@ pub struct Causality {
 }
 
 impl Causality {
-    /// Orders the rows of an execution of `nodes` nodes. O(rows + deliveries x nodes).
+    /// Computes the order of an execution with `nodes` nodes, in O(rows + deliveries x nodes) time.
     pub fn new(columns: &Columns, nodes: usize, budget_bytes: usize) -> Result<Self, Error> {
         let layout = Layout::new(columns, nodes)?;
         let vectors = Vectors::new(&layout, budget_bytes);
         Ok(Self { layout, vectors })
     }
 
-    /// Chains, and who sent what is received.
+    /// Returns the events of each node, and the send that matches each delivery.
     pub fn layout(&self) -> &Layout {
         &self.layout
     }
 
-    /// How much memory the vectors take now.
+    /// Returns the number of bytes that the vectors currently use.
     pub fn vector_bytes(&self) -> usize {
         self.vectors.bytes()
     }
 
-    /// The entry of `node` in the vector stamp of the event in `row`: how many events of that node happened before
-    /// it or are it. By the standard rule: every event counts, sends and deliveries included.
+    /// Returns the entry for `node` in the vector timestamp of the event in `row`: the number of events of
+    /// that node that happened before it, plus the event itself on its own node. Every event counts,
+    /// including sends and deliveries.
     pub fn entry(&mut self, row: usize, node: usize) -> Result<u32, Error> {
         self.event(row)?;
         if self.layout.node(row) == node {
-            return Ok(self.layout.place(row));
+            return Ok(self.layout.local_index(row));
         }
         Ok(match self.layout.delivery_before(row) {
             Some(delivery) => self.vectors.row(&self.layout, delivery)[node],
@@ -108,26 +110,26 @@ impl Causality {
         })
     }
 
-    /// Writes the vector stamp of the event in `row`.
+    /// Writes the vector timestamp of the event in `row` into `stamp`.
     pub fn stamp(&mut self, row: usize, stamp: &mut [u32]) -> Result<(), Error> {
         self.event(row)?;
         match self.layout.delivery_before(row) {
             Some(delivery) => stamp.copy_from_slice(self.vectors.row(&self.layout, delivery)),
             None => stamp.fill(0),
         }
-        stamp[self.layout.node(row)] = self.layout.place(row);
+        stamp[self.layout.node(row)] = self.layout.local_index(row);
         Ok(())
     }
 
-    /// Whether the event in row `a` happened before that in row `b`.
+    /// Returns `true` if the event in row `a` happened before the event in row `b`.
     pub fn happens_before(&mut self, a: usize, b: usize) -> Result<bool, Error> {
         self.event(a)?;
-        let (node, place) = (self.layout.node(a), self.layout.place(a));
-        Ok(a != b && self.entry(b, node)? >= place)
+        let (node, local_index) = (self.layout.node(a), self.layout.local_index(a));
+        Ok(a != b && self.entry(b, node)? >= local_index)
     }
 
-    /// For each pair of rows, whether the event in the first happened before that in the second. The pairs are looked
-    /// at in the order of their windows, so that each window is worked out once.
+    /// Returns, for each pair of rows, whether the first event happened before the second. Processes the
+    /// pairs in window order, so that each window is computed only once.
     pub fn happen_before(&mut self, pairs: &[(u32, u32)]) -> Result<Vec<bool>, Error> {
         for (a, b) in pairs {
             self.event(*a as usize)?;
@@ -143,7 +145,7 @@ impl Causality {
         Ok(found)
     }
 
-    /// How the event in row `a` stands to that in row `b`.
+    /// Returns the causal relation of the event in row `a` to the event in row `b`.
     pub fn relation(&mut self, a: usize, b: usize) -> Result<Relation, Error> {
         Ok(match (self.happens_before(a, b)?, self.happens_before(b, a)?) {
             (true, _) => Relation::Before,
@@ -153,22 +155,23 @@ impl Causality {
         })
     }
 
-    /// The rows of all that happened before the event in `row`, as a mask; the event itself is not among them.
+    /// Returns a mask of the rows that happened before the event in `row`, excluding that event.
     pub fn past(&mut self, row: usize) -> Result<Vec<bool>, Error> {
         let mut stamp = vec![0; self.layout.nodes()];
         self.stamp(row, &mut stamp)?;
         let happened = |other: usize| {
             other != row && self.layout.is_event(other) && {
-                self.layout.place(other) <= stamp[self.layout.node(other)]
+                self.layout.local_index(other) <= stamp[self.layout.node(other)]
             }
         };
         Ok((0..self.layout.rows()).map(happened).collect())
     }
 
-    /// The rows of all that happened after the event in `row`, as a mask.
+    /// Returns a mask of the rows that happened after the event in `row`.
     pub fn future(&mut self, row: usize) -> Result<Vec<bool>, Error> {
         self.event(row)?;
-        // A chain is in the future from the first of its events on that is: one pass, in the order of rows.
+        // Once an event of a node is in the future, so are all its later events. One pass in row order
+        // suffices.
         let mut reached = vec![false; self.layout.nodes()];
         let mut future = vec![false; self.layout.rows()];
         for other in row..self.layout.rows() {

@@ -1,15 +1,16 @@
-//! Chains of causes: the longest ones, and what an event waited for.
+//! Causal chains: Lamport timestamps, the longest chain, and the critical path of an event.
 use super::layout::NONE;
 use super::{Causality, Error};
 
 impl Causality {
-    /// The Lamport stamp of every row by the standard rule: the length of the longest chain of causes that ends with
-    /// it; 0 for rows that are no events. O(rows).
+    /// Returns the Lamport timestamp of every row, which is the length of the longest causal chain that ends
+    /// there. Rows that are not events get 0. Takes O(rows) time.
     pub fn lamport(&self) -> Vec<u32> {
         self.chains().0
     }
 
-    /// The rows of a longest chain of causes. Of equally long ones the one that ends first.
+    /// Returns the rows of a longest causal chain. Among equally long chains, returns the one that ends
+    /// first.
     pub fn longest_chain(&self) -> Vec<usize> {
         let (lengths, causes) = self.chains();
         let Some(longest) = lengths.iter().max().filter(|length| **length > 0) else { return vec![] };
@@ -24,7 +25,8 @@ impl Causality {
         chain
     }
 
-    /// Length and last cause of the longest chain that ends with each row; of equally long ones through the message.
+    /// Returns, for each row, the length of the longest chain that ends there and its predecessor in that
+    /// chain. Ties prefer the message.
     fn chains(&self) -> (Vec<u32>, Vec<u32>) {
         let layout = self.layout();
         let (mut lengths, mut causes) = (vec![0; layout.rows()], vec![NONE; layout.rows()]);
@@ -41,8 +43,8 @@ impl Causality {
         (lengths, causes)
     }
 
-    /// What the event in `row` waited for: from it back to the cause that came last, and so on, to an event without a
-    /// cause; the oldest row first. A step to another node is a message.
+    /// Returns the critical path of the event in `row`, oldest row first. It follows the latest direct cause
+    /// of each event back to an event without a cause. Each step between nodes is a message.
     pub fn critical_path(&self, row: usize) -> Result<Vec<usize>, Error> {
         self.event(row)?;
         let layout = self.layout();
@@ -50,7 +52,7 @@ impl Causality {
         let mut last = vec![NONE; layout.nodes()];
         for row in (0..=row).filter(|row| layout.is_event(*row)) {
             let local = &mut last[layout.node(row)];
-            // Rows are in the order of time: of two causes the later row came last.
+            // Rows are in chronological order, so the later cause has the larger row.
             before[row] = match (layout.send_of(row), *local) {
                 (Some(send), NONE) => send as u32,
                 (Some(send), local) => local.max(send as u32),

@@ -1,10 +1,10 @@
-//! Random executions, against the transitive closure of the definition.
+//! Tests that compare the order of random executions with the transitive closure from its definition.
 use distlab_sim::{Purpose, Rng, RowKind};
 
 use super::vectors::Vectors;
 use super::*;
 
-/// An execution as columns that it owns.
+/// An execution that owns its columns.
 #[derive(Default)]
 struct Execution {
     node: Vec<u32>,
@@ -25,7 +25,8 @@ impl Execution {
         Columns { node: &self.node, kind: &self.kind, id: &self.id, cause: &self.cause }
     }
 
-    /// Messages that are lost, doubled, overtake each other, or wait long; rows that are no events.
+    /// Generates an execution with lost, duplicated, reordered and delayed messages, and with rows that are
+    /// not events.
     fn random(rng: &mut Rng, nodes: u32, rows: usize, far: bool) -> Self {
         let mut it = Self::default();
         let mut network: Vec<(u64, u32)> = Vec::new();
@@ -61,7 +62,7 @@ impl Execution {
         it
     }
 
-    /// Which rows happened before which, from the definition.
+    /// Computes the happens-before matrix directly from the definition.
     fn closure(&self) -> Vec<Vec<bool>> {
         let rows = self.node.len();
         let mut before = vec![vec![false; rows]; rows];
@@ -132,12 +133,12 @@ fn the_order_is_the_transitive_closure_of_chains_and_messages() {
                 assert_eq!(*count as usize, expected, "seed {seed}");
             }
         }
-        chains_are_chains(&order, &before, &execution, seed);
-        cuts_are_consistent_if_closed(&order, &before, &execution, &mut rng);
+        check_chains(&order, &before, &execution, seed);
+        check_cuts(&order, &before, &execution, &mut rng);
     }
 }
 
-fn chains_are_chains(order: &Causality, before: &[Vec<bool>], execution: &Execution, seed: u64) {
+fn check_chains(order: &Causality, before: &[Vec<bool>], execution: &Execution, seed: u64) {
     let lamport = order.lamport();
     let mut longest = 0;
     for (row, length) in lamport.iter().enumerate() {
@@ -149,7 +150,7 @@ fn chains_are_chains(order: &Causality, before: &[Vec<bool>], execution: &Execut
             let path = order.critical_path(row).unwrap();
             assert_eq!(path.last(), Some(&row));
             assert!(path.windows(2).all(|pair| before[pair[1]][pair[0]]), "seed {seed}");
-            // Nothing that an event of the path depends on came later than the event before it on the path.
+            // Each event's predecessor on the path is its latest cause.
             let latest = |row: usize| (0..row).rev().find(|cause| before[row][*cause]);
             assert!(path.windows(2).all(|pair| latest(pair[1]) == Some(pair[0])), "seed {seed}");
             assert_eq!(latest(path[0]), None, "seed {seed}");
@@ -160,12 +161,7 @@ fn chains_are_chains(order: &Causality, before: &[Vec<bool>], execution: &Execut
     assert!(chain.windows(2).all(|pair| before[pair[1]][pair[0]]), "seed {seed}");
 }
 
-fn cuts_are_consistent_if_closed(
-    order: &Causality,
-    before: &[Vec<bool>],
-    execution: &Execution,
-    rng: &mut Rng,
-) {
+fn check_cuts(order: &Causality, before: &[Vec<bool>], execution: &Execution, rng: &mut Rng) {
     let rows = execution.node.len();
     for _ in 0..10 {
         let (density, cut_at) = (rng.below(3), rng.below(rows as u64 + 1) as usize);
@@ -177,9 +173,9 @@ fn cuts_are_consistent_if_closed(
         assert_eq!(cut.gaps.is_empty(), closed, "{cut:?}");
         let mut frontier = vec![0; order.layout().nodes()];
         for row in events().filter(|row| *row < cut_at) {
-            frontier[order.layout().node(row)] = order.layout().place(row);
+            frontier[order.layout().node(row)] = order.layout().local_index(row);
         }
-        // A moment of the run is always consistent.
+        // A cut at one point in time is always consistent.
         let moment = order.cut_at(&frontier);
         assert_eq!(moment.gaps, [], "a cut at a time");
         for (send, delivery) in moment.in_transit {
@@ -189,7 +185,7 @@ fn cuts_are_consistent_if_closed(
 }
 
 #[test]
-fn windows_that_were_forgotten_are_worked_out_again() {
+fn evicted_windows_are_recomputed() {
     let mut rng = Rng::stream(3, Purpose::Node, 0, 0);
     let execution = Execution::random(&mut rng, 9, 3000, false);
     let all: Vec<_> = (0..execution.node.len()).filter(|row| execution.is_event(*row)).collect();
@@ -207,7 +203,7 @@ fn windows_that_were_forgotten_are_worked_out_again() {
     let bytes = tight.vector_bytes();
     let backwards: Vec<_> = all.iter().rev().copied().collect();
     assert_eq!(stamps(&mut tight, &backwards), expected.iter().rev().cloned().collect::<Vec<_>>());
-    assert_eq!(tight.vector_bytes() / 64, bytes / 64, "one window is known at a time");
+    assert_eq!(tight.vector_bytes() / 64, bytes / 64, "only one window is cached at a time");
 }
 
 #[test]
@@ -226,14 +222,14 @@ fn the_two_cuts_of_figure_2_1() {
 }
 
 #[test]
-fn what_cannot_be_ordered_is_refused() {
+fn invalid_traces_and_rows_are_rejected() {
     let mut it = Execution::default();
     it.push(RowKind::Deliver, 0, 5, 0);
     it.push(RowKind::Send, 1, 5, 0);
     it.push(RowKind::Fault, NONE, 0, 0);
     let error = Causality::new(&it.columns(), 2, 0).unwrap_err();
     assert_eq!(error.to_string(), "row 0: message 5 is delivered before it is sent, in row 1");
-    it.id[0] = 6; // its send is not there
+    it.id[0] = 6; // no send has this ID
     let mut order = Causality::new(&it.columns(), 2, 0).unwrap();
     assert_eq!(order.layout().unmatched(), 1);
     assert_eq!(order.relation(0, 9), Err(Error::UnknownRow { row: 9, rows: 3 }));

@@ -1,104 +1,110 @@
-//! The vectors of deliveries, in windows that are worked out when they are asked for.
+//! The vector timestamps of deliveries, computed on demand in windows and cached.
 use std::collections::VecDeque;
 
 use super::layout::{Delivery, Layout, NONE};
 
-/// What is alive where a window begins: the last vector of each node, and those of messages under way.
+/// The vectors that are live at the start of a window: the latest one of each node, and those of messages in
+/// flight.
 #[derive(Clone, Debug)]
-struct Start {
-    /// Which deliveries' vectors, ascending.
+struct Checkpoint {
+    /// The indexes of the deliveries to which the vectors belong, in ascending order.
     alive: Box<[u32]>,
-    /// The vectors, one behind the other.
+    /// The vectors, concatenated.
     vectors: Box<[u32]>,
 }
 
-/// The vectors of all deliveries: of delivery `i`, how many events of each node happened before it. The entry of the
-/// delivery's own node is not kept up to date: it is the event's place in its chain.
+/// The vector timestamps of all deliveries. Each counts, for every node, the events that happened before the
+/// delivery. The entry for the delivery's own node is not maintained, because it equals the event's local
+/// index.
 #[derive(Clone, Debug)]
 pub(super) struct Vectors {
     nodes: usize,
-    /// How many deliveries a window has.
+    /// The number of deliveries in a window.
     window: usize,
-    starts: Vec<Start>,
-    /// The vectors of a window, one behind the other, where they are known.
-    known: Vec<Option<Box<[u32]>>>,
-    /// Which windows are known, the first to be forgotten first.
+    checkpoints: Vec<Checkpoint>,
+    /// The concatenated vectors of each window, if the window is cached.
+    cached: Vec<Option<Box<[u32]>>>,
+    /// The cached windows, in FIFO eviction order.
     order: VecDeque<usize>,
-    /// How many windows may be known.
+    /// The maximum number of cached windows.
     capacity: usize,
 }
 
-/// The fewest deliveries of a window.
-const SHORTEST: usize = 4096;
-/// Deliveries of a window for each node: what is kept of a window is a vector for each node.
-const PER_NODE: usize = 16;
+/// The minimum number of deliveries in a window.
+const MIN_WINDOW: usize = 4096;
+/// The number of deliveries in a window per node. Windows grow with the cluster because a checkpoint has a
+/// vector for each node.
+const WINDOW_PER_NODE: usize = 16;
 
 impl Vectors {
     pub(super) fn new(layout: &Layout, budget_bytes: usize) -> Self {
-        let window = SHORTEST.max(PER_NODE * layout.nodes());
+        let window = MIN_WINDOW.max(WINDOW_PER_NODE * layout.nodes());
         Self::with_window(layout, budget_bytes, window)
     }
 
     pub(super) fn with_window(layout: &Layout, budget_bytes: usize, window: usize) -> Self {
         let nodes = layout.nodes();
-        let starts = Pass::new(layout).run(layout, window);
-        let kept: usize = starts.iter().map(|it| size_of_val(&*it.vectors) + size_of_val(&*it.alive)).sum();
+        let checkpoints = Pass::new(layout).run(layout, window);
+        let kept: usize =
+            checkpoints.iter().map(|it| size_of_val(&*it.vectors) + size_of_val(&*it.alive)).sum();
         let each = window * nodes.max(1) * size_of::<u32>();
         let capacity = (budget_bytes.saturating_sub(kept) / each).max(1);
-        let known = vec![None; starts.len()];
-        Self { nodes, window, starts, known, order: VecDeque::new(), capacity }
+        let cached = vec![None; checkpoints.len()];
+        Self { nodes, window, checkpoints, cached, order: VecDeque::new(), capacity }
     }
 
-    /// How much memory they take now.
+    /// Returns the number of bytes that the checkpoints and the cached windows use.
     pub(super) fn bytes(&self) -> usize {
-        let starts = self.starts.iter().map(|it| size_of_val(&*it.vectors) + size_of_val(&*it.alive));
-        starts.sum::<usize>() + self.known.iter().flatten().map(|it| size_of_val(&**it)).sum::<usize>()
+        let checkpoints =
+            self.checkpoints.iter().map(|it| size_of_val(&*it.vectors) + size_of_val(&*it.alive));
+        checkpoints.sum::<usize>() + self.cached.iter().flatten().map(|it| size_of_val(&**it)).sum::<usize>()
     }
 
-    /// The vector of a delivery.
+    /// Returns the vector of a delivery, and computes its window if that is not cached.
     #[inline]
     pub(super) fn row(&mut self, layout: &Layout, delivery: usize) -> &[u32] {
         let window = delivery / self.window;
-        if self.known[window].is_none() {
-            self.work_out(layout, window);
+        if self.cached[window].is_none() {
+            self.compute(layout, window);
         }
-        let vectors = self.known[window].as_deref().expect("it was just worked out");
+        let vectors = self.cached[window].as_deref().expect("the window was just computed");
         let at = (delivery - window * self.window) * self.nodes;
         &vectors[at..at + self.nodes]
     }
 
     #[cold]
-    fn work_out(&mut self, layout: &Layout, window: usize) {
+    fn compute(&mut self, layout: &Layout, window: usize) {
         if self.order.len() == self.capacity
             && let Some(oldest) = self.order.pop_front()
         {
-            self.known[oldest] = None;
+            self.cached[oldest] = None;
         }
         let (first, nodes) = (window * self.window, self.nodes);
         let all = layout.delivery_column();
         let deliveries = &all[first..all.len().min(first + self.window)];
         let mut vectors = vec![0_u32; deliveries.len() * nodes].into_boxed_slice();
-        let start = &self.starts[window];
+        let checkpoint = &self.checkpoints[window];
         for (at, delivery) in deliveries.iter().enumerate() {
             let (done, rest) = vectors.split_at_mut(at * nodes);
             let vector = &mut rest[..nodes];
-            let known = |it: u32| -> &[u32] {
+            let cached = |it: u32| -> &[u32] {
                 if it as usize >= first {
                     let at = (it as usize - first) * nodes;
                     return &done[at..at + nodes];
                 }
-                let at = start.alive.binary_search(&it).expect("alive where the window begins") * nodes;
-                &start.vectors[at..at + nodes]
+                let at =
+                    checkpoint.alive.binary_search(&it).expect("the vector is in the checkpoint") * nodes;
+                &checkpoint.vectors[at..at + nodes]
             };
             if delivery.previous != NONE {
-                vector.copy_from_slice(known(delivery.previous));
+                vector.copy_from_slice(cached(delivery.previous));
             }
             if let Some(carried) = layout.delivery_before(delivery.send as usize) {
-                merge(vector, known(carried as u32));
+                merge(vector, cached(carried as u32));
             }
             count_send(layout, delivery, vector);
         }
-        self.known[window] = Some(vectors);
+        self.cached[window] = Some(vectors);
         self.order.push_back(window);
     }
 }
@@ -108,79 +114,80 @@ fn merge(vector: &mut [u32], other: &[u32]) {
     vector.iter_mut().zip(other).for_each(|(mine, theirs)| *mine = (*mine).max(*theirs));
 }
 
-/// A message carries its send, and with it all events of its sender up to that.
+/// Adds the send, and with it all earlier events of the sender, to the receiver's vector.
 #[inline]
 fn count_send(layout: &Layout, delivery: &Delivery, vector: &mut [u32]) {
     let send = delivery.send as usize;
     let entry = &mut vector[layout.node(send)];
-    *entry = (*entry).max(layout.place(send));
+    *entry = (*entry).max(layout.local_index(send));
 }
 
-/// The one pass over all deliveries that finds what is alive where each window begins. A vector is alive as long as
-/// it is its node's last, or a message that carries it has not arrived.
+/// A single pass over all deliveries that builds the checkpoints. A vector is live while it is its node's
+/// latest, or while a message that carries it is in flight.
 struct Pass {
     nodes: usize,
-    /// How many messages carry the vector of each delivery and have not arrived yet.
-    under_way: Vec<u32>,
-    /// Where the vector of each delivery is; [`NONE`]: nowhere any more.
+    /// For each delivery, the number of messages in flight that carry its vector.
+    in_flight: Vec<u32>,
+    /// The slot that holds each delivery's vector, or [`NONE`] if the vector is not live.
     slot: Vec<u32>,
-    /// The delivery whose vector is in each slot; [`NONE`]: none.
+    /// The delivery whose vector is in each slot, or [`NONE`] for a free slot.
     owner: Vec<u32>,
     vectors: Vec<u32>,
     free: Vec<u32>,
-    /// The last delivery of each node; [`NONE`]: none yet.
+    /// The latest delivery at each node, or [`NONE`] if there is none yet.
     last: Vec<u32>,
 }
 
 impl Pass {
     fn new(layout: &Layout) -> Self {
         let deliveries = layout.delivery_column();
-        let mut under_way = vec![0_u32; deliveries.len()];
+        let mut in_flight = vec![0_u32; deliveries.len()];
         for delivery in deliveries {
             if let Some(carried) = layout.delivery_before(delivery.send as usize) {
-                under_way[carried] += 1;
+                in_flight[carried] += 1;
             }
         }
         let slot = vec![NONE; deliveries.len()];
         let (owner, vectors, free, nodes) = (Vec::new(), Vec::new(), Vec::new(), layout.nodes());
-        Self { nodes, under_way, slot, owner, vectors, free, last: vec![NONE; nodes] }
+        Self { nodes, in_flight, slot, owner, vectors, free, last: vec![NONE; nodes] }
     }
 
-    fn run(mut self, layout: &Layout, window: usize) -> Vec<Start> {
-        let mut starts = Vec::new();
+    fn run(mut self, layout: &Layout, window: usize) -> Vec<Checkpoint> {
+        let mut checkpoints = Vec::new();
         for (at, delivery) in layout.delivery_column().iter().enumerate() {
             if at % window == 0 {
-                starts.push(self.alive());
+                checkpoints.push(self.alive());
             }
             let own = self.begin(at as u32, delivery.previous);
             self.last[layout.node(delivery.row as usize)] = at as u32;
             if let Some(carried) = layout.delivery_before(delivery.send as usize) {
                 self.merge_from(own, carried);
-                self.under_way[carried] -= 1;
-                self.forget(carried as u32, layout);
+                self.in_flight[carried] -= 1;
+                self.free_if_dead(carried as u32, layout);
             }
             let from = own as usize * self.nodes;
             count_send(layout, delivery, &mut self.vectors[from..from + self.nodes]);
         }
-        starts
+        checkpoints
     }
 
-    /// A slot for the vector of delivery `at`, which begins as that of the delivery before it at its node.
+    /// Allocates a slot for the vector of delivery `at`, initialized from the previous delivery at the same
+    /// node.
     fn begin(&mut self, at: u32, previous: u32) -> u32 {
         let inherited = (previous != NONE).then(|| self.slot[previous as usize]);
         let own = match inherited {
-            Some(slot) if self.under_way[previous as usize] == 0 => {
+            Some(slot) if self.in_flight[previous as usize] == 0 => {
                 self.slot[previous as usize] = NONE;
                 slot
             }
             Some(slot) => {
-                let own = self.fresh();
+                let own = self.allocate();
                 let from = slot as usize * self.nodes;
                 self.vectors.copy_within(from..from + self.nodes, own as usize * self.nodes);
                 own
             }
             None => {
-                let own = self.fresh();
+                let own = self.allocate();
                 let from = own as usize * self.nodes;
                 self.vectors[from..from + self.nodes].fill(0);
                 own
@@ -191,7 +198,7 @@ impl Pass {
         own
     }
 
-    fn fresh(&mut self) -> u32 {
+    fn allocate(&mut self) -> u32 {
         self.free.pop().unwrap_or_else(|| {
             self.vectors.resize(self.vectors.len() + self.nodes, 0);
             self.owner.push(NONE);
@@ -207,10 +214,10 @@ impl Pass {
         if own < other { merge(head, tail) } else { merge(tail, head) }
     }
 
-    /// Frees the slot of a vector that nobody needs: no message carries it, and its node has a later one.
-    fn forget(&mut self, delivery: u32, layout: &Layout) {
+    /// Frees the slot of a vector if no message in flight carries it and its node has a later one.
+    fn free_if_dead(&mut self, delivery: u32, layout: &Layout) {
         let slot = self.slot[delivery as usize];
-        if self.under_way[delivery as usize] > 0 || slot == NONE || self.is_last(delivery, layout) {
+        if self.in_flight[delivery as usize] > 0 || slot == NONE || self.is_last(delivery, layout) {
             return;
         }
         self.slot[delivery as usize] = NONE;
@@ -222,7 +229,7 @@ impl Pass {
         self.last[layout.node(layout.delivery_column()[delivery as usize].row as usize)] == delivery
     }
 
-    fn alive(&self) -> Start {
+    fn alive(&self) -> Checkpoint {
         let mut alive: Vec<(u32, usize)> = self
             .owner
             .iter()
@@ -232,7 +239,7 @@ impl Pass {
             .collect();
         alive.sort_unstable();
         let vector = |slot: usize| &self.vectors[slot * self.nodes..(slot + 1) * self.nodes];
-        Start {
+        Checkpoint {
             alive: alive.iter().map(|(delivery, _)| *delivery).collect(),
             vectors: alive.iter().flat_map(|(_, slot)| vector(*slot)).copied().collect(),
         }

@@ -1,10 +1,12 @@
-//! What several sources of time agree on, some of which may be wrong.
+//! Marzullo's algorithm and NTP's selection algorithm, which combine time sources of which some may be
+//! faulty.
 use super::Interval;
 
-/// From the first to the last time that all but `wrong` of the intervals contain; none if there is no such time.
+/// Returns the smallest interval that covers every point contained in all but `wrong` of the intervals, or
+/// `None` if there is no such point.
 ///
-/// Marzullo, *Maintaining the Time in a Distributed System* (1984): where no more than `wrong` of the sources are,
-/// true time lies within. O(n^2).
+/// If at most `wrong` sources are faulty, the result contains the true time (Marzullo, *Maintaining the Time
+/// in a Distributed System*, 1984). Takes O(n^2) time.
 ///
 /// ```
 /// use distlab_components::clocks::{Interval, marzullo};
@@ -16,17 +18,20 @@ use super::Interval;
 pub fn marzullo(intervals: &[Interval], wrong: usize) -> Option<Interval> {
     let needed = intervals.len().checked_sub(wrong).filter(|needed| *needed > 0)?;
     let holds = |time: &i64| intervals.iter().filter(|it| it.contains(*time)).count() >= needed;
-    // How many contain a time grows only where one begins, and shrinks only after one ends.
+    // The number of intervals that contain a point changes only at their ends, so only the ends are
+    // candidates.
     let earliest = intervals.iter().map(|it| it.earliest()).filter(holds).min()?;
     let latest = intervals.iter().map(|it| it.latest()).filter(holds).max()?;
     Interval::new(earliest, latest).ok()
 }
 
-/// What NTP selects by: Marzullo's interval for the fewest wrong sources with which no more than so many have their
-/// middles outside of it; none if that would be half of them or more. O(n^3) at worst.
+/// Returns the intersection interval of NTP's selection algorithm, or `None` if no majority agrees.
 ///
-/// RFC 5905, section 11.2.1. As it contains the middles of most that are right, to choose one of these does not lead
-/// out of it.
+/// It is Marzullo's interval for the smallest number `f` of faulty sources such that at most `f` midpoints
+/// lie outside it. `f` must be less than half of the sources. Takes O(n^3) time at worst.
+///
+/// See RFC 5905, section 11.2.1. The result contains the midpoints of a majority, so a clock that follows one
+/// of those sources stays within it.
 ///
 /// ```
 /// use distlab_components::clocks::{Interval, truechimers};
@@ -53,17 +58,17 @@ mod tests {
         Interval::new(earliest, latest).unwrap()
     }
 
-    fn around_zero(most: usize) -> impl Strategy<Value = Vec<Interval>> {
-        prop::collection::vec((0i64..20, 0i64..20).prop_map(|(a, b)| it(-a, b)), 1..most)
+    fn around_zero(max: usize) -> impl Strategy<Value = Vec<Interval>> {
+        prop::collection::vec((0i64..20, 0i64..20).prop_map(|(a, b)| it(-a, b)), 1..max)
     }
 
-    fn anything(most: usize) -> impl Strategy<Value = Vec<Interval>> {
-        prop::collection::vec((-30i64..30, 0i64..15).prop_map(|(a, width)| it(a, a + width)), 0..most)
+    fn arbitrary(max: usize) -> impl Strategy<Value = Vec<Interval>> {
+        prop::collection::vec((-30i64..30, 0i64..15).prop_map(|(a, width)| it(a, a + width)), 0..max)
     }
 
     proptest! {
         #[test]
-        fn marzullo_finds_what_trying_every_time_finds(intervals in anything(8), wrong in 0usize..4) {
+        fn marzullo_matches_brute_force(intervals in arbitrary(8), wrong in 0usize..4) {
             let at = |time| intervals.iter().filter(|it| it.contains(time)).count() + wrong >= intervals.len();
             let all: Vec<i64> = (-30..50).filter(|time| intervals.len() > wrong && at(*time)).collect();
             let ends = all.first().zip(all.last()).map(|(first, last)| it(*first, *last));
@@ -71,31 +76,31 @@ mod tests {
         }
 
         #[test]
-        fn true_time_is_within_whatever_a_minority_says(right in around_zero(6), wrong in anything(6)) {
-            let liars = wrong.len().min(right.len() - 1);
-            let all: Vec<_> = right.iter().chain(&wrong[..liars]).copied().collect();
-            prop_assert!(marzullo(&all, liars).is_some_and(|found| found.contains(0)));
+        fn a_faulty_minority_cannot_exclude_true_time(right in around_zero(6), wrong in arbitrary(6)) {
+            let faulty = wrong.len().min(right.len() - 1);
+            let all: Vec<_> = right.iter().chain(&wrong[..faulty]).copied().collect();
+            prop_assert!(marzullo(&all, faulty).is_some_and(|found| found.contains(0)));
             prop_assert!(marzullo(&all, (all.len() - 1) / 2).is_some_and(|found| found.contains(0)));
         }
 
         #[test]
-        fn truechimers_outvote_those_who_are_far_off(
+        fn truechimers_outvote_distant_sources(
             widths in prop::collection::vec(0i64..20, 1..6),
             wrong in prop::collection::vec((40i64..60, 0i64..20, any::<bool>()), 0..6),
         ) {
             let right = widths.iter().map(|width| it(-width, *width));
-            let liar = |(at, width, left): &(i64, i64, bool)| {
+            let far_off = |(at, width, left): &(i64, i64, bool)| {
                 let at = if *left { -at } else { *at };
                 it(at - width, at + width)
             };
-            let all: Vec<_> = right.chain(wrong.iter().take(widths.len() - 1).map(liar)).collect();
+            let all: Vec<_> = right.chain(wrong.iter().take(widths.len() - 1).map(far_off)).collect();
             prop_assert!(truechimers(&all).is_some_and(|found| found.contains(0)), "{:?}", all);
         }
     }
 
     #[test]
-    fn middles_outside_make_more_of_them_wrong() {
-        // All have 9..=10 in common, and only one of the middles is there: no majority is beyond doubt.
+    fn midpoints_outside_the_intersection_count_as_faulty() {
+        // All three contain 9..=10, but only one midpoint lies there, so there is no majority.
         assert_eq!(truechimers(&[it(0, 10), it(9, 10), it(9, 100)]), None);
         assert_eq!(truechimers(&[it(0, 20), it(9, 11), it(9, 100)]), Some(it(9, 20)));
         assert_eq!(truechimers(&[]), None);

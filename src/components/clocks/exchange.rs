@@ -1,43 +1,45 @@
-//! Four timestamps of a question and its answer: what they say about another clock.
+//! Clock offset and round-trip delay from the four timestamps of a request and its response.
 use distlab_data::{Deserialize, Serialize};
 
-/// When a question and its answer left and arrived, in ns: the outer two on the asker's clock, the inner two on the
-/// other one.
+/// The four timestamps of a request and its response, in nanoseconds. T1 and T4 are on the client's clock,
+/// and T2 and T3 on the server's.
 ///
-/// The asker cannot know how the round trip divides into the way there and the way back. Taking halves, it is wrong
-/// by `(there - back) / 2`, and never by more than half the delay.
+/// The client cannot know how the round trip divides into the two directions, and assumes that they are
+/// equal. The error of the offset is then half their difference, which is at most half the delay.
 ///
 /// ```
 /// use distlab_components::clocks::Exchange;
-/// // The other clock is 100 ahead; 30 there, 5 to answer, 10 back.
+/// // The server is 100 ahead. The request takes 30, processing 5, and the response 10.
 /// let it = Exchange { sent: 0, received: 130, answered: 135, returned: 45 };
 /// assert_eq!((it.offset(), it.delay()), (110, 40));
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Exchange {
-    /// The question leaves (T1, asker's clock).
+    /// T1: the time at which the request is sent, on the client's clock.
     pub sent: i64,
-    /// It arrives (T2, the other clock).
+    /// T2: the time at which the request arrives, on the server's clock.
     pub received: i64,
-    /// The answer leaves (T3, the other clock).
+    /// T3: the time at which the response is sent, on the server's clock.
     pub answered: i64,
-    /// It arrives (T4, asker's clock).
+    /// T4: the time at which the response arrives, on the client's clock.
     pub returned: i64,
 }
 
 impl Exchange {
-    /// How far the other clock is ahead, ((T2 - T1) + (T3 - T4)) / 2, rounded down.
+    /// Returns the estimated amount by which the server's clock is ahead: ((T2 - T1) + (T3 - T4)) / 2,
+    /// rounded down.
     pub fn offset(&self) -> i64 {
         narrow(self.twice_offset().div_euclid(2))
     }
 
-    /// Twice that, exactly.
+    /// Returns twice the offset, without rounding.
     pub fn twice_offset(&self) -> i128 {
         let [sent, received, answered, returned] = self.wide();
         (received - sent) + (answered - returned)
     }
 
-    /// How long question and answer were under way, (T4 - T1) - (T3 - T2); negative only if a clock was set meanwhile.
+    /// Returns the round-trip delay: (T4 - T1) - (T3 - T2). It is negative only if a clock was set during the
+    /// exchange.
     pub fn delay(&self) -> i64 {
         let [sent, received, answered, returned] = self.wide();
         narrow((returned - sent) - (answered - received))
@@ -58,7 +60,8 @@ mod tests {
 
     use super::*;
 
-    /// An exchange between clocks `ahead` of each other, with these times there, at the other end, and back.
+    /// Builds an exchange with a server whose clock is `ahead`, from the request delay, the processing time
+    /// and the response delay.
     fn exchange(sent: i64, ahead: i64, there: i64, at: i64, back: i64) -> Exchange {
         let received = sent + there + ahead;
         Exchange { sent, received, answered: received + at, returned: sent + there + at + back }

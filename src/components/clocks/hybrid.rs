@@ -1,10 +1,10 @@
-//! Hybrid logical clocks: stamps that respect causality like Lamport's and stay close to physical time.
+//! Hybrid logical clocks: timestamps that respect causality like Lamport's, and stay close to physical time.
 use distlab_data::{Deserialize, Serialize};
 
 use super::Error;
 
-/// A stamp, and the clock of the process whose last event has it (Kulkarni et al. 2014, Figure 5). Ordered by
-/// physical time, and by the counter where that is equal.
+/// A hybrid logical timestamp, which also serves as the clock of a process (Kulkarni et al. 2014, Figure 5).
+/// Timestamps are ordered by physical time, and then by counter.
 ///
 /// ```
 /// use distlab_components::clocks::Hybrid;
@@ -15,14 +15,14 @@ use super::Error;
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hybrid {
-    /// The largest physical time heard of, in ns.
+    /// The largest physical time that the process has seen, in nanoseconds.
     pub physical: u64,
-    /// Tells apart what has the same physical time.
+    /// A counter that orders events with the same physical time.
     pub counter: u64,
 }
 
 impl Hybrid {
-    /// The next event of a process whose physical clock shows `now`; a send is one.
+    /// Returns the timestamp of a local or send event, given the physical clock reading `now`.
     pub fn tick(&self, now: u64) -> Result<Self, Error> {
         if now > self.physical {
             return Ok(Self { physical: now, counter: 0 });
@@ -30,8 +30,8 @@ impl Hybrid {
         self.after(self.counter)
     }
 
-    /// The event of receiving a message with the stamp `message`. A message that is more than `bound` ahead of the
-    /// physical clock is refused: one broken clock would drag all others along.
+    /// Returns the timestamp for receiving a message with the timestamp `message`. Rejects a message that is
+    /// more than `bound` ahead of `now`, because one faulty clock would otherwise pull all others forward.
     pub fn receive(&self, message: &Self, now: u64, bound: Option<u64>) -> Result<Self, Error> {
         let ahead = message.physical.saturating_sub(now);
         if let Some(bound) = bound.filter(|bound| ahead > *bound) {
@@ -65,7 +65,7 @@ mod tests {
         assert!(Hybrid::default().receive(&broken, 500, Some(500)).is_ok());
     }
 
-    /// Random executions of processes whose clocks are off by at most `EPSILON`: the theorems of the paper.
+    /// Checks the paper's theorems on random executions in which clocks are off by at most `EPSILON`.
     #[test]
     fn stamps_grow_along_causality_and_stay_near_physical_time() {
         const EPSILON: u64 = 20;
@@ -90,7 +90,7 @@ mod tests {
                 let after = clocks[process];
                 assert!(after > before && received.is_none_or(|it| after > it), "seed {seed}");
                 assert!(after.physical >= now && after.physical <= time + EPSILON, "seed {seed}");
-                // At most as many events share a physical time as happened since it.
+                // The counter is bounded by the number of events that can happen within the clock skew.
                 assert!(after.counter <= 2 * PROCESSES * (EPSILON + 1), "seed {seed}: {after:?}");
             }
         }

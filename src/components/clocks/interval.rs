@@ -1,10 +1,10 @@
-//! TrueTime: a time known to lie within an interval.
+//! TrueTime intervals: a time with an explicit error bound.
 use distlab_data::{Deserialize, Serialize};
 
 use super::{Error, Relation};
 
-/// What a clock with a bounded error shows, in ns: true time lies in `earliest..=latest`. Ordered only where the
-/// intervals do not touch.
+/// An interval `earliest..=latest` that contains the true time, in nanoseconds. Two intervals are causally
+/// ordered only if they do not overlap.
 ///
 /// ```
 /// use distlab_components::clocks::{Interval, Relation};
@@ -34,7 +34,7 @@ impl From<Interval> for (i64, i64) {
 }
 
 impl Interval {
-    /// From `earliest` to `latest`, both included.
+    /// Creates the interval `earliest..=latest`. Returns an error if it would be empty.
     pub fn new(earliest: i64, latest: i64) -> Result<Self, Error> {
         if earliest > latest {
             return Err(Error::Reversed { earliest, latest });
@@ -42,43 +42,43 @@ impl Interval {
         Ok(Self { earliest, latest })
     }
 
-    /// What a clock that shows `reading` and is off by at most `epsilon` knows.
+    /// Creates the interval for a clock that shows `reading` and is off by at most `epsilon`.
     pub fn around(reading: i64, epsilon: u64) -> Result<Self, Error> {
         Self::new(reading.saturating_sub_unsigned(epsilon), reading.saturating_add_unsigned(epsilon))
     }
 
-    /// The earliest that true time can be.
+    /// Returns the lower bound on the true time.
     pub fn earliest(self) -> i64 {
         self.earliest
     }
 
-    /// The latest that true time can be.
+    /// Returns the upper bound on the true time.
     pub fn latest(self) -> i64 {
         self.latest
     }
 
-    /// Half the width, rounded up: how far the middle can be off.
+    /// Returns half the width, rounded up, which is the error bound of the midpoint.
     pub fn epsilon(self) -> u64 {
         self.earliest.abs_diff(self.latest).div_ceil(2)
     }
 
-    /// Whether `time` has passed for certain.
+    /// Returns `true` if `time` has definitely passed.
     pub fn after(self, time: i64) -> bool {
         self.earliest > time
     }
 
-    /// Whether `time` has certainly not come yet.
+    /// Returns `true` if `time` has definitely not arrived yet.
     pub fn before(self, time: i64) -> bool {
         self.latest < time
     }
 
-    /// Whether true time can be `time`.
+    /// Returns `true` if the interval contains `time`.
     pub fn contains(self, time: i64) -> bool {
         (self.earliest..=self.latest).contains(&time)
     }
 
-    /// Certain only where the intervals do not touch; two that do are concurrent, equal ones too unless they are one
-    /// point.
+    /// Returns the order of two intervals. Overlapping intervals are concurrent, unless both are the same
+    /// single point.
     pub fn relation(self, other: &Self) -> Relation {
         match (self.latest < other.earliest, other.latest < self.earliest) {
             (true, _) => Relation::Before,
@@ -88,13 +88,14 @@ impl Interval {
         }
     }
 
-    /// What both know: where the intervals overlap; none: one of them is wrong.
+    /// Returns the overlap of two intervals, or `None` if they are disjoint, in which case one of them is
+    /// wrong.
     pub fn intersection(self, other: &Self) -> Option<Self> {
         Self::new(self.earliest.max(other.earliest), self.latest.min(other.latest)).ok()
     }
 
-    /// How long a commit stamped `self.latest()` waits, at the least, until everybody's clock is past it: as long as
-    /// the interval is wide (2 epsilon), if the clock's error stays what it is.
+    /// Returns the width (2 epsilon). It is the commit wait for the timestamp `self.latest()` if the error
+    /// bound stays constant.
     pub fn commit_wait(self) -> u64 {
         self.earliest.abs_diff(self.latest)
     }
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_after_was_not_possible_and_the_ends_are() {
+    fn a_time_is_contained_unless_definitely_past_or_future() {
         let now = Interval::new(10, 20).unwrap();
         for time in 0..30 {
             assert_eq!(now.contains(time), !now.after(time) && !now.before(time));
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn overlaps_and_bad_ends() {
+    fn intersections_and_invalid_or_extreme_bounds() {
         let it = |earliest, latest| Interval::new(earliest, latest).unwrap();
         assert_eq!(it(0, 5).intersection(&it(3, 9)), Some(it(3, 5)));
         assert_eq!(it(0, 2).intersection(&it(3, 9)), None);

@@ -1,19 +1,20 @@
-//! What every protocol that keeps a clock promises, as invariants for whoever sees true time.
+//! Invariants that all clock synchronization protocols share. They are checked against the simulator's true
+//! time.
 //!
-//! | invariant | what it says |
+//! | invariant | meaning |
 //! |---|---|
-//! | ErrorBound | a node that says how far it can be off is not further off |
-//! | SlewRate | a clock that is set right runs at most so much fast or slow, except where it may be corrected at once |
+//! | ErrorBound | a node's clock error is within the bound that the node reports |
+//! | SlewRate | a clock is corrected no faster than the slew rate, except for steps above the threshold |
 //!
-//! Both say how a clock is kept, not that the hardware is sound: hardware that drifts more than a protocol allows for,
-//! or that jumps, breaks the first, and that is what it is for.
+//! Both assume sound hardware. A hardware clock that jumps, or drifts more than the protocol allows for,
+//! violates ErrorBound, which is how such faults are detected.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, NodeId, Protocol, SortedMap, Step, View};
 
 use super::{Discipline, Software};
 
-/// *ErrorBound* at the node of a step.
+/// Checks *ErrorBound* for the node that took the step.
 pub fn within_bound<P: Protocol>(view: &View<'_, P>, step: &Step<'_, P>, report: &mut Vec<Broken>) {
     let Some(node) = (view.get)(step.node) else { return };
     let (Some(now), Some(state), Some(reading)) = (view.now, node.state, node.reading) else { return };
@@ -29,14 +30,15 @@ pub fn within_bound<P: Protocol>(view: &View<'_, P>, step: &Step<'_, P>, report:
     }
 }
 
-/// *SlewRate*: remembers how every clock was when its node last did something.
+/// The monitor for *SlewRate*. It remembers the state of each clock at its node's previous step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Progress {
-    last: SortedMap<NodeId, Seen>,
+    last: SortedMap<NodeId, ClockSample>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Seen {
+#[serde(rename = "Seen")]
+struct ClockSample {
     incarnation: u32,
     reading: i64,
     ahead: i64,
@@ -44,7 +46,7 @@ struct Seen {
 }
 
 impl Progress {
-    /// *SlewRate* at the node of a step, whose state keeps `clock`.
+    /// Checks *SlewRate* for the node that took the step. `clock` extracts the clock from the node's state.
     pub fn check<P: Protocol>(
         &mut self,
         view: &View<'_, P>,
@@ -54,19 +56,20 @@ impl Progress {
     ) {
         let Some(node) = (view.get)(step.node) else { return };
         let (Some(state), Some(reading)) = (node.state, node.reading) else { return };
-        let Some((clock, how)) = clock(state) else { return };
+        let Some((clock, discipline)) = clock(state) else { return };
         let (ahead, steps) = (clock.ahead(reading), clock.steps());
-        let seen = Seen { incarnation: node.incarnation, reading, ahead, steps };
+        let seen = ClockSample { incarnation: node.incarnation, reading, ahead, steps };
         let Some(before) = self.last.insert(step.node, seen) else { return };
         if before.incarnation != seen.incarnation || reading < before.reading {
-            return; // a new clock, or hardware that was set back
+            return; // the node restarted, or its hardware clock was set back
         }
         let change = ahead.abs_diff(before.ahead);
-        let slewed =
-            u128::from(reading.abs_diff(before.reading)) * u128::from(how.slew_ppb) / 1_000_000_000 + 1;
+        let slewed = u128::from(reading.abs_diff(before.reading)) * u128::from(discipline.slew_ppb)
+            / 1_000_000_000
+            + 1;
         let allowed = match steps - before.steps {
             0 => u128::from(change) <= slewed,
-            _ => u128::from(change) + slewed > u128::from(how.step),
+            _ => u128::from(change) + slewed > u128::from(discipline.step),
         };
         if !allowed {
             let word = if steps == before.steps { "slews" } else { "steps" };

@@ -1,22 +1,23 @@
-//! Lamport's clock: one counter a process, so that what causes an event has a smaller stamp than it.
+//! Lamport clocks: one counter per process, such that a cause has a smaller timestamp than its effect.
 use distlab_data::{Deserialize, Serialize};
 
 use super::{Error, Relation};
 
-/// What a receive is stamped.
+/// The rule for the timestamp of a receive event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rule {
-    /// Lamport's: one more than the receiver's clock and than the message's stamp.
+    /// Lamport's rule: the maximum of the receiver's clock and the message's timestamp, plus one.
     #[default]
     Standard,
-    /// As the notes print it (Definition 3.5): the larger of the two. A receive can then have the stamp of its send
-    /// or of the receiver's event before it, so that "a happens before b" no longer implies a smaller stamp.
+    /// The rule in the lecture notes (Definition 3.5): the maximum, without adding one. A receive can then
+    /// have the same timestamp as its send or as the receiver's previous event, so "a happens before b" no
+    /// longer implies a smaller timestamp.
     Notes,
 }
 
-/// A stamp, and the clock of the process whose last event has it. Stamps are totally ordered: by counter, and by
-/// process where counters are equal.
+/// A Lamport timestamp, which also serves as the clock of a process. Timestamps are totally ordered by
+/// counter, and then by process.
 ///
 /// ```
 /// use distlab_components::clocks::{Lamport, Rule};
@@ -26,24 +27,24 @@ pub enum Rule {
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Lamport<P> {
-    /// The time.
+    /// The logical time.
     pub counter: u64,
-    /// Whose it is.
+    /// The process to which the timestamp belongs.
     pub process: P,
 }
 
 impl<P: Clone> Lamport<P> {
-    /// A clock that has seen nothing.
+    /// Creates the clock of a process before its first event.
     pub const fn new(process: P) -> Self {
         Self { counter: 0, process }
     }
 
-    /// The next event of the process; a send is one, and its message carries this stamp.
+    /// Returns the timestamp of a local or send event. A sent message carries this timestamp.
     pub fn tick(&self) -> Result<Self, Error> {
         self.at(self.counter.checked_add(1).ok_or(Error::Overflow)?)
     }
 
-    /// The event of receiving a message whose send was stamped `message`.
+    /// Returns the timestamp for receiving a message with the timestamp `message`.
     pub fn receive<Q>(&self, message: &Lamport<Q>, rule: Rule) -> Result<Self, Error> {
         let largest = self.counter.max(message.counter);
         match rule {
@@ -57,10 +58,11 @@ impl<P: Clone> Lamport<P> {
     }
 }
 
-/// The relations that two events with these stamps may have, as far as the stamps tell (notes, Exercise 3.1).
+/// Returns the causal relations that are consistent with two Lamport timestamps (lecture notes, Exercise
+/// 3.1).
 ///
-/// Events of one process are ordered by their counters. Of events of two processes, one that has the smaller stamp
-/// may have happened before or know nothing of the other; equal counters exclude both directions.
+/// Events of one process are ordered by their counters. Across processes, the event with the smaller counter
+/// either happened before the other or is concurrent with it, and events with equal counters are concurrent.
 ///
 /// ```
 /// use distlab_components::clocks::{Lamport, Relation, possible_relations};
@@ -106,13 +108,13 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_the_counter_is_an_error() {
+    fn counter_overflow_is_an_error() {
         assert_eq!(stamp(u64::MAX, 0).tick(), Err(Error::Overflow));
         assert_eq!(stamp(0, 0).receive(&stamp(u64::MAX, 1), Rule::Standard), Err(Error::Overflow));
     }
 
     #[test]
-    fn stamps_leave_open_what_the_answers_of_exercise_3_1_say() {
+    fn possible_relations_match_exercise_3_1() {
         use Relation::{After, Before, Concurrent, Equal};
         let cases = [
             ((0, 0), (0, 1), vec![Concurrent]),

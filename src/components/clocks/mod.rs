@@ -1,44 +1,48 @@
-//! Clocks as values: what a stamp says about the order of two events, what an exchange says about another clock, how a
-//! clock is set right, and what several of them agree on.
+//! Logical clocks and the building blocks of clock synchronization.
 //!
-//! Notes 1.3 and 2.13; Lamport 1978, Mattern 1989 and Fidge 1988, Kulkarni et al. 2014, Corbett et al. 2012.
+//! This module has Lamport, vector and hybrid logical clocks, TrueTime intervals, offset and round-trip
+//! estimation, a software clock that slews and steps, and Marzullo's algorithm.
+//!
+//! Sources: Lamport 1978, Fidge 1988, Mattern 1989, Corbett et al. 2012, Kulkarni et al. 2014, and the
+//! lecture notes, sections 1.3 and 2.13.
 mod agreement;
 mod exchange;
 mod hybrid;
 mod interval;
+mod invariants;
 mod lamport;
+mod old_names;
 mod round_trips;
 mod software;
 mod vector;
-mod watch;
 
 pub use agreement::{marzullo, truechimers};
 use distlab_data::{Deserialize, Serialize};
 pub use exchange::Exchange;
 pub use hybrid::Hybrid;
 pub use interval::Interval;
+pub use invariants::{Progress, within_bound};
 pub use lamport::{Lamport, Rule, possible_relations};
 pub use round_trips::RoundTrips;
 pub use software::{Discipline, Software};
 pub use vector::{Entries, Vector};
-pub use watch::{Progress, within_bound};
 
-/// How the first of two events stands to the second.
+/// The causal relation of one event to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Relation {
-    /// It happened before, and may have caused it.
+    /// The first event happened before the second, and may have caused it.
     Before,
-    /// It happened after.
+    /// The first event happened after the second.
     After,
-    /// It is the same event.
+    /// The two are the same event.
     Equal,
-    /// Neither can have caused the other.
+    /// Neither event can have caused the other.
     Concurrent,
 }
 
 impl Relation {
-    /// What it is called.
+    /// Returns the name of the relation in lowercase.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Before => "before",
@@ -48,7 +52,7 @@ impl Relation {
         }
     }
 
-    /// How the second stands to the first.
+    /// Returns the relation of the second event to the first.
     pub const fn reversed(self) -> Self {
         match self {
             Self::Before => Self::After,
@@ -58,42 +62,42 @@ impl Relation {
     }
 }
 
-/// Why a clock cannot go on.
+/// An error in a clock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The counter is as high as it can be.
-    #[error("the counter is at 2^64 - 1 and cannot go on")]
+    /// A counter would overflow.
+    #[error("the counter is at 2^64 - 1 and cannot be incremented")]
     Overflow,
-    /// A dense vector has no such entry.
+    /// A process index is out of range for a dense vector clock.
     #[error("process {process} of {processes}: a dense vector has one entry for each process")]
     UnknownProcess {
-        /// Which was meant.
+        /// The requested process.
         process: usize,
-        /// How many there are.
+        /// The number of processes.
         processes: usize,
     },
-    /// Dense vectors of different lengths.
+    /// Two dense vector clocks have different lengths.
     #[error("vectors of {left} and of {right} processes cannot be compared or merged")]
     DifferentProcesses {
-        /// Entries of the one.
+        /// The length of the first vector.
         left: usize,
-        /// Entries of the other.
+        /// The length of the second vector.
         right: usize,
     },
-    /// A received physical time is further ahead than the bound on clock errors allows.
+    /// A received physical timestamp is further ahead than the bound on clock skew allows.
     #[error("the message is {ahead} ns ahead of the local clock, more than the bound of {bound} ns")]
     TooFarAhead {
-        /// How far.
+        /// The amount by which the timestamp is ahead, in nanoseconds.
         ahead: u64,
-        /// How far it may be.
+        /// The maximum allowed amount, in nanoseconds.
         bound: u64,
     },
-    /// An interval that ends before it begins.
+    /// An interval ends before it begins.
     #[error("an interval from {earliest} to {latest}: it ends before it begins")]
     Reversed {
-        /// Where it begins.
+        /// The start of the interval.
         earliest: i64,
-        /// Where it ends.
+        /// The end of the interval.
         latest: i64,
     },
 }

@@ -1,16 +1,17 @@
-//! How long to wait for an answer before asking again: what the round trips so far say.
+//! Round-trip time estimation, and the retransmission timeout (RTO) that follows from it.
 //!
 //! Jacobson, *Congestion Avoidance and Control* (1988); RFC 6298.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-/// Fractions of a nanosecond that are kept, in bits: so that many roundings do not add up to one.
-const FINE: u32 = 10;
+/// The number of fractional bits in the fixed-point estimates. They keep rounding errors below one
+/// nanosecond.
+const FRACTION_BITS: u32 = 10;
 
-/// A round trip longer than this counts as this: 13 days.
-const LONGEST: Time = 1 << 50;
+/// Samples are capped at this value, about 13 days.
+const MAX_SAMPLE: Time = 1 << 50;
 
-/// The smoothed round trip, and how much round trips vary; nothing before the first one.
+/// An estimator of the smoothed round-trip time (SRTT) and its variation (RTTVAR).
 ///
 /// ```
 /// use distlab_components::clocks::RoundTrips;
@@ -30,19 +31,19 @@ pub struct RoundTrips {
 }
 
 impl RoundTrips {
-    /// What was learnt so far, out of its parts: as [`parts`](Self::parts) gives them.
+    /// Restores an estimator from the values that [`parts`](Self::parts) returns.
     pub const fn from_parts(smoothed: u64, variation: u64) -> Self {
         Self { smoothed, variation, measured: true }
     }
 
-    /// Its parts, in 1024ths of a nanosecond; `None` before the first round trip.
+    /// Returns SRTT and RTTVAR in units of 1/1024 ns, or `None` before the first sample.
     pub fn parts(&self) -> Option<(u64, u64)> {
         self.measured.then_some((self.smoothed, self.variation))
     }
 
-    /// A round trip has taken this long. The variation is updated first, by the old mean.
+    /// Records a round-trip sample. RTTVAR is updated first, using the old SRTT.
     pub fn measured(&mut self, took: Time) {
-        let took = took.min(LONGEST) << FINE;
+        let took = took.min(MAX_SAMPLE) << FRACTION_BITS;
         if !std::mem::replace(&mut self.measured, true) {
             (self.smoothed, self.variation) = (took, took / 2);
             return;
@@ -51,24 +52,24 @@ impl RoundTrips {
         self.smoothed = self.smoothed - self.smoothed / 8 + took / 8;
     }
 
-    /// The smoothed round trip.
+    /// Returns the smoothed round-trip time.
     pub fn smoothed(&self) -> Time {
         rounded(self.smoothed)
     }
 
-    /// How much round trips differ from it.
+    /// Returns the smoothed mean deviation of the round-trip time.
     pub fn variation(&self) -> Time {
         rounded(self.variation)
     }
 
-    /// How long an answer may take before it is missed; `None` before the first round trip.
+    /// Returns the retransmission timeout SRTT + 4 RTTVAR, or `None` before the first sample.
     pub fn timeout(&self) -> Option<Time> {
         self.measured.then(|| rounded(self.smoothed + 4 * self.variation))
     }
 }
 
 fn rounded(fine: u64) -> Time {
-    (fine + (1 << (FINE - 1))) >> FINE
+    (fine + (1 << (FRACTION_BITS - 1))) >> FRACTION_BITS
 }
 
 #[cfg(test)]
@@ -76,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steady_round_trips_are_trusted_more_and_more() {
+    fn steady_round_trips_shrink_the_timeout() {
         let mut trips = RoundTrips::default();
         let timeouts = [500_000_000; 4].map(|took| {
             trips.measured(took);
@@ -89,12 +90,12 @@ mod tests {
     }
 
     #[test]
-    fn no_round_trip_is_too_long() {
+    fn huge_samples_do_not_overflow() {
         let mut trips = RoundTrips::default();
         for _ in 0..100 {
             trips.measured(Time::MAX);
             trips.measured(0);
         }
-        assert!(trips.timeout().unwrap() <= 5 * LONGEST);
+        assert!(trips.timeout().unwrap() <= 5 * MAX_SAMPLE);
     }
 }

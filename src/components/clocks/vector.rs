@@ -1,4 +1,4 @@
-//! Vector clocks: one counter for each process, so that stamps tell exactly which events can have caused which.
+//! Vector clocks: one counter per process, such that timestamps capture the happens-before order exactly.
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
@@ -6,19 +6,19 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::{Error, Relation};
 
-/// How the entries of a vector are kept: a dense `Vec<u64>` over the processes `0..n`, or sparse by name, where
-/// what is missing is 0.
+/// The storage of a vector clock: a dense `Vec<u64>` for the processes `0..n`, or a sparse map in which
+/// missing entries are 0.
 pub trait Entries: Clone + Debug + Eq {
-    /// What a process is called.
+    /// The type that identifies a process.
     type Process: ?Sized;
 
-    /// The next event of `process`.
+    /// Increments the entry of `process`.
     fn tick(&mut self, process: &Self::Process) -> Result<(), Error>;
 
-    /// The larger of each two entries.
+    /// Sets each entry to the maximum of itself and the entry in `other`.
     fn merge(&mut self, other: &Self) -> Result<(), Error>;
 
-    /// Whether an entry here is smaller than there, and whether one is larger.
+    /// Returns whether any entry is smaller than in `other`, and whether any is larger.
     fn differences(&self, other: &Self) -> Result<(bool, bool), Error>;
 }
 
@@ -33,13 +33,13 @@ impl Entries for Vec<u64> {
     }
 
     fn merge(&mut self, other: &Self) -> Result<(), Error> {
-        alike(self, other)?;
+        check_lengths(self, other)?;
         self.iter_mut().zip(other).for_each(|(mine, theirs)| *mine = (*mine).max(*theirs));
         Ok(())
     }
 
     fn differences(&self, other: &Self) -> Result<(bool, bool), Error> {
-        alike(self, other)?;
+        check_lengths(self, other)?;
         let both = self.iter().zip(other);
         Ok(both.fold((false, false), |(less, more), (mine, theirs)| {
             (less | (mine < theirs), more | (mine > theirs))
@@ -47,7 +47,7 @@ impl Entries for Vec<u64> {
     }
 }
 
-fn alike(left: &[u64], right: &[u64]) -> Result<(), Error> {
+fn check_lengths(left: &[u64], right: &[u64]) -> Result<(), Error> {
     if left.len() == right.len() {
         return Ok(());
     }
@@ -79,7 +79,7 @@ impl<P: Ord + Clone + Debug> Entries for BTreeMap<P, u64> {
     }
 }
 
-/// A stamp, and the clock of the process whose last event has it.
+/// A vector timestamp, which also serves as the clock of a process.
 ///
 /// ```
 /// use distlab_components::clocks::{Relation, Vector};
@@ -94,28 +94,29 @@ impl<P: Ord + Clone + Debug> Entries for BTreeMap<P, u64> {
 pub struct Vector<E>(pub E);
 
 impl<E: Entries> Vector<E> {
-    /// The next event of `process`. By the standard rule a send is one; the notes do not count it.
+    /// Returns the timestamp of the next event of `process`. In the standard rule a send is an event; the
+    /// lecture notes do not count it.
     pub fn tick(&self, process: &E::Process) -> Result<Self, Error> {
         let mut next = self.0.clone();
         next.tick(process)?;
         Ok(Self(next))
     }
 
-    /// The event of receiving a message with the stamp `message`: the larger of each two entries, and one more for
-    /// the receive itself.
+    /// Returns the timestamp for receiving a message with the timestamp `message`: the element-wise maximum,
+    /// with the entry of `process` incremented.
     pub fn receive(&self, message: &Self, process: &E::Process) -> Result<Self, Error> {
         self.merge(message)?.tick(process)
     }
 
-    /// The larger of each two entries: all that either knows of.
+    /// Returns the element-wise maximum.
     pub fn merge(&self, other: &Self) -> Result<Self, Error> {
         let mut all = self.0.clone();
         all.merge(&other.0)?;
         Ok(Self(all))
     }
 
-    /// How the event stamped so stands to the one stamped `other`: before means at most as large in every entry and
-    /// smaller in one.
+    /// Returns the causal relation to `other`. `Before` means that no entry is larger and at least one is
+    /// smaller.
     pub fn relation(&self, other: &Self) -> Result<Relation, Error> {
         Ok(match self.0.differences(&other.0)? {
             (false, false) => Relation::Equal,
@@ -137,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn example_3_3_comes_out_to_the_digit_where_a_send_is_no_event_of_its_own() {
+    fn example_3_3_is_reproduced_if_sends_are_not_events() {
         let start = dense(&[0, 0, 0]);
         let first = (0..3).fold(start.clone(), |clock, _| clock.tick(&0).unwrap());
         let second = start.receive(&first, &1).unwrap();
@@ -152,14 +153,14 @@ mod tests {
     #[test]
     fn before_is_at_most_everywhere_and_less_somewhere() {
         let relation = |a: &[u64], b: &[u64]| dense(a).relation(&dense(b)).unwrap();
-        assert_eq!(relation(&[1, 0], &[2, 0]), Relation::Before); // the notes' "all smaller" would deny it
+        assert_eq!(relation(&[1, 0], &[2, 0]), Relation::Before); // not all entries need be smaller
         assert_eq!(relation(&[0, 0], &[0, 0]), Relation::Equal);
         assert_eq!(relation(&[1, 0], &[0, 0]), Relation::After);
         assert_eq!(relation(&[0, 1], &[1, 0]), Relation::Concurrent);
     }
 
     #[test]
-    fn different_processes_are_refused_where_entries_are_numbered() {
+    fn dense_vectors_reject_unknown_processes_and_overflow() {
         let error = dense(&[1]).relation(&dense(&[1, 2])).unwrap_err();
         assert_eq!(error, Error::DifferentProcesses { left: 1, right: 2 });
         assert_eq!(dense(&[1]).tick(&1), Err(Error::UnknownProcess { process: 1, processes: 1 }));

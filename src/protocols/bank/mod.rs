@@ -1,16 +1,16 @@
-//! Accounts that send each other money: the application whose snapshots are easy to judge (notes, section 2.1).
+//! A bank of accounts that send each other money: a test application for global snapshots (lecture notes,
+//! section 2.1).
 //!
-//! Each account sends a random part of what it has to a random other one, again and again. Whatever has left one account
-//! and not reached the next is in a message, so the sum of all accounts and of all messages is always the same, and an
-//! account alone cannot tell.
+//! Each account repeatedly sends a random part of its balance to a random other account. The sum of all
+//! balances and of all money in flight is constant, but no single account can verify that.
 //!
-//! Invariants: none that can be seen without the messages; that the money of a snapshot is all the money is the test.
+//! There are no invariants, because the sum depends on the messages in flight. Tests check it on snapshots.
 //!
 //! ```text
-//! start     --busy--> the timer is armed                           [on_start]
-//! Send      --something left--> Money, to a random account         [on_timer]
-//! Transfer  --enough there--> Money, to the account named          [on_call]
-//! Money     --> the balance grows                                  [on_message]
+//! start     --if `every` > 0--> arm the timer                      [on_start]
+//! Send      --if balance > 0--> Money, to a random account         [on_timer]
+//! Transfer  --if balance suffices--> Money, to the given account   [on_call]
+//! Money     --> add it to the balance                              [on_message]
 //! ```
 use std::hash::{Hash, Hasher};
 
@@ -23,26 +23,29 @@ use distlab_sim::{
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// What it has.
+    /// The account's current balance.
     pub balance: u64,
-    /// All accounts.
+    /// The IDs of all accounts.
     #[serde(default)]
     pub peers: Vec<NodeId>,
-    /// How long it waits from one transfer of its own to the next, in nanoseconds: up to twice that. 0: it makes none.
+    /// The mean time between two random transfers, in nanoseconds (uniform from 0 to twice this value). 0
+    /// disables them.
     #[serde(default)]
     pub every: Time,
-    /// How much it has sent and received in all.
+    /// The total amount that the account has sent.
     #[serde(default)]
     pub sent: u64,
-    /// See `sent`.
+    /// The total amount that the account has received.
     #[serde(default)]
     pub received: u64,
-    /// If `peers` is empty: the number of accounts, which are the first nodes of the world. No account then needs a list.
+    /// The number of accounts if `peers` is empty. They are then the first nodes of the world, so no account
+    /// needs a list.
     #[serde(default)]
     pub accounts: u32,
 }
 
-/// Snapshots send accounts in messages. The fingerprint of a run does not depend on how the other accounts are given.
+/// Hashes `accounts` like the equivalent `peers`. Snapshots send accounts in messages, and a run's
+/// fingerprint must not depend on which form is used.
 impl Hash for Node {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let counted: Vec<NodeId> = (0..self.accounts).map(NodeId).collect();
@@ -55,7 +58,7 @@ impl Hash for Node {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// So much of it.
+    /// A transfer of this amount.
     Money(u64),
 }
 
@@ -63,35 +66,35 @@ pub enum Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Time for a transfer.
+    /// The account makes its next random transfer.
     Send,
 }
 
-/// What an account may be asked.
+/// An operation that the user invokes on an account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Send money.
+    /// Sends money to an account.
     Transfer {
-        /// To whom.
+        /// The receiving account.
         to: NodeId,
-        /// How much.
+        /// The amount to send.
         amount: u64,
     },
 }
 
-/// What the asker is told.
+/// The result of a [`Call`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It is on its way; so much is left.
+    /// The money has been sent.
     Sent {
-        /// What the account has now.
+        /// The remaining balance.
         balance: u64,
     },
-    /// There is not so much.
+    /// The balance is too low, and nothing was sent.
     Insufficient {
-        /// What the account has.
+        /// The current balance.
         balance: u64,
     },
 }
@@ -115,7 +118,7 @@ impl Node {
         cx.send(to, Msg::Money(amount));
     }
 
-    fn wait(&self, cx: &mut Cx<'_, Self>) {
+    fn schedule_transfer(&self, cx: &mut Cx<'_, Self>) {
         if self.every > 0 {
             cx.arm(Timer::Send, Span { min: 0, max: self.every.saturating_mul(2) });
         }
@@ -131,7 +134,7 @@ impl Protocol for Node {
     type Monitor = ();
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
-        self.wait(cx);
+        self.schedule_transfer(cx);
     }
 
     fn on_message(&mut self, _: &mut Cx<'_, Self>, _: NodeId, Msg::Money(amount): Msg) {
@@ -144,11 +147,11 @@ impl Protocol for Node {
         if let Some(to) = self.other(cx.id, chosen)
             && self.balance > 0
         {
-            let most = u32::try_from(self.balance).unwrap_or(u32::MAX - 1);
-            let amount = 1 + u64::from(cx.choose(most));
+            let max = u32::try_from(self.balance).unwrap_or(u32::MAX - 1);
+            let amount = 1 + u64::from(cx.choose(max));
             self.pay(cx, to, amount.min(self.balance));
         }
-        self.wait(cx);
+        self.schedule_transfer(cx);
     }
 
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, Call::Transfer { to, amount }: Call) {

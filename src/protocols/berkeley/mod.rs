@@ -1,22 +1,22 @@
-//! The Berkeley algorithm: nobody knows the time, so a master lets all agree on the average.
+//! The Berkeley algorithm: without a reference clock, a master synchronizes all clocks to their average.
 //!
-//! Notes, section 1.3.1 (as what NTP improves on); Gusella and Zatti, *The Accuracy of the Clock Synchronization
-//! Achieved by TEMPO in Berkeley UNIX 4.3BSD* (1989).
+//! Sources: Gusella and Zatti, *The Accuracy of the Clock Synchronization Achieved by TEMPO in Berkeley UNIX
+//! 4.3BSD* (1989), and the lecture notes, section 1.3.1.
 //!
 //! # Invariants
-//! 1. *SlewRate*: as for NTP. How far off the common time is nobody can say: there is no *ErrorBound*.
+//! 1. *SlewRate*: as for NTP. There is no *ErrorBound*, because no node knows the error of the common time.
 //!
 //! # A round
 //! ```text
-//!  master: Timer::Round [ask] --Ask--> members --Tell [on_tell]--> all there, or Timer::Collect [agree]
-//!                                                                        |
-//!                          members: [on_adjust] <--Adjust, to each its own--'
+//!  master: Timer::Round [poll] --Ask--> members --Tell [on_response]--> all responded, or Timer::Collect
+//!                                                                                | [finish_round]
+//!                          members: [adjust] <--Adjust, one for each member------'
 //! ```
-//! The average is the fault-tolerant one: of the largest group of clocks that are all within `gamma` of each other. Who is
-//! outside is not counted, and is told the average all the same.
+//! The average is fault tolerant: it covers only the largest group of clocks that are within `gamma` of each
+//! other. An outlier does not contribute, but is still adjusted to the average.
 //!
 //! # Deviations
-//! - The master does not change; while it is down, clocks drift apart.
+//! - There is no master election. While the master is down, clocks drift apart.
 use std::sync::Arc;
 
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software};
@@ -27,19 +27,19 @@ use distlab_sim::{
 
 const MILLISECOND: Time = 1_000_000;
 
-/// How a node is set up.
+/// The configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Of the master: all others. Of the others: nobody.
+    /// On the master, all other nodes. Empty on those nodes.
     pub members: Vec<NodeId>,
-    /// From one round to the next.
+    /// The interval between rounds.
     pub poll: Span,
-    /// How long the master waits for answers.
+    /// The time that the master waits for responses.
     pub patience: Span,
-    /// How far apart clocks may be that are averaged, in nanoseconds.
+    /// The maximum difference between clocks that are averaged, in nanoseconds.
     pub gamma: Time,
-    /// How clocks are set right.
+    /// The slew rate and the step threshold.
     pub discipline: Discipline,
 }
 
@@ -55,52 +55,52 @@ impl Default for Config {
     }
 }
 
-/// A message.
+/// A message between the master and a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// The master asks for the time.
+    /// The master's request for a member's time.
     Ask {
-        /// Its hardware clock.
+        /// The master's hardware clock when it sent the request.
         sent: Reading,
     },
-    /// A member says what its clock shows.
+    /// A member's response.
     Tell {
-        /// The master's clock, as it was in the question.
+        /// The `sent` field of the request.
         sent: Reading,
-        /// Its own.
+        /// The member's corrected time.
         time: Reading,
     },
-    /// The master says how to set a clock right.
+    /// The master's correction for a member's clock.
     Adjust {
-        /// By how much it is behind, in nanoseconds.
+        /// The amount to add to the clock, in nanoseconds.
         by: i64,
     },
 }
 
-/// A timer.
+/// A timer of the master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
     /// The next round is due.
     Round,
-    /// No more answers are waited for.
+    /// The timeout for the responses of the current round.
     Collect,
 }
 
-/// A master or a member. All but `config` is volatile.
+/// The master or a member. All fields except `config` are volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The node's configuration.
     pub config: Arc<Config>,
-    /// The time as it keeps it.
+    /// The node's corrected clock.
     pub clock: Software,
-    /// By how much it was last set right.
+    /// The most recent adjustment, in nanoseconds.
     pub adjusted: i64,
-    /// Of the master: when this round's questions left.
+    /// On the master: the hardware reading at the start of the current round, or `None` between rounds.
     asked: Option<Reading>,
-    /// Of the master: how far each clock is ahead of its hardware, as far as it knows.
+    /// On the master: the estimated offset of each member's clock from the master's hardware clock.
     ahead: SortedMap<NodeId, i64>,
 }
 
@@ -113,7 +113,7 @@ impl Protocol for Node {
     type Monitor = Monitor;
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
-        self.ask(cx);
+        self.poll(cx);
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
@@ -122,7 +122,7 @@ impl Protocol for Node {
                 let time = self.clock.time(cx.now());
                 cx.send(from, Msg::Tell { sent, time });
             }
-            Msg::Tell { sent, time } if self.asked == Some(sent) => self.on_tell(cx, from, sent, time),
+            Msg::Tell { sent, time } if self.asked == Some(sent) => self.on_response(cx, from, sent, time),
             Msg::Tell { .. } => cx.note("answer to no question", 0),
             Msg::Adjust { by } => self.adjust(cx, by),
         }
@@ -130,8 +130,8 @@ impl Protocol for Node {
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
         match timer {
-            Timer::Round => self.ask(cx),
-            Timer::Collect => self.agree(cx),
+            Timer::Round => self.poll(cx),
+            Timer::Collect => self.finish_round(cx),
         }
     }
 
@@ -150,12 +150,12 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// A node before its first start.
+    /// Creates a node that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), ..Self::default() }
     }
 
-    fn ask(&mut self, cx: &mut Cx<'_, Self>) {
+    fn poll(&mut self, cx: &mut Cx<'_, Self>) {
         if self.config.members.is_empty() {
             return;
         }
@@ -168,20 +168,20 @@ impl Node {
         cx.arm(Timer::Collect, self.config.patience);
     }
 
-    fn on_tell(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, sent: Reading, time: Reading) {
+    fn on_response(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, sent: Reading, time: Reading) {
         let exchange = Exchange { sent, received: time, answered: time, returned: cx.now() };
         if exchange.delay() >= 0 && self.config.members.contains(&from) {
             self.ahead.insert(from, exchange.offset());
         }
         if self.ahead.len() == self.config.members.len() {
-            self.agree(cx);
+            self.finish_round(cx);
         }
     }
 
-    /// The round ends: everybody who has answered is told by how much it is off the average.
-    fn agree(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Ends the round, and sends each member that has responded its difference from the average.
+    fn finish_round(&mut self, cx: &mut Cx<'_, Self>) {
         if self.asked.take().is_none() {
-            return; // it has ended
+            return; // the round has already ended
         }
         cx.disarm(Timer::Collect);
         let own = self.clock.ahead(cx.now());
@@ -201,14 +201,14 @@ impl Node {
         let now = cx.now();
         self.adjusted = by;
         let ahead = self.clock.ahead(now).saturating_add(by);
-        if self.clock.aim(now, ahead, self.config.discipline) {
+        if self.clock.correct(now, ahead, self.config.discipline) {
             cx.note("step", by.unsigned_abs());
         }
     }
 }
 
-/// The average of the largest group of clocks that are within `gamma` of each other; of two as large, the one furthest
-/// behind.
+/// Returns the average of the largest group of clocks that are within `gamma` of each other. Ties go to the
+/// earliest group.
 fn average(all: &[i64], gamma: Time) -> i64 {
     let mut sorted = all.to_vec();
     sorted.sort_unstable();
@@ -224,7 +224,7 @@ fn average(all: &[i64], gamma: Time) -> i64 {
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["SlewRate"];
 
-/// The invariants of the Berkeley algorithm.
+/// The monitor for the invariant of the Berkeley algorithm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor(Progress);
 
@@ -243,7 +243,7 @@ mod tests {
     #[test]
     fn clocks_far_off_are_not_averaged() {
         let minute = 60_000 * MILLISECOND as i64;
-        // Tanenbaum's example: 3:00, 3:25 and 2:50 make 3:05.
+        // Tanenbaum's example: the average of 3:00, 3:25 and 2:50 is 3:05.
         assert_eq!(average(&[0, 25 * minute, -10 * minute], 60 * minute as u64), 5 * minute);
         assert_eq!(average(&[0, 10, 20, 1_000], 20), 10);
         assert_eq!(average(&[0, 10, 500, 510], 20), 5);

@@ -8,7 +8,7 @@
 //!  idle --> running --------------------'
 //!   ^ [begin] |  ^ '--all done [proceed]-> committing --committed [on_outcome]--> idle
 //!   |         |  |                             |
-//!   |   refused [on_refused], doomed [on_doomed], timed out [on_timer],
+//!   |   refused [on_refused], doomed [on_refused], timed out [on_timer],
 //!   |   aborted by the coordinator [on_outcome]
 //!   |         v  '--[on_timer]--.              |
 //!   '-------[abort] --> waiting -'  <----------'

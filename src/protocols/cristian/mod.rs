@@ -1,24 +1,24 @@
-//! Cristian's algorithm: ask one server, and assume that half of the round trip has passed since it answered.
+//! Cristian's algorithm: a client queries one time server, and adds half the round-trip time to the response.
 //!
-//! Notes, section 1.3.1 (as what NTP improves on); Cristian, *Probabilistic Clock Synchronization* (1989).
+//! Sources: Cristian, *Probabilistic Clock Synchronization* (1989), and the lecture notes, section 1.3.1.
 //!
 //! # Invariants
-//! 1. *ErrorBound*: a client is off by at most half the round trip, less the shortest way there is, and what its hardware
-//!    can have drifted since; if the server is right.
+//! 1. *ErrorBound*: if the server is correct, a client's error is at most half the round trip, minus the
+//!    minimum one-way delay, plus the possible drift since the measurement.
 //! 2. *SlewRate*: as for NTP.
 //!
 //! # A client
 //! ```text
-//!          [ask]            [on_time], soon enough
-//!   idle --------> waiting ------------------------> set; idle
+//!          [poll]           [on_time], fast enough
+//!   idle --------> waiting ------------------------> correct the clock; idle
 //!    ^               |  '--[on_time], too slow----.
 //!    '--Timer::Poll--'                            v
-//!         (also without an answer)              asks again after `retry`
+//!      (also without a response)           poll again after `retry`
 //! ```
 //!
 //! # Deviations
-//! - The client's own times are read off its hardware clock, as in `ntp`.
-//! - A rejected answer is asked for again without a limit on how often.
+//! - The client takes its own timestamps from its hardware clock, as in `ntp`.
+//! - There is no limit on the number of retries after slow responses.
 use std::sync::Arc;
 
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software, within_bound};
@@ -27,23 +27,24 @@ use distlab_sim::{Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, S
 
 const SECOND: Time = 1_000_000_000;
 
-/// How a node is set up.
+/// The configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whom it asks; none: it is a server, and its hardware is right.
+    /// The time server to query. With `None`, this node is a server, and its hardware clock is assumed to be
+    /// correct.
     pub server: Option<NodeId>,
-    /// How often it asks.
+    /// The interval between requests.
     pub poll: Span,
-    /// How long it waits after an answer that took too long.
+    /// The delay before a new request after a response that took too long.
     pub retry: Span,
-    /// Longer round trips are not believed, in nanoseconds; none: all are.
+    /// The maximum accepted round-trip time in nanoseconds, or `None` for no limit.
     pub most_delay: Option<Time>,
-    /// The shortest time that a message can take, in nanoseconds.
+    /// The minimum one-way message delay, in nanoseconds.
     pub least_way: Time,
-    /// How it sets its clock right.
+    /// The slew rate and the step threshold.
     pub discipline: Discipline,
-    /// How much its hardware may drift, in parts per billion.
+    /// The assumed maximum drift of the hardware clock, in parts per billion.
     pub drift_ppb: u32,
 }
 
@@ -68,56 +69,56 @@ impl Config {
     }
 }
 
-/// A message.
+/// A message between a client and the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// What time is it?
+    /// A request for the server's time.
     Ask {
-        /// The client's hardware clock.
+        /// The client's hardware clock when it sent the request.
         sent: Reading,
     },
-    /// It is this time.
+    /// The server's response.
     Tell {
-        /// The client's clock, as it was in the question.
+        /// The `sent` field of the request.
         sent: Reading,
-        /// The server's.
+        /// The server's time.
         time: Reading,
     },
 }
 
-/// A timer.
+/// A client's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// It is time to ask.
+    /// The next request is due.
     Poll,
 }
 
-/// A server or a client. All but `config` is volatile.
+/// A server or a client. All fields except `config` are volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The node's configuration.
     pub config: Arc<Config>,
-    /// The time as it keeps it.
+    /// The node's corrected clock.
     pub clock: Software,
-    /// What the last answer said.
+    /// The most recent accepted measurement.
     pub last: Option<Measured>,
-    /// When it asked what is not answered.
+    /// The `sent` field of the request in flight, if any.
     asked: Option<Reading>,
 }
 
-/// What an answer said.
+/// A measurement of the clock's offset. All values are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Measured {
-    /// By how much the clock was behind.
+    /// The amount by which the clock was behind the server.
     pub offset: i64,
-    /// How long the round trip took.
+    /// The round-trip time.
     pub delay: Time,
-    /// How far the offset can be wrong.
+    /// The error bound of `offset`.
     pub within: Time,
-    /// The hardware's reading then.
+    /// The hardware reading when the response arrived.
     pub at: Reading,
 }
 
@@ -130,7 +131,7 @@ impl Protocol for Node {
     type Monitor = Monitor;
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
-        self.ask(cx);
+        self.poll(cx);
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
@@ -145,7 +146,7 @@ impl Protocol for Node {
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, Timer::Poll: Timer) {
-        self.ask(cx);
+        self.poll(cx);
     }
 
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, (): ()) {
@@ -173,7 +174,7 @@ impl Protocol for Node {
             (Some(_), Some(last)) => Some(
                 last.within
                     .saturating_add(self.config.drift(last.at, reading))
-                    .saturating_add(self.clock.left(reading).unsigned_abs()),
+                    .saturating_add(self.clock.remaining(reading).unsigned_abs()),
             ),
         };
         Believed { time: self.clock.time(reading), within }
@@ -181,12 +182,12 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// A node before its first start.
+    /// Creates a node that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), ..Self::default() }
     }
 
-    fn ask(&mut self, cx: &mut Cx<'_, Self>) {
+    fn poll(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(server) = self.config.server else { return };
         let sent = cx.now();
         self.asked = Some(sent);
@@ -198,17 +199,17 @@ impl Node {
         self.asked = None;
         let now = cx.now();
         let exchange = Exchange { sent, received: time, answered: time, returned: now };
-        let Ok(delay) = Time::try_from(exchange.delay()) else { return }; // the hardware was set back meanwhile
-        if self.config.most_delay.is_some_and(|most| delay > most) {
+        let Ok(delay) = Time::try_from(exchange.delay()) else { return }; // the hardware clock was set back
+        if self.config.most_delay.is_some_and(|max| delay > max) {
             cx.note("too slow", delay);
             return cx.arm(Timer::Poll, self.config.retry);
         }
         let ahead = exchange.offset();
-        let hidden = delay.div_ceil(2).saturating_sub(self.config.least_way);
-        let within = hidden.saturating_add(self.config.drift(sent, now)).saturating_add(1);
+        let asymmetry = delay.div_ceil(2).saturating_sub(self.config.least_way);
+        let within = asymmetry.saturating_add(self.config.drift(sent, now)).saturating_add(1);
         let offset = ahead.saturating_sub(self.clock.ahead(now));
         self.last = Some(Measured { offset, delay, within, at: now });
-        if self.clock.aim(now, ahead, self.config.discipline) {
+        if self.clock.correct(now, ahead, self.config.discipline) {
             cx.note("step", offset.unsigned_abs());
         }
     }
@@ -217,7 +218,7 @@ impl Node {
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "SlewRate"];
 
-/// The invariants of Cristian's algorithm.
+/// The monitor for the invariants of Cristian's algorithm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor(Progress);
 

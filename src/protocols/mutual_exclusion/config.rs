@@ -1,29 +1,30 @@
-//! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+//! The configuration of a node, and the mutants (deliberate bugs).
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Time};
 
-/// How nodes agree on who is next.
+/// A mutual exclusion algorithm.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Algorithm {
-    /// Every node keeps the queue of all requests: 3(n - 1) messages for each entry, on channels that keep their order.
+    /// Every node keeps a queue of all requests. Needs FIFO channels, and 3(n - 1) messages per entry.
     #[default]
     Lamport,
-    /// A node answers a request when it has no earlier one: 2(n - 1) messages for each entry, on any channels.
+    /// A node replies to a request only when it has no earlier one. Needs no FIFO channels, and 2(n - 1)
+    /// messages per entry.
     RicartAgrawala,
 }
 
-/// How a node is set up.
+/// The configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// All who may enter, this node included or not.
+    /// All participants. The list may include this node.
     pub peers: Vec<NodeId>,
-    /// How they agree.
+    /// The algorithm to use.
     pub algorithm: Algorithm,
-    /// How long a workload's request keeps the critical section, in nanoseconds.
+    /// The time for which a workload's request stays in the critical section, in nanoseconds.
     pub hold: Time,
-    /// The rule this node breaks: for testing the tests.
+    /// The deliberate bug that this node has, if any. Mutants test the checkers.
     pub mutant: Option<Mutant>,
 }
 
@@ -39,18 +40,19 @@ impl Config {
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the `breaks(..)` call next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Enters when its own request is the first it knows of, without having heard from all (Lamport).
+    /// Lamport: enters when its request is first in its own queue, without waiting for messages from all
+    /// nodes.
     EnterWithoutAcks,
-    /// Enters when it has heard from all, whatever the queue says (Lamport).
+    /// Lamport: enters when it has messages from all nodes, even if its request is not first in the queue.
     IgnoreQueue,
-    /// Answers a request though it is in the critical section (Ricart and Agrawala).
+    /// Ricart and Agrawala: replies to a request while in the critical section.
     AnswerInside,
-    /// Takes requests with equal counters for one as early as the other (Ricart and Agrawala).
+    /// Ricart and Agrawala: does not break ties between equal counters by node ID.
     IgnoreTies,
-    /// Does not remember that it has been up before.
+    /// Keeps taking part after a restart, although it has lost its state.
     ForgetRestart,
 }

@@ -1,8 +1,8 @@
-//! What must hold after every step.
+//! The monitor that checks mutual exclusion after every step.
 //!
 //! | invariant | Lamport (1978), p. 561; Ricart and Agrawala (1981) | TLA+ (LamportMutex, Merz) |
 //! |---|---|---|
-//! | MutualExclusion | condition I: who is inside must leave before another one enters | `Mutex` |
+//! | MutualExclusion | condition I: a node must leave before another one enters | `Mutex` |
 //! | GrantOrder | condition II: requests are granted in the order in which they are made | |
 
 use distlab_data::{Deserialize, Serialize};
@@ -14,12 +14,13 @@ use super::{Node, Phase};
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["MutualExclusion", "GrantOrder"];
 
-/// The invariants of mutual exclusion.
+/// The monitor for the invariants of mutual exclusion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// Who is inside, by which request. Who has crashed there stays: nobody knows that it has left.
+    /// The nodes in the critical section, each with its request. A node that crashes there stays, because it
+    /// never released the lock.
     inside: SortedMap<NodeId, Stamp>,
-    /// The latest request that was granted.
+    /// The highest timestamp of a granted request.
     latest: Option<Stamp>,
 }
 
@@ -35,7 +36,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
             return;
         };
         if self.inside.insert(step.node, stamp) == Some(stamp) {
-            return; // it was inside before
+            return; // the node was already inside
         }
         if let Some((other, by)) = self.inside.iter().find(|(other, _)| **other != step.node) {
             let detail = format!(

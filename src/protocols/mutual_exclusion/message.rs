@@ -1,38 +1,38 @@
-//! What nodes say, and what they can be asked.
+//! The messages, timers, calls and replies of mutual exclusion.
 use distlab_components::clocks::Lamport;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Label, NodeId, Time};
 
-/// When something happened, in an order that all agree on.
+/// A Lamport timestamp. Ties are broken by node ID, so all nodes agree on the order.
 pub type Stamp = Lamport<NodeId>;
 
-/// A message. Who sent it stands on the envelope.
+/// A message between participants. The simulator supplies the sender's ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// Somebody wants to enter.
+    /// A request to enter the critical section.
     Request {
-        /// When it asked.
+        /// The timestamp of the request.
         stamp: Stamp,
     },
-    /// The request has arrived (Lamport); or: as far as I am concerned, enter (Ricart and Agrawala).
+    /// The acknowledgement of a request (Lamport), or the sender's permission to enter (Ricart and Agrawala).
     Ack {
         /// The sender's clock.
         stamp: Stamp,
-        /// The counter of the request that is answered.
+        /// The counter of the acknowledged request.
         request: u64,
     },
-    /// The one inside has left (Lamport).
+    /// Lamport: the sender has left the critical section.
     Release {
         /// The sender's clock.
         stamp: Stamp,
-        /// The counter of the request that is done.
+        /// The counter of the released request.
         request: u64,
     },
 }
 
 impl Msg {
-    /// The sender's clock.
+    /// Returns the sender's Lamport timestamp.
     pub fn stamp(&self) -> Stamp {
         match self {
             Self::Request { stamp } | Self::Ack { stamp, .. } | Self::Release { stamp, .. } => *stamp,
@@ -40,46 +40,46 @@ impl Msg {
     }
 }
 
-/// A timer.
+/// A participant's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// It is time to leave the critical section.
+    /// The hold time has ended, and the node leaves the critical section.
     Leave,
 }
 
-/// What a node can be asked.
+/// An operation that the user invokes on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// To enter the critical section; answered when it is inside.
+    /// Enters the critical section. Completes when the node is inside.
     Acquire,
-    /// To leave it again.
+    /// Leaves the critical section after `Acquire`.
     Release,
-    /// To enter it, to stay for a time, and to leave it; answered when it has left.
+    /// Enters the critical section, stays for a time, and leaves. Completes when the node has left.
     Enter {
-        /// How long, in nanoseconds.
+        /// The time to stay, in nanoseconds.
         hold: Time,
     },
 }
 
-/// What the asker is told.
+/// The result of a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It is inside.
+    /// The node has entered the critical section.
     Granted {
-        /// When it asked.
+        /// The timestamp of the granted request.
         stamp: Stamp,
     },
-    /// It has left.
+    /// The node has left the critical section.
     Released {
-        /// When it had asked.
+        /// The timestamp of the released request.
         stamp: Stamp,
     },
-    /// Not possible now.
+    /// The call is not possible in the node's current state.
     Refused {
-        /// Why.
+        /// The reason for the refusal.
         reason: Label,
     },
 }

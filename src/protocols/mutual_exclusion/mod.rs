@@ -1,33 +1,36 @@
-//! Mutual exclusion without a coordinator: one node at a time is inside, in the order in which they asked.
+//! Distributed mutual exclusion without a coordinator: nodes enter the critical section one at a time, in
+//! timestamp order.
 //!
-//! Notes, section 1.3.2 (what a total order of events is good for); Lamport, *Time, Clocks, and the Ordering of Events
-//! in a Distributed System* (1978); Ricart and Agrawala, *An Optimal Algorithm for Mutual Exclusion in Computer Networks*
-//! (1981).
+//! Sources: Lamport, *Time, Clocks, and the Ordering of Events in a Distributed System* (1978); Ricart and
+//! Agrawala, *An Optimal Algorithm for Mutual Exclusion in Computer Networks* (1981); the lecture notes,
+//! section 1.3.2.
 //!
 //! # Invariants
-//! 1. *MutualExclusion*: no two nodes are inside.
-//! 2. *GrantOrder*: requests are granted in the order of their stamps.
+//! 1. *MutualExclusion*: at most one node is in the critical section.
+//! 2. *GrantOrder*: requests are granted in the order of their timestamps.
 //!
 //! They hold because:
-//! - stamps are totally ordered, and who answers a request stamps all later ones higher   (2: `receive`)
-//! - Lamport: who has heard something later from everybody knows every earlier request, as channels keep their order
-//!   (1, 2: `may_enter`)
-//! - Ricart and Agrawala: who is inside, or has asked earlier, answers when it leaves      (1, 2: `on_request`)
+//! - Timestamps are totally ordered, and a node that has received a request gives its later requests higher
+//!   ones (2: `on_message`).
+//! - Lamport: channels are FIFO, so a node that has a later message from every other node has received all
+//!   earlier requests (1, 2: `may_enter`).
+//! - Ricart and Agrawala: a node that is in the critical section, or has an earlier request, defers its reply
+//!   until it leaves (1, 2: `on_request`).
 //!
 //! # A node
 //! ```text
-//!           Acquire, Enter [ask]              all have answered, and it is first [try_enter]
+//!         Acquire, Enter [request_next]    all have replied, and its request is first [try_enter]
 //!   outside -------------------> waiting ------------------------------------------------> inside
 //!      ^                                                                                      |
 //!      '----------------------------- Release, Timer::Leave [leave] -------------------------'
 //! ```
-//! For an entry among n nodes Lamport's algorithm takes n - 1 requests, n - 1 acknowledgements and n - 1 releases; Ricart
-//! and Agrawala's takes n - 1 requests and n - 1 answers.
+//! With n nodes, each entry costs n - 1 requests, n - 1 acknowledgements and n - 1 releases in Lamport's
+//! algorithm, and n - 1 requests and n - 1 replies in Ricart and Agrawala's.
 //!
 //! # Deviations
-//! - Both take reliable channels for granted, Lamport's also ones that keep their order, and nobody to fail: while one is
-//!   down nobody enters. A node that comes up again has forgotten whom it has let pass, so it takes part no more.
-//! - Questions that arrive while a node waits or is inside wait at the node, in order.
+//! - Both algorithms assume reliable channels (Lamport's also FIFO) and no crashes: while a node is down, no
+//!   node can enter. A restarted node has lost the replies that it gave, so it no longer takes part.
+//! - Calls that arrive while a node is waiting or in the critical section are queued at that node.
 mod config;
 mod invariants;
 mod message;
@@ -44,53 +47,54 @@ use distlab_sim::{
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Stamp, Timer};
 
-/// A node. All but `config` is volatile; the disk says only whether it has been up before.
+/// A participant. All fields except `config` are volatile. The disk records only whether the node has started
+/// before.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The node's configuration.
     pub config: Arc<Config>,
-    /// Whether it is inside.
+    /// The node's state with respect to the critical section.
     pub phase: Phase,
     clock: Stamp,
-    /// The others.
+    /// All other participants.
     others: Vec<NodeId>,
-    /// Who asks next: (whom to answer, how long to stay; none: until it is told).
+    /// The queued calls, each with its hold time. `None` holds the lock until [`Call::Release`].
     next: VecDeque<(OpId, Option<Time>)>,
-    /// All requests that are not done (Lamport).
+    /// Lamport: all requests that have not been released, in timestamp order.
     queue: SortedSet<Stamp>,
-    /// The latest stamp of everybody else (Lamport).
+    /// Lamport: the highest counter received from each other node.
     heard: SortedMap<NodeId, u64>,
-    /// Who has answered this node's request (Ricart and Agrawala).
+    /// Ricart and Agrawala: the nodes that have replied to this node's current request.
     answered: SortedSet<NodeId>,
-    /// Whose requests are answered when this node leaves (Ricart and Agrawala).
+    /// Ricart and Agrawala: the requests whose replies are deferred until this node leaves.
     deferred: Vec<Stamp>,
     forgotten: bool,
 }
 
-/// Whether a node is inside.
+/// A node's state with respect to the critical section.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Phase {
-    /// It is not, and does not want to be.
+    /// The node is outside and has no request.
     #[default]
     Outside,
-    /// It has asked.
+    /// The node has sent a request and is waiting to enter.
     Waiting {
-        /// When.
+        /// The timestamp of the request.
         stamp: Stamp,
-        /// Whom to answer.
+        /// The call that made the request.
         op: OpId,
-        /// How long it will stay; none: until it is told.
+        /// The time to stay in the critical section, or `None` to stay until [`Call::Release`].
         hold: Option<Time>,
     },
-    /// It is.
+    /// The node is in the critical section.
     Inside {
-        /// When it had asked.
+        /// The timestamp of the granted request.
         stamp: Stamp,
-        /// Whom to answer when it leaves by itself.
+        /// The call that made the request. With a hold time, it completes when the node leaves.
         op: OpId,
-        /// How long it stays; none: until it is told.
+        /// The time to stay in the critical section, or `None` to stay until [`Call::Release`].
         hold: Option<Time>,
     },
 }
@@ -157,8 +161,8 @@ impl Protocol for Node {
             (Call::Release, _) => {
                 cx.reply_at_once(op, refuse("it does not hold what it was asked to acquire"))
             }
-            (Call::Acquire, _) => self.line_up(cx, op, None),
-            (Call::Enter { hold }, _) => self.line_up(cx, op, Some(hold)),
+            (Call::Acquire, _) => self.enqueue(cx, op, None),
+            (Call::Enter { hold }, _) => self.enqueue(cx, op, Some(hold)),
         }
     }
 
@@ -189,12 +193,12 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// A node before its first start.
+    /// Creates a node that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), ..Self::default() }
     }
 
-    /// Whether it was down, and so takes part no more.
+    /// Returns `true` if the node has restarted, and therefore no longer takes part.
     pub fn has_forgotten(&self) -> bool {
         self.forgotten
     }
@@ -203,13 +207,13 @@ impl Node {
         self.config.algorithm == Algorithm::Lamport
     }
 
-    fn line_up(&mut self, cx: &mut Cx<'_, Self>, op: OpId, hold: Option<Time>) {
+    fn enqueue(&mut self, cx: &mut Cx<'_, Self>, op: OpId, hold: Option<Time>) {
         self.next.push_back((op, hold));
-        self.ask(cx);
+        self.request_next(cx);
     }
 
-    /// Asks for the next one in line, if nobody is waiting or inside.
-    fn ask(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Broadcasts a request for the next queued call, unless this node is already waiting or inside.
+    fn request_next(&mut self, cx: &mut Cx<'_, Self>) {
         if self.phase != Phase::Outside {
             return;
         }
@@ -230,25 +234,25 @@ impl Node {
     fn on_request(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, stamp: Stamp) {
         if self.is_lamport() {
             self.queue.insert(stamp);
-            return self.answer(cx, from, stamp);
+            return self.send_ack(cx, from, stamp);
         }
         let earlier = |own: Stamp| match self.config.breaks(Mutant::IgnoreTies) {
             true => own.counter < stamp.counter,
             false => own < stamp,
         };
-        let mine = match self.phase {
+        let has_priority = match self.phase {
             Phase::Outside => false,
             Phase::Waiting { stamp: own, .. } => earlier(own),
             Phase::Inside { .. } => !self.config.breaks(Mutant::AnswerInside),
         };
-        if mine {
+        if has_priority {
             self.deferred.push(stamp);
         } else {
-            self.answer(cx, from, stamp);
+            self.send_ack(cx, from, stamp);
         }
     }
 
-    fn answer(&mut self, cx: &mut Cx<'_, Self>, to: NodeId, request: Stamp) {
+    fn send_ack(&mut self, cx: &mut Cx<'_, Self>, to: NodeId, request: Stamp) {
         if let Some(stamp) = self.tick(cx) {
             cx.send(to, Msg::Ack { stamp, request: request.counter });
         }
@@ -290,9 +294,9 @@ impl Node {
             }
         }
         for request in std::mem::take(&mut self.deferred) {
-            self.answer(cx, request.process, request);
+            self.send_ack(cx, request.process, request);
         }
-        self.ask(cx);
+        self.request_next(cx);
     }
 
     fn broadcast(&self, cx: &mut Cx<'_, Self>, msg: Msg) {

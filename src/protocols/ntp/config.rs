@@ -1,31 +1,33 @@
-//! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+//! The configuration of a node, and the mutants (deliberate bugs).
 use distlab_components::clocks::Discipline;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, Span, Time};
 
 const SECOND: Time = 1_000_000_000;
 
-/// How a node is set up.
+/// The configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whom it asks for the time.
+    /// The time servers that the node polls.
     pub upstreams: Vec<NodeId>,
-    /// That it is a reference: its hardware is right, and this is its stratum. It asks nobody.
+    /// If set, the node is a reference clock with this stratum. Its hardware is assumed to be correct, and it
+    /// polls no upstream.
     pub reference: Option<u8>,
-    /// How long it waits from one poll to the next once it has the time.
+    /// The poll interval while the node is synchronized.
     pub poll: Span,
-    /// The same before that.
+    /// The poll interval while the node is unsynchronized.
     pub burst: Span,
-    /// How it sets its clock right.
+    /// The slew rate and the step threshold.
     pub discipline: Discipline,
-    /// How long offsets must have been above the step threshold before the clock is stepped, once it has been set.
+    /// The stepout interval: once the clock has been set, offsets must exceed the step threshold for this
+    /// long before it is stepped.
     pub stepout: Time,
-    /// How much it takes its hardware to drift at most, in parts per billion (phi).
+    /// The assumed maximum drift of the hardware clock, in parts per billion (the RFC's PHI).
     pub drift_ppb: u32,
-    /// How finely clocks are read, in nanoseconds.
+    /// The precision of a clock reading, in nanoseconds.
     pub precision: u64,
-    /// The rule this node breaks: for testing the tests.
+    /// The deliberate bug that this node has, if any. Mutants test the checkers.
     pub mutant: Option<Mutant>,
 }
 
@@ -46,7 +48,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// How far the hardware can drift from one reading to a later one, rounded up.
+    /// Returns the maximum drift of the hardware clock between two readings, rounded up.
     pub fn drift(&self, from: Reading, to: Reading) -> Time {
         if self.breaks(Mutant::NoDispersion) {
             return 0;
@@ -60,16 +62,16 @@ impl Config {
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the `breaks(..)` call next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Corrects every error at once.
+    /// Steps the clock for every offset, instead of slewing small ones.
     AlwaysStep,
-    /// Forgets that its hardware drifts.
+    /// Leaves the hardware's drift out of its error bound.
     NoDispersion,
-    /// Says nothing of the error of those it has the time from.
+    /// Leaves its upstream's root delay and root dispersion out of its error bound.
     ForgetRoot,
-    /// Believes the lowest stratum, whatever the others say.
+    /// Follows the lowest stratum, even if it is a falseticker.
     TrustStratum,
 }

@@ -1,12 +1,13 @@
-//! What must hold after every step, for whoever sees true time.
+//! The monitor that checks NTP's invariants against the true time after every step.
 //!
-//! | invariant | RFC 5905; notes |
+//! | invariant | meaning, and section in RFC 5905 |
 //! |---|---|
-//! | ErrorBound | root distance: a node is off by at most root delay / 2 + root dispersion (section 11.2) |
-//! | SlewRate | a clock is slewed by 500 ppm at most, and stepped only by more than 128 ms (section 12, appendix A.5.5.6) |
-//! | Stratum | who has the time is one further from a reference than whom it has it from; 16 has nobody (notes, 3.2) |
+//! | ErrorBound | a node's error is at most its root distance, root delay / 2 + root dispersion (section 11.2) |
+//! | SlewRate | a clock is slewed by at most 500 ppm, and stepped only by more than 128 ms (section 12, appendix A.5.5.6) |
+//! | Stratum | a synchronized node's stratum is its upstream's plus one; 16 means unsynchronized (lecture notes, 3.2) |
 //!
-//! ErrorBound takes hardware for granted that drifts by `drift_ppb` at most, and references that are right.
+//! ErrorBound assumes that hardware clocks drift by at most `drift_ppb`, and that reference clocks are
+//! correct.
 use distlab_components::clocks::{Progress, within_bound};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, Step, View};
@@ -17,7 +18,7 @@ use super::upstream::UNSYNCHRONIZED;
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "SlewRate", "Stratum"];
 
-/// The invariants of the Network Time Protocol.
+/// The monitor for NTP's invariants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor(Progress);
 

@@ -1,34 +1,35 @@
-//! What nodes say.
+//! NTP's messages and timers.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, Time};
 
-/// A message. Who sent it stands on the envelope.
+/// A message between NTP nodes. The simulator supplies the sender's ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// What time is it?
+    /// A request for the receiver's time.
     Request {
-        /// The asker's hardware clock (T1).
+        /// T1: the client's hardware clock when it sent the request.
         sent: Reading,
     },
-    /// It is this time.
+    /// The server's response.
     Response {
-        /// T1, as it was in the question.
+        /// T1, copied from the request.
         sent: Reading,
-        /// When the question arrived (T2), and, as a question is answered at once, when the answer left (T3).
+        /// The server's time when the request arrived (T2). It is also T3, because the server responds
+        /// immediately.
         at: Reading,
-        /// How far from a reference it is.
+        /// The server's stratum.
         stratum: u8,
-        /// The round trip to the reference, in nanoseconds.
+        /// The server's total round-trip delay to the reference clock, in nanoseconds.
         root_delay: Time,
-        /// How far the time can be off besides, in nanoseconds.
+        /// The server's error bound in addition to half the root delay, in nanoseconds.
         root_dispersion: Time,
-        /// Whom it has the time from.
+        /// The server's own upstream, used to detect timing loops.
         upstream: Option<NodeId>,
     },
 }
 
-/// A timer.
+/// An NTP node's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {

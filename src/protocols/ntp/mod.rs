@@ -1,32 +1,35 @@
-//! The Network Time Protocol: a hierarchy of clocks that are kept right over a network.
+//! The Network Time Protocol (NTP): clock synchronization through a hierarchy of time servers.
 //!
-//! Notes, section 1.3.1 (theorem 3.1, definitions 3.1 and 3.2, which give no formula); Mills et al., RFC 5905 (2010);
-//! Mills 1991.
+//! Sources: Mills et al., RFC 5905 (2010); Mills 1991; the lecture notes, section 1.3.1 (theorem 3.1, and
+//! definitions 3.1 and 3.2, which give no formulas).
 //!
 //! # Invariants
-//! 1. *ErrorBound*: a node that has the time is off by at most its root distance, root delay / 2 + root dispersion.
-//! 2. *SlewRate*: a clock is worked towards the time by 500 ppm at most; only errors above 128 ms are stepped.
-//! 3. *Stratum*: a node's stratum is one more than that of its upstream; 16 means that it does not have the time.
+//! 1. *ErrorBound*: a synchronized node's error is at most its root distance, which is root delay / 2 + root
+//!    dispersion.
+//! 2. *SlewRate*: a clock is slewed by at most 500 ppm, and is stepped only for errors above 128 ms.
+//! 3. *Stratum*: a node's stratum is that of its upstream plus one. Stratum 16 means unsynchronized.
 //!
 //! They hold because:
-//! - half a round trip bounds what a round trip can hide                     (1: `machines/clocks/exchange.rs`)
-//! - what was measured ages, by what hardware can drift                      (1: `Config::drift`)
-//! - what is still to be worked in, or not believed yet, counts as error      (1: `Node::root_dispersion`)
-//! - upstreams that a majority contradicts are not believed                  (1: `select`)
-//! - the correction is a rate, and a rate is bounded                         (2: `machines/clocks/software.rs`)
+//! - The error from asymmetric delays is at most half the round trip (1: `components/clocks/exchange.rs`).
+//! - The dispersion of a sample grows with the maximum drift (1: `Config::drift`).
+//! - A correction that is still being slewed, or is ignored as a spike, counts as error (1:
+//!   `Node::root_dispersion`).
+//! - Upstreams that contradict the majority are rejected as falsetickers (1: `select`).
+//! - Small corrections are applied at a bounded rate (2: `components/clocks/software.rs`).
 //!
 //! # A node
 //! ```text
 //!                    a majority of upstreams agrees [select]
 //!  unsynchronized ------------------------------------------> synchronized --.
 //!   (stratum 16)  <------------------------------------------   (1..=15)  <--'
-//!                    nobody reachable, or no majority [select]   the best upstream is another one
+//!                    none reachable, or no majority [select]     another upstream becomes the best
 //! ```
-//! Every poll: `Timer::Poll` `poll` asks all upstreams; every answer `on_response` goes through the upstream's clock
-//! filter (the shortest of the last 8 round trips), then through `select` (falsetickers are left out; of the others the
-//! lowest stratum, then the smallest distance, wins), then to the clock (`Software::aim`), if `Stage::accepts` it.
+//! On `Timer::Poll`, `poll` queries all upstreams. Each response passes through the upstream's clock filter,
+//! which keeps the sample with the shortest of the last 8 round trips. Then `select` discards the
+//! falsetickers and picks the upstream with the lowest stratum and, among those, the smallest root distance.
+//! Its offset corrects the clock (`Software::correct`) if `Stage::accepts` it.
 //!
-//! # Its clock
+//! # The clock discipline
 //! ```text
 //!               any offset:                       an offset above 128 ms: ignored
 //!               slewed, or stepped if > 128 ms   ------------------------------>
@@ -37,17 +40,21 @@
 //! ```
 //!
 //! # Deviations
-//! - Own timestamps (T1, T4) are read off the hardware clock, and offsets are kept relative to it: corrections of the
-//!   software clock neither disturb a measurement nor make it stale.
-//! - One upstream is followed; survivors are not combined, and there is no jitter (the clustering algorithm).
-//! - Phase only: the rate of the hardware is not learned, so that what drifts is corrected again after each poll.
-//! - The poll interval is given and does not adapt; before a node has the time it polls more often.
-//! - The step-out time begins with the first offset that is ignored, not with the last one that was not.
-//! - Without a majority nobody is believed, and the stratum is 16. No error is too large to be corrected.
-//! - A reference (stratum 0) is a node whose hardware is right; that is why it asks nobody.
+//! - A node takes its own timestamps (T1, T4) from the hardware clock, and keeps offsets relative to that
+//!   clock. So corrections of the software clock neither disturb a measurement nor invalidate it.
+//! - A node follows a single upstream. There is no clustering or combining of the survivors, and no jitter
+//!   estimate.
+//! - Only the phase is corrected. The hardware's frequency error is not learned, so drift is corrected again
+//!   after each poll.
+//! - The poll interval is fixed, except that an unsynchronized node polls more often.
+//! - The stepout interval starts at the first ignored offset, not at the last accepted one.
+//! - Without a majority, a node is unsynchronized (stratum 16). There is no panic threshold: any offset is
+//!   corrected.
+//! - A reference clock (stratum 0) is modeled as a node with correct hardware, which polls no upstream.
 mod config;
 mod invariants;
 mod message;
+mod old_names;
 mod stage;
 mod upstream;
 
@@ -62,20 +69,20 @@ pub use message::{Msg, Timer};
 pub use stage::Stage;
 pub use upstream::{Candidate, Claim, REGISTER, Sample, UNSYNCHRONIZED, Upstream};
 
-/// A node. All but `config` is volatile: a new one needs nothing else.
+/// An NTP node. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The node's configuration.
     pub config: Arc<Config>,
-    /// The time as it keeps it.
+    /// The node's corrected clock.
     pub clock: Software,
-    /// Whom it has the time from; nobody, if it does not have it.
+    /// The selected upstream and its measurements, or `None` if the node follows no upstream.
     pub system: Option<System>,
     upstreams: SortedMap<NodeId, Upstream>,
-    /// Whom the majority contradicts.
+    /// The upstreams that contradict the majority.
     falsetickers: Vec<NodeId>,
-    /// Whether its clock was set, and whether it should be stepped.
+    /// The state of the clock discipline.
     stage: Stage,
 }
 
@@ -85,24 +92,25 @@ impl Default for Node {
     }
 }
 
-/// Where a node has the time from.
+/// The system variables of a synchronized node: its selected upstream and error estimates. Times are in
+/// nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct System {
-    /// From whom.
+    /// The selected upstream (the system peer).
     pub upstream: NodeId,
-    /// How far that is from a reference.
+    /// The stratum of that upstream.
     pub upstream_stratum: u8,
-    /// By how much the clock was behind it when last set right; negative: ahead.
+    /// The amount by which the clock was behind the upstream at the last update. Negative if it was ahead.
     pub offset: i64,
-    /// The round trip to it.
+    /// The round-trip delay to the upstream.
     pub delay: Time,
-    /// How far the offset can be off besides half of that.
+    /// The error bound of the offset, in addition to half the delay.
     pub dispersion: Time,
-    /// The round trip to the reference.
+    /// The total round-trip delay to the reference clock.
     pub root_delay: Time,
-    /// How far the time can be off besides half of that, at `at`.
+    /// The error bound relative to the reference clock at `at`, in addition to half the root delay.
     pub root_dispersion: Time,
-    /// The hardware's reading when this was found out.
+    /// The hardware reading at the last update.
     pub at: Reading,
 }
 
@@ -143,7 +151,7 @@ impl Protocol for Node {
     }
 
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: distlab_sim::OpId, (): ()) {
-        cx.reply_at_once(op, ()); // there is nothing to ask: the time is read where it is kept
+        cx.reply_at_once(op, ()); // NTP has no operations; callers read `time` directly
     }
 
     fn status(&self, (): &()) -> Status {
@@ -164,14 +172,14 @@ impl Protocol for Node {
     }
 
     fn time(&self, reading: Reading) -> Believed {
-        let known = self.stratum() < UNSYNCHRONIZED;
+        let is_synchronized = self.stratum() < UNSYNCHRONIZED;
         let within = self.root_delay().div_ceil(2).saturating_add(self.root_dispersion(reading));
-        Believed { time: self.clock.time(reading), within: known.then_some(within) }
+        Believed { time: self.clock.time(reading), within: is_synchronized.then_some(within) }
     }
 }
 
 impl Node {
-    /// A node before its first start.
+    /// Creates a node that has not started yet.
     pub fn new(config: Config) -> Self {
         Self {
             config: config.into(),
@@ -183,7 +191,7 @@ impl Node {
         }
     }
 
-    /// How far it is from a reference.
+    /// Returns the node's stratum: its distance from a reference clock, or 16 if it is unsynchronized.
     pub fn stratum(&self) -> u8 {
         match (self.config.reference, &self.system) {
             (Some(reference), _) => reference,
@@ -192,7 +200,7 @@ impl Node {
         }
     }
 
-    /// Whom it asks and does not believe, as the others contradict them.
+    /// Returns the upstreams that are rejected because they contradict the majority.
     pub fn falsetickers(&self) -> &[NodeId] {
         &self.falsetickers
     }
@@ -211,11 +219,12 @@ impl Node {
         }
     }
 
-    /// Asks everybody. Who has not answered any of the last polls is not believed any more.
+    /// Sends a request to every upstream, and stops following upstreams that have not responded to any of the
+    /// last 8 polls.
     fn poll(&mut self, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         for (id, upstream) in &mut self.upstreams {
-            upstream.ask(now);
+            upstream.on_poll(now);
             cx.send(*id, Msg::Request { sent: now });
         }
         self.select(cx);
@@ -230,13 +239,13 @@ impl Node {
         let Some(upstream) = self.upstreams.get_mut(&from) else {
             return cx.note("answer of a stranger", 0);
         };
-        if !upstream.answer(cx.now(), sent, at, claim, &config) {
+        if !upstream.on_response(cx.now(), sent, at, claim, &config) {
             return cx.note("answer to no question", 0);
         }
         self.select(cx);
     }
 
-    /// Chooses whom to believe, and sets the clock right by it.
+    /// Selects the best upstream among the truechimers, and corrects the clock toward it.
     fn select(&mut self, cx: &mut Cx<'_, Self>) {
         let (now, this) = (cx.now(), cx.id);
         let candidates: Vec<(NodeId, Candidate, Interval)> = (self.upstreams.iter())
@@ -250,16 +259,20 @@ impl Node {
             true => Interval::new(i64::MIN, i64::MAX).ok(),
             false => truechimers(&intervals),
         };
-        let right = |interval: &Interval| agreed.is_some_and(|it| it.intersection(interval).is_some());
-        let wrong =
-            candidates.iter().filter(|(_, _, interval)| !right(interval)).map(|(id, ..)| *id).collect();
-        self.accuse(cx, wrong);
+        let is_truechimer =
+            |interval: &Interval| agreed.is_some_and(|it| it.intersection(interval).is_some());
+        let wrong = candidates
+            .iter()
+            .filter(|(_, _, interval)| !is_truechimer(interval))
+            .map(|(id, ..)| *id)
+            .collect();
+        self.set_falsetickers(cx, wrong);
         let best = (candidates.iter())
-            .filter(|(_, _, interval)| right(interval))
+            .filter(|(_, _, interval)| is_truechimer(interval))
             .min_by_key(|(id, it, _)| (it.stratum, it.root_distance(), *id));
         match best {
             Some((id, candidate, _)) => self.follow(cx, *id, candidate),
-            None => self.lose(cx),
+            None => self.unsynchronize(cx),
         }
     }
 
@@ -279,28 +292,28 @@ impl Node {
             root_dispersion: it.root_dispersion,
             at: now,
         });
-        let mut how = self.config.discipline;
+        let mut discipline = self.config.discipline;
         if self.config.breaks(Mutant::AlwaysStep) {
-            how.step = 0;
+            discipline.step = 0;
         }
         let large = offset.unsigned_abs() > self.config.discipline.step;
-        let known = self.stage.is_spike();
+        let was_spike = self.stage.is_spike();
         if !self.stage.accepts(now, it.ahead, large, self.config.stepout) {
-            if !known {
+            if !was_spike {
                 cx.note("spike", offset.unsigned_abs());
             }
-        } else if self.clock.aim(now, it.ahead, how) {
+        } else if self.clock.correct(now, it.ahead, discipline) {
             cx.note("step", offset.unsigned_abs());
         }
     }
 
-    fn lose(&mut self, cx: &mut Cx<'_, Self>) {
+    fn unsynchronize(&mut self, cx: &mut Cx<'_, Self>) {
         if self.system.take().is_some() {
             cx.note("unsynchronized", 0);
         }
     }
 
-    fn accuse(&mut self, cx: &mut Cx<'_, Self>, wrong: Vec<NodeId>) {
+    fn set_falsetickers(&mut self, cx: &mut Cx<'_, Self>, wrong: Vec<NodeId>) {
         for id in wrong.iter().filter(|it| !self.falsetickers.contains(it)) {
             cx.note("falseticker", id.0.into());
         }

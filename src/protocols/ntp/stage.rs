@@ -1,48 +1,49 @@
-//! Whether a large offset is a spike or an error: the state machine of the clock discipline (RFC 5905, section 12).
+//! The state machine of the clock discipline, which tells transient spikes from real large offsets (RFC 5905,
+//! section 12).
 use distlab_components::clocks::Software;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Reading, Time};
 
-/// What has become of a clock. Its frequency is not learned, so the RFC's states for that are not here.
+/// The state of the clock discipline. The RFC's states for learning the frequency are omitted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// It was not set before the last poll (NSET): offsets are corrected, however large. Of the first answers, a
-    /// wrong one may come first.
+    /// NSET: the clock had not been set at the last poll. Any offset is corrected immediately, because the
+    /// first response to arrive may be from a falseticker.
     #[default]
     Unset,
-    /// It was set (SYNC).
+    /// SYNC: the clock has been set.
     Set,
-    /// Offsets are above the step threshold (SPIK).
+    /// SPIK: offsets exceed the step threshold and are being ignored.
     Spike {
-        /// The hardware's reading when that began.
+        /// The hardware reading when the first large offset was measured.
         since: Reading,
-        /// How far the hardware is behind, if the last of them is right.
+        /// The latest measured offset of the upstream from the hardware clock.
         ahead: i64,
     },
 }
 
 impl Stage {
-    /// The first answers are in.
+    /// Leaves the initial state, once the first round of responses has been processed.
     pub fn begin(&mut self) {
         if *self == Self::Unset {
             *self = Self::Set;
         }
     }
 
-    /// Whether large offsets are being ignored.
+    /// Returns `true` if large offsets are being ignored.
     pub fn is_spike(self) -> bool {
         matches!(self, Self::Spike { .. })
     }
 
-    /// Whether the clock is to be `ahead` of the hardware, which shows `now`: always, unless that is a `large` step
-    /// and large offsets have not lasted for `stepout`.
+    /// Returns `true` if the measured correction `ahead` should be applied at the hardware reading `now`. A
+    /// `large` offset is ignored until large offsets have persisted for `stepout`.
     pub fn accepts(&mut self, now: Reading, ahead: i64, large: bool, stepout: Time) -> bool {
         if *self == Self::Unset {
             return true;
         }
         let since = match *self {
-            // Hardware that was set back meanwhile says nothing of how long it was.
+            // Restart the interval if the hardware clock was set back in the meantime.
             Self::Spike { since, .. } if since <= now => since,
             _ => now,
         };
@@ -52,11 +53,11 @@ impl Stage {
         accepted
     }
 
-    /// How far the clock is from what was last measured.
+    /// Returns the distance between the clock and the latest measurement.
     pub fn error(self, clock: &Software, now: Reading) -> Time {
         match self {
             Self::Spike { ahead, .. } => clock.ahead(now).abs_diff(ahead),
-            _ => clock.left(now).unsigned_abs(),
+            _ => clock.remaining(now).unsigned_abs(),
         }
     }
 }
@@ -69,10 +70,10 @@ mod tests {
     const STEPOUT: Time = 900 * SECOND as Time;
 
     #[test]
-    fn a_large_offset_is_believed_at_first_and_after_the_step_out_time() {
+    fn a_large_offset_is_accepted_initially_and_after_the_stepout() {
         let mut stage = Stage::default();
         assert!(stage.accepts(0, 5 * SECOND, true, STEPOUT), "never set");
-        assert!(stage.accepts(1, 0, true, STEPOUT), "the first answer was wrong");
+        assert!(stage.accepts(1, 0, true, STEPOUT), "the first response was wrong");
         stage.begin();
         assert!(
             !stage.accepts(16 * SECOND, 0, true, STEPOUT),
@@ -88,7 +89,7 @@ mod tests {
         let mut stage = Stage::Set;
         assert!(!stage.accepts(0, 9, true, STEPOUT));
         assert!(stage.accepts(800 * SECOND, 0, false, STEPOUT));
-        assert!(!stage.accepts(950 * SECOND, 9, true, STEPOUT), "the time begins anew");
+        assert!(!stage.accepts(950 * SECOND, 9, true, STEPOUT), "the stepout interval restarts");
     }
 
     #[test]
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn hardware_that_is_set_back_or_forth_does_not_shorten_or_prolong_a_spike_without_end() {
+    fn setting_the_hardware_back_restarts_the_stepout_interval() {
         let mut stage = Stage::Set;
         assert!(!stage.accepts(5_000 * SECOND, 9, true, STEPOUT));
         assert!(!stage.accepts(0, 9, true, STEPOUT));

@@ -1,7 +1,7 @@
-//! What a node knows of one of those it asks: the filter of its answers, and whether it answers.
+//! The state that a node keeps for each upstream server: the clock filter and the reachability register.
 //!
-//! Offsets are kept relative to the asker's *hardware* clock, so that setting the software clock right does not make
-//! them stale; only drift does, at the rate at which their dispersion grows.
+//! Offsets are relative to the client's *hardware* clock, so correcting the software clock does not
+//! invalidate them. Only drift does, which their growing dispersion accounts for.
 use std::collections::VecDeque;
 
 use distlab_components::clocks::{Exchange, Interval};
@@ -10,58 +10,60 @@ use distlab_sim::{NodeId, Reading, Time};
 
 use super::config::{Config, Mutant};
 
-/// The answers that the clock filter looks at, and the polls that a silent upstream is given.
+/// The number of samples in the clock filter, and the number of unanswered polls after which an upstream is
+/// unreachable.
 pub const REGISTER: usize = 8;
 
-/// The stratum of those who do not have the time.
+/// The stratum of an unsynchronized node.
 pub const UNSYNCHRONIZED: u8 = 16;
 
-/// What one answer says.
+/// The measurement from one response. All values are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Sample {
-    /// How far the upstream is ahead of this node's hardware, as far as can be told.
+    /// The estimated offset of the upstream from this node's hardware clock.
     pub ahead: i64,
-    /// The round trip.
+    /// The round-trip delay.
     pub delay: Time,
-    /// How far the clocks can be off when they are read, and how far they can drift during the round trip.
+    /// The precision of the readings plus the possible drift during the round trip.
     pub dispersion: Time,
-    /// The hardware's reading when it arrived.
+    /// The hardware reading when the response arrived.
     pub at: Reading,
-    /// The upstream's round trip to the reference.
+    /// The upstream's total round-trip delay to the reference clock.
     pub root_delay: Time,
-    /// How far the upstream's time can have been off besides half of that.
+    /// The upstream's error bound, in addition to half its root delay.
     pub root_dispersion: Time,
 }
 
-/// One of those a node asks.
+/// The state of the association with one upstream server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Upstream {
-    /// T1 of the question that is not answered.
+    /// T1 of the request in flight, if any.
     asked: Option<Reading>,
-    /// Which of the last polls were answered, the latest in the lowest bit.
+    /// The reachability register: one bit for each recent poll, set if it was answered. The lowest bit is the
+    /// latest poll.
     reach: u8,
-    /// The last answers, the latest last.
+    /// The most recent samples, oldest first.
     samples: VecDeque<Sample>,
-    /// What it said of itself last.
+    /// The status from the upstream's latest response.
     claim: Option<Claim>,
 }
 
-/// What an upstream says of itself.
+/// The synchronization status that an upstream reports in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Claim {
-    /// How far from a reference it is.
+    /// The upstream's stratum.
     pub stratum: u8,
-    /// The round trip to the reference.
+    /// The upstream's total round-trip delay to the reference clock.
     pub root_delay: Time,
-    /// How far its time can be off besides, when it said so.
+    /// The upstream's error bound when it responded, in addition to half its root delay.
     pub root_dispersion: Time,
-    /// Whom it has the time from.
+    /// The server that the upstream itself follows.
     pub upstream: Option<NodeId>,
 }
 
 impl Upstream {
-    /// It is asked, at `sent` of the asker's hardware.
-    pub fn ask(&mut self, sent: Reading) {
+    /// Records a request that is sent at the hardware reading `sent`.
+    pub fn on_poll(&mut self, sent: Reading) {
         self.reach <<= 1;
         self.asked = Some(sent);
         if self.reach == 0 {
@@ -69,13 +71,14 @@ impl Upstream {
         }
     }
 
-    /// Whether it has answered any of the last polls.
+    /// Returns `true` if the upstream has responded to any of the last 8 polls.
     pub fn is_reachable(&self) -> bool {
         self.reach != 0
     }
 
-    /// It answers at `now` of the asker's hardware. False: nobody asked that.
-    pub fn answer(
+    /// Records a response that arrives at the hardware reading `now`. Returns `false` if it does not match
+    /// the request in flight.
+    pub fn on_response(
         &mut self,
         now: Reading,
         sent: Reading,
@@ -84,7 +87,7 @@ impl Upstream {
         config: &Config,
     ) -> bool {
         if self.asked != Some(sent) {
-            return false; // late, doubled, or made up
+            return false; // late, duplicated or bogus
         }
         self.asked = None;
         self.reach |= 1;
@@ -95,7 +98,7 @@ impl Upstream {
         }
         let exchange = Exchange { sent, received: at, answered: at, returned: now };
         let Ok(delay) = Time::try_from(exchange.delay()) else {
-            return true; // the hardware was set back meanwhile: it says nothing of the offset
+            return true; // the hardware clock was set back, so the sample is useless
         };
         if self.samples.len() == REGISTER {
             self.samples.pop_front();
@@ -107,14 +110,15 @@ impl Upstream {
         true
     }
 
-    /// What its best answer says at `now`, if `this` may have its time from it.
+    /// Returns the upstream's best sample, aged to `now`, or `None` if the node `this` cannot synchronize to
+    /// it.
     ///
-    /// The best of the last is the one with the shortest round trip: what made others longer most likely came on one of
-    /// the ways only, and is an error.
+    /// The best sample has the shortest round trip. Extra delay most likely occurred in one direction only,
+    /// which biases the offset.
     pub fn candidate(&self, now: Reading, this: NodeId, config: &Config) -> Option<Candidate> {
         let claim = self.claim.filter(|_| self.is_reachable())?;
         if claim.stratum >= UNSYNCHRONIZED - 1 || claim.upstream == Some(this) {
-            return None; // too far from a reference, or it has the time from this node itself
+            return None; // the stratum is too high, or following it would form a loop
         }
         let sample = self.samples.iter().rev().min_by_key(|it| it.delay)?;
         let forgets = config.breaks(Mutant::ForgetRoot);
@@ -131,30 +135,31 @@ impl Upstream {
     }
 }
 
-/// An upstream that a node may have its time from.
+/// An upstream to which a node could synchronize. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// How far from a reference it is.
+    /// The upstream's stratum.
     pub stratum: u8,
-    /// How far it is ahead of the hardware.
+    /// The offset of the upstream from this node's hardware clock.
     pub ahead: i64,
-    /// The round trip to it.
+    /// The round-trip delay to the upstream.
     pub delay: Time,
-    /// How far `ahead` can be off besides half of that.
+    /// The error bound of `ahead`, in addition to half the delay.
     pub dispersion: Time,
-    /// The round trip to the reference.
+    /// The total round-trip delay from this node to the reference clock.
     pub root_delay: Time,
-    /// How far the reference's time can be off besides half of that.
+    /// The error bound relative to the reference clock, in addition to half the root delay.
     pub root_dispersion: Time,
 }
 
 impl Candidate {
-    /// How far its time can be off.
+    /// Returns the root distance: the total error bound relative to the reference clock.
     pub fn root_distance(&self) -> Time {
         self.root_delay.div_ceil(2).saturating_add(self.root_dispersion)
     }
 
-    /// What the hardware can be behind true time, if the upstream is right.
+    /// Returns the correctness interval, which contains the true time minus the hardware reading if the
+    /// upstream is correct.
     pub fn interval(&self) -> Option<Interval> {
         Interval::around(self.ahead, self.root_distance()).ok()
     }

@@ -1,4 +1,4 @@
-//! A global snapshot as its initiator puts it together.
+//! A global snapshot, which the initiator assembles from the reports of all processes.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -7,34 +7,36 @@ use distlab_sim::{Error, NodeId, Protocol, World};
 
 use super::message::{Algorithm, Id, Recorded};
 
-/// What all processes recorded, as far as the initiator knows.
+/// A global snapshot: the reports that the initiator has received so far.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Global<P: Protocol> {
-    /// Which snapshot it is.
+    /// The snapshot's ID.
     pub id: Id,
-    /// All processes.
+    /// All processes that take part.
     pub peers: Arc<[NodeId]>,
-    /// What each recorded.
+    /// The recording of each process that has reported.
     pub parts: BTreeMap<NodeId, Recorded<P>>,
-    /// By Lai and Yang: what was under way, and was reported before what its receiver recorded.
+    /// Lai-Yang: in-flight messages that were reported before their receiver's state.
     early: Vec<(NodeId, NodeId, P::Msg)>,
-    /// Whether everything is there. From then on nothing changes.
+    /// Whether the snapshot is complete. A complete snapshot never changes.
     complete: bool,
 }
 
-/// A channel that does not add up.
+/// A channel whose message counts do not add up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flaw {
-    /// Its sender.
+    /// The channel's sender.
     pub from: NodeId,
-    /// Its receiver.
+    /// The channel's receiver.
     pub to: NodeId,
-    /// How many messages the sender had sent when it recorded its state.
+    /// The number of messages that the sender had sent when it recorded its state.
     pub sent: u64,
-    /// How many of them the receiver had handled when it did. More than were sent: the cut is not consistent.
+    /// The number that the receiver had handled when it recorded its state. If it exceeds `sent`, the cut is
+    /// inconsistent.
     pub received: u64,
-    /// How many were recorded as under way. Fewer than are missing: messages are lost.
+    /// The number of messages recorded as in flight. If it is below `sent - received`, the snapshot has lost
+    /// messages.
     pub recorded: u64,
 }
 
@@ -43,7 +45,7 @@ impl<P: Protocol> Global<P> {
         Self { id, peers, parts: BTreeMap::new(), early: Vec::new(), complete: false }
     }
 
-    /// A process reports; whether that completes the snapshot.
+    /// Adds the report of a process. Returns `true` if that completes the snapshot.
     pub(super) fn report(&mut self, from: NodeId, recorded: Recorded<P>) -> bool {
         if self.complete || !self.peers.contains(&from) {
             return false;
@@ -55,7 +57,7 @@ impl<P: Protocol> Global<P> {
         self.finish()
     }
 
-    /// A message was under way; whether that completes the snapshot.
+    /// Adds a message that was in flight. Returns `true` if that completes the snapshot.
     pub(super) fn late(&mut self, from: NodeId, to: NodeId, msg: P::Msg) -> bool {
         if self.complete || !self.peers.contains(&from) || !self.peers.contains(&to) {
             return false;
@@ -77,13 +79,13 @@ impl<P: Protocol> Global<P> {
         self.complete
     }
 
-    /// Whether everything is there: all states, and all channels.
+    /// Returns `true` if all states and all channels have been recorded.
     pub fn is_complete(&self) -> bool {
         self.complete
     }
 
-    /// The channels of which more or less was sent than was received or recorded as under way, among the processes that
-    /// have reported. A snapshot without any is a consistent cut.
+    /// Returns the channels on which the number of sent messages differs from the number received or in
+    /// flight, among the processes that have reported. A snapshot without flaws is a consistent cut.
     pub fn flaws(&self) -> Vec<Flaw> {
         let mut flaws = Vec::new();
         for (from, sender) in &self.parts {
@@ -100,7 +102,7 @@ impl<P: Protocol> Global<P> {
         flaws
     }
 
-    /// What was under way: sender, receiver and message, channel by channel and in order.
+    /// Returns the in-flight messages as (sender, receiver, message), channel by channel and in order.
     pub fn messages(&self) -> Vec<(NodeId, NodeId, P::Msg)> {
         let of = |(to, part): (&NodeId, &Recorded<P>)| {
             let to = *to;
@@ -112,10 +114,10 @@ impl<P: Protocol> Global<P> {
         self.parts.iter().flat_map(|part| -> Vec<_> { of(part) }).collect()
     }
 
-    /// Lets a world of the application go on from here: see [`World::restore`].
+    /// Restores a world of the application to this snapshot. See [`World::restore`].
     ///
     /// # Errors
-    /// As [`World::restore`]; a snapshot that is not complete has not a state for each node.
+    /// The same as for [`World::restore`]. An incomplete snapshot can lack the state of a node.
     pub fn restore(&self, world: &mut World<P>) -> Result<(), Error> {
         world.restore(self.parts.values().map(Recorded::restored).collect(), self.messages())
     }

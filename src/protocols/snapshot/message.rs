@@ -1,75 +1,78 @@
-//! What processes say to each other when snapshots are taken.
+//! The messages and recordings of the snapshot algorithms.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Protocol, Restored, Span};
 
-/// How a snapshot is taken.
+/// A snapshot algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Algorithm {
-    /// Markers on every channel, which must keep its order (Chandy and Lamport 1985).
+    /// Sends a marker on every channel. Needs FIFO channels (Chandy and Lamport 1985).
     ChandyLamport,
-    /// Messages tell whether their sender has recorded its state; channels need no order (Lai and Yang 1987).
+    /// Tags each message with whether its sender has recorded its state. Needs no FIFO channels (Lai and Yang
+    /// 1987).
     LaiYang,
-    /// Each process records its state when it is told to, and nobody the channels: wrong, to show why.
+    /// Records each process's state on request, and no channels. It is incorrect, and serves as a
+    /// counterexample.
     Naive,
 }
 
-/// A snapshot.
+/// The ID of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Id {
-    /// Who began it, and is told what the others recorded.
+    /// The process that initiated the snapshot and collects the reports.
     pub initiator: NodeId,
-    /// Tells it from all others, and from those that begin later, which have higher numbers.
+    /// A unique number. Later snapshots have higher numbers.
     pub number: u64,
-    /// How it is taken.
+    /// The algorithm that takes the snapshot.
     pub algorithm: Algorithm,
 }
 
-/// What one process recorded.
+/// One process's part of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Recorded<P: Protocol> {
-    /// Its state.
+    /// The application's state.
     pub state: P,
-    /// What was on its disk.
+    /// The contents of the process's disk.
     pub disk: P::Disk,
-    /// The timers that were armed, as they were armed.
+    /// The armed timers, with their original durations.
     pub timers: Vec<(P::Timer, Span)>,
-    /// What was under way to it, by sender and in order.
+    /// The messages that were in flight to this process, by sender and in order.
     pub channels: BTreeMap<NodeId, Vec<P::Msg>>,
-    /// How many messages it had sent to each process, and had handled from each.
+    /// The number of messages that the process had sent to each process.
     pub sent: BTreeMap<NodeId, u64>,
-    /// See `sent`.
+    /// The number of messages that the process had handled from each process.
     pub received: BTreeMap<NodeId, u64>,
 }
 
 impl<P: Protocol> Recorded<P> {
-    /// What the process can go on from.
+    /// Returns the state, disk and timers from which the process can be restored.
     pub fn restored(&self) -> Restored<P> {
         Restored { state: self.state.clone(), disk: self.disk.clone(), timers: self.timers.clone() }
     }
 }
 
-/// A message of the application, or of a snapshot.
+/// An application message, or a control message of a snapshot algorithm.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "", rename_all = "snake_case")]
 pub enum Msg<P: Protocol> {
-    /// The application's.
+    /// An application message.
     App(P::Msg),
-    /// The application's, from a process that has recorded its state for these snapshots by Lai and Yang, and has
-    /// forgotten all that began before this number.
+    /// An application message with two tags: the number below which its sender has lost its recordings, and
+    /// the Lai-Yang snapshots for which the sender has recorded its state.
     Red((P::Msg, u64, Arc<[Id]>)),
-    /// To the initiator, from whoever wants the snapshot.
+    /// The user's request that the receiver initiate a snapshot.
     Begin(Id),
-    /// On every channel between these processes: what came before it was sent before its sender recorded its state.
+    /// A Chandy-Lamport marker, with the list of all processes. Earlier messages on its channel were sent
+    /// before the sender recorded its state.
     Marker(Box<(Id, Arc<[NodeId]>)>),
-    /// To whom no marker comes: record your state, if you have not.
+    /// A request to record the local state, in the algorithms without markers.
     Take(Id),
-    /// To the initiator: what the sender recorded.
+    /// To the initiator: the sender's recording.
     Report(Box<(Id, Recorded<P>)>),
-    /// To the initiator: what was under way from a process to the sender when both recorded their states.
+    /// To the initiator: a message from the given process that was in flight to the sender in this snapshot.
     Late(Box<(Id, NodeId, P::Msg)>),
 }

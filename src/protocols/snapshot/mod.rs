@@ -1,35 +1,40 @@
-//! Global snapshots of any protocol (notes, section 2.1; Chandy and Lamport 1985; Lai and Yang 1987).
+//! Global snapshots of any protocol (Chandy and Lamport 1985; Lai and Yang 1987; lecture notes, section 2.1).
 //!
-//! [`Snapshot`] is a protocol around a protocol: it hands every input on to the application, sees all that the
-//! application does, and takes snapshots in between. The application knows nothing of it, and its messages travel
-//! as ever, but for the red ones of Lai and Yang.
+//! [`Snapshot`] wraps an application protocol. It forwards every input to the application, observes its
+//! effects, and records snapshots between inputs. The application is unaware of it. Application messages
+//! travel unchanged, except that Lai-Yang tags them as red.
 //!
-//! **Chandy-Lamport**, on channels that keep their order:
+//! **Chandy-Lamport** needs FIFO channels:
 //!
 //! ```text
-//! begin           --record the state, then a marker on every channel, record all channels to here   [take]
-//! first marker    --the same; the channel it came by is empty                                       [take]
-//! later marker    --the channel it came by is recorded                                              [close]
-//! all are closed  --report to the initiator, who has the snapshot when all have reported            [close]
+//! begin           record the state, send a marker on every channel, record all incoming channels  [record_state]
+//! first marker    the same, but the marker's own channel is recorded as empty                     [record_state]
+//! later marker    stop recording the marker's channel                                             [close]
+//! all closed      report to the initiator, which has the snapshot when all have reported          [close]
 //! ```
 //!
-//! **Lai-Yang**, on any channels that lose nothing: a process that has recorded its state is red, and so are its
-//! messages. A red message makes a white process record its state before it handles it; a white message that comes to a
-//! red process was under way, and is reported. Counts of what was sent and received tell when the last has come.
+//! **Lai-Yang** needs only lossless channels. A process turns red when it records its state, and so do the
+//! messages that it sends afterwards. A white process records its state before it handles a red message. A
+//! white message that reaches a red process was in flight, and is reported to the initiator. Counts of sent
+//! and received messages show when the last one has arrived.
 //!
-//! A process is also a channel's other end to itself. A message is sent when the application sends it, also if it waits
-//! for a disk then: what is sent after a marker cannot overtake it, because it waits likewise.
+//! Each process also has a channel to itself. A message counts as sent when the application sends it, even if
+//! it then waits for a disk write. A message that is sent after a marker waits for the same writes, so it
+//! cannot overtake the marker.
 //!
-//! Deviations from the notes: a later marker closes its channel (there it is "ignored", and recording would never
-//! end); the state is recorded before markers leave; any process may begin, and snapshots are told apart by their number.
-//! A process that crashes forgets what it sent and recorded; it takes part in no snapshot that began before somebody who
-//! sees all channels told it where it stands, and one that still needs it never completes.
+//! Deviations from the lecture notes: a later marker closes its channel (the notes ignore it, so recording
+//! would never end); the state is recorded before markers are sent; any process may initiate a snapshot, and
+//! snapshots are identified by number.
 //!
-//! Invariants: those of the application. That a snapshot is a consistent cut is a property of whole runs: see
-//! `tests/rust/snapshot.rs`.
+//! A process that crashes loses its message counts and its recordings. It takes part in no snapshot until
+//! [`Snapshot::resume`] restores the counts, and a snapshot that still needs its report never completes.
+//!
+//! The invariants are those of the application. That a snapshot is a consistent cut is a property of a whole
+//! run, which the integration tests check.
 mod global;
 mod message;
 mod monitor;
+mod old_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,37 +47,38 @@ pub use global::{Flaw, Global};
 pub use message::{Algorithm, Id, Msg, Recorded};
 pub use monitor::Inside;
 
-/// A process that takes part in snapshots, around one that need not know.
+/// A wrapper that makes a process take part in global snapshots.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Snapshot<P: Protocol> {
     /// The application.
     pub inner: P,
-    /// All processes.
+    /// All processes that take part in snapshots initiated here.
     peers: Arc<[NodeId]>,
-    /// The application's timers, as they were armed.
+    /// The application's armed timers, with their original durations.
     timers: BTreeMap<P::Timer, Span>,
-    /// How many messages of the application went to and came from each process.
+    /// The number of application messages sent to each process. `received` counts the other direction.
     sent: BTreeMap<NodeId, u64>,
     received: BTreeMap<NodeId, u64>,
-    /// The snapshots for which the state was recorded.
+    /// The snapshots for which this process has recorded its state.
     taken: BTreeSet<Id>,
-    /// Those of them by Lai and Yang, as messages carry them.
+    /// The Lai-Yang snapshots among them. Outgoing messages are tagged with this list.
     red: Arc<[Id]>,
-    /// What is being recorded, and the channels that are still open.
+    /// The Chandy-Lamport recordings in progress, each with the channels that are still open.
     open: BTreeMap<Id, (Recorded<P>, BTreeSet<NodeId>)>,
-    /// The snapshots begun here.
+    /// The snapshots that this process has initiated, by number.
     begun: BTreeMap<u64, Global<P>>,
-    /// Whether a marker may be waiting for the disk.
+    /// Whether a marker may be waiting for a disk write.
     marked: bool,
-    /// The first snapshot that it may take part in; nothing: in none, because it has forgotten what it sent.
+    /// The number of the first snapshot in which the process may take part, or `None` if it has lost its
+    /// message counts.
     since: Option<u64>,
-    /// Of the snapshots below this number it may have forgotten all.
+    /// A crash may have erased this process's recordings of snapshots with lower numbers.
     forgotten: u64,
 }
 
 impl<P: Protocol> Snapshot<P> {
-    /// `inner` as one of `peers`, with nothing armed and nothing under way.
+    /// Wraps `inner` as one of `peers`, assuming that it has no armed timers and no messages in flight.
     pub fn new(inner: P, peers: Arc<[NodeId]>) -> Self {
         Self {
             inner,
@@ -90,40 +96,41 @@ impl<P: Protocol> Snapshot<P> {
         }
     }
 
-    /// With timers that are armed already.
-    pub fn armed(mut self, timers: BTreeMap<P::Timer, Span>) -> Self {
+    /// Sets the application's timers that are already armed.
+    pub fn with_timers(mut self, timers: BTreeMap<P::Timer, Span>) -> Self {
         self.timers = timers;
         self
     }
 
-    /// One that knows nothing of what it sent and recorded, and takes part in nothing until it [does](Self::resume).
-    /// Snapshots with lower numbers than `forgotten` may have begun while it did.
-    pub fn forgetful(mut self, forgotten: u64) -> Self {
+    /// Marks the process as having lost its counts and recordings. It takes part in no snapshot until it is
+    /// [resumed](Self::resume). Snapshots numbered below `forgotten` may have begun before the loss.
+    pub fn with_lost_state(mut self, forgotten: u64) -> Self {
         (self.since, self.forgotten) = (None, forgotten);
         self
     }
 
-    /// The processes of the snapshots that begin here are these from now on.
-    pub fn meet(&mut self, peers: Arc<[NodeId]>) {
+    /// Sets the processes that take part in snapshots initiated here from now on.
+    pub fn set_peers(&mut self, peers: Arc<[NodeId]>) {
         self.peers = peers;
     }
 
-    /// Takes part in snapshots from this number on, having sent and received so many messages.
+    /// Restores the message counts, and takes part in the snapshots numbered `since` and higher.
     pub fn resume(&mut self, since: u64, sent: BTreeMap<NodeId, u64>, received: BTreeMap<NodeId, u64>) {
         (self.since, self.sent, self.received) = (Some(since), sent, received);
     }
 
-    /// How many messages it has sent to and received from each process; nothing after a crash, which forgets them.
+    /// Returns the number of messages sent to and received from each process, or `None` if a crash has erased
+    /// them.
     pub fn counts(&self) -> Option<[&BTreeMap<NodeId, u64>; 2]> {
         self.since.map(|_| [&self.sent, &self.received])
     }
 
-    /// A snapshot that was begun here.
+    /// Returns the snapshot with this number, if this process initiated it.
     pub fn global(&self, number: u64) -> Option<&Global<P>> {
         self.begun.get(&number)
     }
 
-    /// Hands an input on to the application, and takes note of what it does.
+    /// Runs a handler of the application, and tracks its sends and timers.
     fn step(&mut self, cx: &mut Cx<'_, Self>, body: impl FnOnce(&mut P, &mut Cx<'_, P>)) {
         self.marked &= !cx.durable();
         let Self { inner, timers, sent, red, marked, forgotten, .. } = self;
@@ -146,7 +153,7 @@ impl<P: Protocol> Snapshot<P> {
                     timers.remove(&timer);
                     Effect::Disarm(timer)
                 }
-                // A world that goes on from the snapshot has done it at once.
+                // A world that is restored from the snapshot completes the work immediately.
                 Effect::Work(timer, work) => {
                     timers.insert(timer.clone(), Span::exactly(0));
                     Effect::Work(timer, work)
@@ -161,11 +168,11 @@ impl<P: Protocol> Snapshot<P> {
         cx.lift_through(|disk| disk, wrap, |cx| body(inner, cx));
     }
 
-    /// A message of the application arrives, sent after its sender had recorded its state for `red` and had forgotten
-    /// all that began before `forgotten`.
+    /// Handles an application message. Its sender had recorded its state for the snapshots in `red`, and had
+    /// lost its recordings of those numbered below `forgotten`.
     fn receive(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: P::Msg, forgotten: u64, red: &[Id]) {
         for id in red {
-            self.take(cx, *id, None);
+            self.record_state(cx, *id, None);
         }
         for (recorded, open) in self.open.values_mut() {
             if open.contains(&from) {
@@ -174,14 +181,15 @@ impl<P: Protocol> Snapshot<P> {
         }
         let is_white = |id: &&Id| id.number >= forgotten && !red.contains(id);
         for id in self.red.clone().iter().filter(is_white) {
-            self.tell(cx, *id, Msg::Late(Box::new((*id, from, msg.clone()))));
+            self.send_to_initiator(cx, *id, Msg::Late(Box::new((*id, from, msg.clone()))));
         }
         *self.received.entry(from).or_default() += 1;
         self.step(cx, |inner, cx| inner.on_message(cx, from, msg));
     }
 
-    /// Records the state, unless that was done. `marker`: whose marker said so, and to whom markers go.
-    fn take(&mut self, cx: &mut Cx<'_, Self>, id: Id, marker: Option<(NodeId, &Arc<[NodeId]>)>) {
+    /// Records the local state, unless that has been done for this snapshot. `marker` has the sender of the
+    /// marker that triggered it, and the processes that receive markers.
+    fn record_state(&mut self, cx: &mut Cx<'_, Self>, id: Id, marker: Option<(NodeId, &Arc<[NodeId]>)>) {
         if self.since.is_none_or(|since| id.number < since) || !self.taken.insert(id) {
             return;
         }
@@ -208,29 +216,29 @@ impl<P: Protocol> Snapshot<P> {
             }
             Algorithm::LaiYang => {
                 self.red = self.red.iter().copied().chain([id]).collect();
-                self.tell(cx, id, Msg::Report(Box::new((id, recorded))));
+                self.send_to_initiator(cx, id, Msg::Report(Box::new((id, recorded))));
             }
-            Algorithm::Naive => self.tell(cx, id, Msg::Report(Box::new((id, recorded)))),
+            Algorithm::Naive => self.send_to_initiator(cx, id, Msg::Report(Box::new((id, recorded)))),
         }
     }
 
-    /// A channel is recorded; when all are, the initiator is told.
+    /// Stops recording a channel, and reports to the initiator once all channels are closed.
     fn close(&mut self, cx: &mut Cx<'_, Self>, id: Id, channel: Option<NodeId>) {
         let Some((_, open)) = self.open.get_mut(&id) else { return };
         channel.map(|from| open.remove(&from));
         if open.is_empty() {
-            let (recorded, _) = self.open.remove(&id).expect("it was found");
-            self.tell(cx, id, Msg::Report(Box::new((id, recorded))));
+            let (recorded, _) = self.open.remove(&id).expect("the entry was just found");
+            self.send_to_initiator(cx, id, Msg::Report(Box::new((id, recorded))));
         }
     }
 
-    /// Says something to the initiator, who may be this process.
-    fn tell(&mut self, cx: &mut Cx<'_, Self>, id: Id, msg: Msg<P>) {
-        if id.initiator == cx.id { self.learn(cx, cx.id, msg) } else { cx.send(id.initiator, msg) }
+    /// Sends `msg` to the initiator, or handles it directly if this process is the initiator.
+    fn send_to_initiator(&mut self, cx: &mut Cx<'_, Self>, id: Id, msg: Msg<P>) {
+        if id.initiator == cx.id { self.collect(cx, cx.id, msg) } else { cx.send(id.initiator, msg) }
     }
 
-    /// The initiator learns what a process recorded.
-    fn learn(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg<P>) {
+    /// Adds a process's report or an in-flight message to a snapshot that this process has initiated.
+    fn collect(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg<P>) {
         let number = match &msg {
             Msg::Report(it) => it.0.number,
             Msg::Late(it) => it.0.number,
@@ -247,7 +255,7 @@ impl<P: Protocol> Snapshot<P> {
         }
     }
 
-    /// A snapshot begins here.
+    /// Initiates a snapshot.
     fn begin(&mut self, cx: &mut Cx<'_, Self>, id: Id) {
         self.begun.insert(id.number, Global::new(id, self.peers.clone()));
         if id.algorithm != Algorithm::ChandyLamport {
@@ -255,7 +263,7 @@ impl<P: Protocol> Snapshot<P> {
                 cx.send(*peer, Msg::Take(id));
             }
         }
-        self.take(cx, id, None);
+        self.record_state(cx, id, None);
     }
 }
 
@@ -280,11 +288,11 @@ impl<P: Protocol> Protocol for Snapshot<P> {
             Msg::Begin(id) => self.begin(cx, id),
             Msg::Marker(marker) => {
                 let (id, peers) = *marker;
-                self.take(cx, id, Some((from, &peers)));
+                self.record_state(cx, id, Some((from, &peers)));
                 self.close(cx, id, Some(from));
             }
-            Msg::Take(id) => self.take(cx, id, None),
-            Msg::Report(_) | Msg::Late(_) => self.learn(cx, from, msg),
+            Msg::Take(id) => self.record_state(cx, id, None),
+            Msg::Report(_) | Msg::Late(_) => self.collect(cx, from, msg),
         }
     }
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: P::Timer) {

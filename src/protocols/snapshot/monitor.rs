@@ -1,10 +1,10 @@
-//! The invariants of the application, seen through the snapshots around it.
+//! Checks the application's invariants through the snapshot wrapper.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, Monitor, NodeView, Protocol, Step, View};
 
 use super::Snapshot;
 
-/// What the application's invariants remember.
+/// An adapter that runs the application's monitor on wrapped nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Inside<P: Protocol>(P::Monitor);

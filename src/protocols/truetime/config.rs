@@ -1,39 +1,40 @@
-//! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+//! The configuration of a node, and the mutants (deliberate bugs).
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, Span, Time};
 
 const SECOND: Time = 1_000_000_000;
 
-/// What a node has the time from.
+/// A node's time source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// A master with a GPS receiver: its hardware is right to within `epsilon`, always.
+    /// A master with a GPS receiver. Its hardware clock is always correct to within `epsilon`.
     Gps,
-    /// A master with an atomic clock ("Armageddon"): right to within `epsilon` when it starts, and drifting slowly.
+    /// A master with an atomic clock (an "Armageddon master"). It is correct to within `epsilon` at startup,
+    /// and drifts slowly.
     Atomic,
-    /// A machine's daemon: knows what masters tell it.
+    /// The daemon on an ordinary machine, which polls the masters.
     #[default]
     Daemon,
 }
 
-/// How a node is set up.
+/// The configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// What it has the time from.
+    /// The node's time source.
     pub kind: Kind,
-    /// The masters that it asks. A GPS master only compares itself with them.
+    /// The masters that the node polls. A GPS master only cross-checks its own clock against them.
     pub sources: Vec<NodeId>,
-    /// How often it asks.
+    /// The interval between polls.
     pub poll: Span,
-    /// How long it waits for answers.
+    /// The time that the node waits for the responses to a poll.
     pub patience: Span,
-    /// Of a master: how far its hardware can be off when it starts, in nanoseconds.
+    /// On a master, the error bound of its hardware clock at startup, in nanoseconds.
     pub epsilon: Time,
-    /// How far true time and its hardware can drift apart, in nanoseconds for each second that the hardware counts.
+    /// The assumed maximum drift, in nanoseconds per second of the hardware clock.
     pub drift_ppb: u32,
-    /// The rule this node breaks: for testing the tests.
+    /// The deliberate bug that this node has, if any. Mutants test the checkers.
     pub mutant: Option<Mutant>,
 }
 
@@ -52,7 +53,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// How far true time and the hardware can drift apart from one reading to a later one.
+    /// Returns the maximum drift of the hardware clock between two readings, rounded up.
     pub fn drift(&self, from: Reading, to: Reading) -> Time {
         if self.kind == Kind::Gps || self.breaks(Mutant::NoDrift) {
             return 0;
@@ -66,18 +67,18 @@ impl Config {
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the `breaks(..)` call next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// A commit waits half as long as it must.
+    /// Commit wait lasts only half as long as it must.
     HalfWait,
-    /// A commit does not wait.
+    /// Commit wait is skipped.
     NoWait,
-    /// What is known does not age.
+    /// The interval does not widen between polls.
     NoDrift,
-    /// The way from the master takes no time.
+    /// The delay of a master's response is ignored.
     NoDelay,
-    /// Every master is believed: liars too.
+    /// The first master's response is trusted without a vote, even if that master is faulty.
     BelieveAll,
 }

@@ -1,13 +1,13 @@
-//! What must hold after every step, for whoever sees true time.
+//! The monitor that checks TrueTime's invariants against the true time after every step.
 //!
-//! | invariant | Corbett et al. (2012); notes |
+//! | invariant | meaning, and section in Corbett et al. (2012) |
 //! |---|---|
-//! | ErrorBound | `TT.now()` contains true time: *t_abs(e_now)* lies in the interval (section 3) |
-//! | ExternalConsistency | a commit that begins after another one has ended has the larger stamp (section 4.1.2) |
+//! | ErrorBound | `TT.now()` contains the true time *t_abs(e_now)* (section 3) |
+//! | ExternalConsistency | a commit that starts after another one has finished has the larger timestamp (section 4.1.2) |
 //!
-//! ErrorBound takes for granted hardware that drifts as little as it should, and masters most of which are right: a clock
-//! fault breaks it, at the latest when its node does something. ExternalConsistency is checked by what is waited for:
-//! a commit has begun when its node waits for it, and has ended when the node is up and does not wait any more.
+//! ErrorBound assumes that hardware drift stays within its bound, and that most masters are correct. A clock
+//! fault violates it at the node's next step. For ExternalConsistency, a commit starts when it enters the
+//! node's `waits`, and finishes when it leaves them while the node is up.
 
 use distlab_components::clocks::within_bound;
 use distlab_data::{Deserialize, Serialize};
@@ -18,12 +18,12 @@ use super::Node;
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["ErrorBound", "ExternalConsistency"];
 
-/// The invariants of TrueTime.
+/// The monitor for TrueTime's invariants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// The commits that have not ended.
+    /// The commits in progress, each with its node and timestamp.
     open: SortedMap<OpId, (NodeId, Reading)>,
-    /// The largest stamp of one that has.
+    /// The largest timestamp of a finished commit.
     ended: Option<Reading>,
 }
 
@@ -34,7 +34,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
         within_bound(view, step, report);
         let Some(view) = (view.get)(step.node) else { return };
         let Some(node) = view.state else {
-            return self.open.retain(|_, (of, _)| *of != step.node); // nobody was answered
+            return self.open.retain(|_, (of, _)| *of != step.node); // its commits never finish
         };
         let ops = match *node.changed {
             Some(op) if step.kind == StepKind::Handler => op..=op,

@@ -1,88 +1,88 @@
-//! What nodes say, and what they can be asked.
+//! TrueTime's messages, timers, calls and replies.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Label, OpId, Reading, Time};
 
-/// A message. Who sent it stands on the envelope.
+/// A message to or from a time master. The simulator supplies the sender's ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// What time is it?
+    /// A request for the master's time.
     Ask {
-        /// The asker's hardware clock.
+        /// The sender's hardware clock when it sent the request.
         sent: Reading,
     },
-    /// It is between these times.
+    /// The master's response.
     Tell {
-        /// The asker's clock, as it was in the question.
+        /// The `sent` field of the request.
         sent: Reading,
-        /// The middle of what the master knows.
+        /// The midpoint of the master's interval.
         time: Reading,
-        /// How far that can be off, in nanoseconds.
+        /// The error bound of `time`, in nanoseconds.
         epsilon: Time,
     },
 }
 
-/// A timer.
+/// A timer of a master or a daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// It is time to ask the masters.
+    /// The next poll is due.
     Poll,
-    /// No more answers are waited for.
+    /// The timeout for the responses to the current poll.
     Collect,
-    /// A wait may be over.
+    /// The timestamp that this call waits for may have passed.
     Wait(OpId),
 }
 
-/// What a node can be asked. Times are in nanoseconds.
+/// An operation that the user invokes on a node. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// What time is it?
+    /// `TT.now()`: returns the current interval.
     Now,
-    /// Has this time passed for certain?
+    /// `TT.after(time)`: returns whether a time has definitely passed.
     After {
-        /// Which.
+        /// The time to test.
         time: Reading,
     },
-    /// Has this time certainly not come yet?
+    /// `TT.before(time)`: returns whether a time has definitely not arrived yet.
     Before {
-        /// Which.
+        /// The time to test.
         time: Reading,
     },
-    /// Answer when this time has passed for certain.
+    /// Completes once a timestamp has definitely passed.
     CommitWait {
-        /// Which.
+        /// The timestamp to wait for.
         stamp: Reading,
     },
-    /// Give a stamp that no other node has passed, and answer when all have.
+    /// Assigns `TT.now().latest` as a commit timestamp, and completes once it has definitely passed.
     Commit,
 }
 
-/// What the asker is told.
+/// The result of a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// True time is between these two, both included.
+    /// The true time is in `earliest..=latest`.
     Now {
-        /// The earliest it can be.
+        /// The lower bound on the true time.
         earliest: Reading,
-        /// The latest it can be.
+        /// The upper bound on the true time.
         latest: Reading,
     },
-    /// Whether it is so for certain.
+    /// The result of [`Call::After`] or [`Call::Before`].
     Certain {
-        /// Whether.
+        /// Whether the condition definitely holds.
         holds: bool,
     },
-    /// The time has passed for certain.
+    /// The timestamp has definitely passed.
     Waited {
-        /// Which.
+        /// The timestamp that was waited for.
         stamp: Reading,
     },
-    /// It does not know.
+    /// The node is not synchronized yet, or has been evicted.
     Refused {
-        /// Why.
+        /// The reason for the refusal.
         reason: Label,
     },
 }

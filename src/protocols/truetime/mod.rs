@@ -1,39 +1,41 @@
-//! TrueTime: a clock that knows how far it can be off.
+//! TrueTime: a clock that reports the time as an interval with a guaranteed error bound.
 //!
-//! Notes, section 2.13; Corbett et al., *Spanner: Google's Globally-Distributed Database* (2012), section 3.
+//! Sources: Corbett et al., *Spanner: Google's Globally-Distributed Database* (2012), section 3, and the
+//! lecture notes, section 2.13.
 //!
 //! # Invariants
-//! 1. *ErrorBound*: true time is in the interval that a node shows.
-//! 2. *ExternalConsistency*: a commit that begins after another one has ended has the larger stamp.
+//! 1. *ErrorBound*: the interval that a node reports contains the true time.
+//! 2. *ExternalConsistency*: a commit that starts after another one has finished has the larger timestamp.
 //!
 //! They hold because:
-//! - a master's answer is as old as the round trip at most                          (1: `on_tell`)
-//! - what is known ages, by what hardware can drift                                 (1: `Known::age`)
-//! - masters that the others contradict are outvoted, if they are the fewer         (1: `agree`)
-//! - who finds its own clock outside of what it thought possible says nothing more  (1: `agree`)
-//! - a commit's stamp is the latest that it can be, and it waits until that has passed for certain (2: `on_wait`)
+//! - A master's response is at most one round trip old (1: `on_response`).
+//! - The interval widens with the maximum drift of the hardware (1: `Known::age`).
+//! - A minority of faulty masters is outvoted (1: `finish_round`).
+//! - A node whose own interval contradicts the masters is evicted, and reports no time (1: `finish_round`).
+//! - A commit takes `latest` as its timestamp, and waits until that has definitely passed (2: `on_wait`).
 //!
 //! # A node
 //! ```text
-//!                 most masters agree [agree]
-//!   not synchronized ----------------------> synchronized --.  the interval grows until the next
-//!    (a daemon's start)                        |   ^        |  poll, and is narrow again then
-//!                                              |   '--------'  [agree]
-//!        own clock contradicts them [agree]    v
-//!                                            evicted: until it is started again
+//!                 most masters agree [finish_round]
+//!   not synchronized ----------------------> synchronized --.  the interval widens until the next
+//!    (a daemon's start)                        |   ^        |  poll narrows it again
+//!                                              |   '--------'  [finish_round]
+//!    its clock contradicts them [finish_round] v
+//!                                            evicted, until it restarts
 //! ```
 //!
-//! # The numbers
-//! With a poll every 30 s and 200 us/s of drift the error bound is a sawtooth of 6 ms above what the way to the masters
-//! leaves open: 1 ms to 7 ms, 4 ms on average, where that takes 1 ms.
+//! # Typical error bounds
+//! With a poll every 30 s and a drift bound of 200 us/s, the error bound is a sawtooth that rises by 6 ms
+//! between polls. If the delay to the masters adds 1 ms, it ranges from 1 ms to 7 ms and averages 4 ms.
 //!
 //! # Deviations
-//! - The hull of what all but a minority of masters allow is kept (Marzullo's own rule), not the narrowest overlap: a
-//!   minority of liars can then widen it, and cannot make it wrong.
-//! - The drift is counted on the machine's own clock, as nothing else counts there.
-//! - What was known before a poll is replaced, not cut with what the poll says, as in the paper's sawtooth.
-//! - The notes wait until the *middle* of the clock has passed the stamp, and take the bound for milliseconds where the
-//!   example has seconds; here `earliest` must have passed it, after 2 epsilon.
+//! - A node keeps the hull of all points on which a majority of masters agrees (Marzullo's original rule),
+//!   not the narrowest overlap. A faulty minority can widen that interval, but cannot make it wrong.
+//! - Elapsed time for the drift bound is measured on the machine's own clock.
+//! - A poll replaces the previous interval instead of intersecting with it, which gives the paper's sawtooth.
+//! - Commit wait lasts until `earliest` has passed the timestamp, which takes 2 epsilon. The lecture notes
+//!   wait only for the *midpoint*, and read the bound in their example as milliseconds where it is given in
+//!   seconds.
 mod config;
 mod invariants;
 mod message;
@@ -50,40 +52,40 @@ use distlab_sim::{
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Timer};
 
-/// A master or a daemon. All but `config` is volatile: a new one needs nothing else.
+/// A time master or a daemon. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The node's configuration.
     pub config: Arc<Config>,
-    /// What it knows of the time.
+    /// The result of the last synchronization, or `None` before the first.
     pub known: Option<Known>,
-    /// Whether its own clock was found out to be wrong.
+    /// Whether the node has found its own clock to be faulty.
     evicted: bool,
-    /// When this round's questions left.
+    /// The hardware reading at the start of the current poll, or `None` between polls.
     asked: Option<Reading>,
-    /// What this round's answers say.
+    /// The responses to the current poll, by master.
     answers: BTreeMap<NodeId, Known>,
-    /// The masters that the others contradict.
+    /// The masters that contradicted the majority in the last poll (the paper's "liars").
     liars: Vec<NodeId>,
-    /// Who waits until a time has passed.
+    /// The commit waits in progress, by call.
     pub waits: BTreeMap<OpId, Wait>,
     /// Ghost state for the invariants: the only entry of `waits` that the last handler may have changed; `None`: any.
     #[serde(skip)]
     changed: Aside<Option<OpId>>,
 }
 
-/// How far true time can be ahead of the hardware.
+/// Bounds on the offset of the true time from the hardware clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Known {
-    /// From how far to how far ahead it was.
+    /// The interval that contained the true time minus the hardware reading at `at`.
     pub ahead: Interval,
-    /// The hardware's reading then.
+    /// The hardware reading when the bounds were measured.
     pub at: Reading,
 }
 
 impl Known {
-    /// How far it can be ahead at a later reading.
+    /// Returns the bounds at the later reading `now`, widened by the maximum drift.
     fn age(&self, now: Reading, config: &Config) -> Interval {
         let drift = config.drift(self.at, now);
         let (earliest, latest) = (self.ahead.earliest(), self.ahead.latest());
@@ -92,12 +94,12 @@ impl Known {
     }
 }
 
-/// Somebody who waits until a time has passed for certain.
+/// A call that waits until a timestamp has definitely passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Wait {
-    /// Which time.
+    /// The timestamp to wait for.
     pub stamp: Reading,
-    /// Whether it is a commit's, given by this node.
+    /// Whether this node assigned the timestamp to a commit.
     pub commit: bool,
 }
 
@@ -127,7 +129,7 @@ impl Protocol for Node {
                 }
             }
             Msg::Tell { sent, time, epsilon } if self.asked == Some(sent) => {
-                self.on_tell(cx, from, sent, time, epsilon);
+                self.on_response(cx, from, sent, time, epsilon);
             }
             Msg::Tell { .. } => cx.note("answer to no question", 0),
         }
@@ -137,7 +139,7 @@ impl Protocol for Node {
         *self.changed = if let Timer::Wait(op) = timer { Some(op) } else { None };
         match timer {
             Timer::Poll => self.poll(cx),
-            Timer::Collect => self.agree(cx),
+            Timer::Collect => self.finish_round(cx),
             Timer::Wait(op) => self.on_wait(cx, op),
         }
     }
@@ -184,7 +186,7 @@ impl Protocol for Node {
         }
     }
 
-    /// What a workload asks of a machine.
+    /// A workload commits at daemons only.
     fn compose(&self, _: &Request) -> Option<Call> {
         (self.config.kind == Kind::Daemon).then_some(Call::Commit)
     }
@@ -198,25 +200,25 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// A node before its first start.
+    /// Creates a node that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), ..Self::default() }
     }
 
-    /// What it knows of the time when its hardware shows `reading`; nothing before it is synchronized, and if its clock
-    /// is wrong.
+    /// Returns `TT.now()` for a hardware reading, or `None` if the node is not synchronized yet or has been
+    /// evicted.
     pub fn now(&self, reading: Reading) -> Option<Interval> {
         let ahead = self.known.filter(|_| !self.evicted)?.age(reading, &self.config);
         let (earliest, latest) = (ahead.earliest(), ahead.latest());
         Interval::new(reading.saturating_add(earliest), reading.saturating_add(latest)).ok()
     }
 
-    /// Whether its own clock was found out to be wrong.
+    /// Returns `true` if the node has found its own clock to be faulty.
     pub fn is_evicted(&self) -> bool {
         self.evicted
     }
 
-    /// The masters that the others contradict.
+    /// Returns the masters that contradicted the majority in the last poll.
     pub fn liars(&self) -> &[NodeId] {
         &self.liars
     }
@@ -239,32 +241,40 @@ impl Node {
         cx.arm(Timer::Collect, self.config.patience);
     }
 
-    /// The master's time was `time` at some moment between question and answer.
-    fn on_tell(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, sent: Reading, time: Reading, epsilon: Time) {
+    /// Records a master's response. The master's clock showed `time` at some moment during the round trip.
+    fn on_response(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        from: NodeId,
+        sent: Reading,
+        time: Reading,
+        epsilon: Time,
+    ) {
         let now = cx.now();
         let Ok(trip) = Time::try_from(i128::from(now) - i128::from(sent)) else { return }; // the clock was set back
-        let most = match self.config.breaks(Mutant::NoDelay) {
+        let max_age = match self.config.breaks(Mutant::NoDelay) {
             true => 0,
             false => trip.saturating_add(self.config.drift(sent, now)),
         };
         let ahead = time.saturating_sub(now);
         let (earliest, latest) = (
             ahead.saturating_sub_unsigned(epsilon),
-            ahead.saturating_add_unsigned(most).saturating_add_unsigned(epsilon),
+            ahead.saturating_add_unsigned(max_age).saturating_add_unsigned(epsilon),
         );
         let Ok(ahead) = Interval::new(earliest, latest) else { return };
         if self.config.sources.contains(&from) {
             self.answers.insert(from, Known { ahead, at: now });
         }
         if self.answers.len() == self.config.sources.len() {
-            self.agree(cx);
+            self.finish_round(cx);
         }
     }
 
-    /// The round ends: what most masters allow is what is known from now on.
-    fn agree(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Ends a poll: adopts the interval on which a majority of the responses agrees, or evicts this node if
+    /// its clock contradicts that interval.
+    fn finish_round(&mut self, cx: &mut Cx<'_, Self>) {
         if self.asked.take().is_none() {
-            return; // it has ended
+            return; // the poll has already ended
         }
         cx.disarm(Timer::Collect);
         let now = cx.now();
@@ -288,17 +298,19 @@ impl Node {
         if self.known.is_some_and(|it| it.age(now, &self.config).intersection(&found).is_none()) {
             cx.note("wrong clock", 0);
             self.evicted = true;
-            return self.give_up(cx);
+            return self.fail_waits(cx);
         }
         if self.config.kind != Kind::Gps {
             self.known = Some(Known { ahead: found, at: now });
         }
     }
 
-    /// Arms the timer of a wait for when it may be over, if the clock goes on as it is.
+    /// Arms the timer for when `stamp` will have definitely passed, assuming that the clock is not
+    /// synchronized meanwhile.
     fn wait(&mut self, cx: &mut Cx<'_, Self>, op: OpId, stamp: Reading, now: Interval) {
         let needed = (i128::from(stamp) - i128::from(now.earliest()) + 1).max(0) as u128;
-        // While the hardware counts a second, `earliest` grows by a second less the drift.
+        // The uncertainty grows with the drift bound, so `earliest` advances more slowly than the hardware
+        // clock.
         let drift = if self.config.kind == Kind::Gps { 0 } else { self.config.drift_ppb };
         let rate = 1_000_000_000_u128.saturating_sub(drift.into()).max(1);
         let needed = Time::try_from((needed * 1_000_000_000).div_ceil(rate)).unwrap_or(Time::MAX);
@@ -311,18 +323,18 @@ impl Node {
     }
 
     fn on_wait(&mut self, cx: &mut Cx<'_, Self>, op: OpId) {
-        let Some(Wait { stamp, .. }) = self.waits.get(&op).copied() else { return }; // fired by hand
+        let Some(Wait { stamp, .. }) = self.waits.get(&op).copied() else { return }; // fired manually
         let Some(now) = self.now(cx.now()) else { return };
-        let hasty = self.config.breaks(Mutant::HalfWait) || self.config.breaks(Mutant::NoWait);
-        if now.after(stamp) || hasty {
+        let skips_wait = self.config.breaks(Mutant::HalfWait) || self.config.breaks(Mutant::NoWait);
+        if now.after(stamp) || skips_wait {
             self.waits.remove(&op);
             return cx.reply(op, Reply::Waited { stamp });
         }
         self.wait(cx, op, stamp, now);
     }
 
-    /// Nobody can wait for what will never be known.
-    fn give_up(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Fails all waiting calls, because an evicted node can never confirm that a time has passed.
+    fn fail_waits(&mut self, cx: &mut Cx<'_, Self>) {
         for op in std::mem::take(&mut self.waits).into_keys() {
             cx.disarm(Timer::Wait(op));
             cx.reply(op, self.refusal());
@@ -330,7 +342,7 @@ impl Node {
     }
 }
 
-/// The middle, rounded down.
+/// Returns the midpoint of an interval, rounded down.
 fn middle(of: Interval) -> Reading {
     of.earliest().wrapping_add_unsigned(of.commit_wait() / 2)
 }

@@ -1,11 +1,11 @@
-//! The happens-before order of a trace as Python sees it: columns in, columns out.
+//! Python bindings for the happens-before order of a trace. Inputs and results are NumPy columns.
 use distlab_check::causality::{Causality, Columns, Cut, Error, Gap};
 use distlab_py_convert::errors::class::{ParameterError, ParameterTypeError};
 use numpy::{PyArray1, PyArray2, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
-/// Adds what is here to the native module.
+/// Registers this file's class in the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<PyCausality>()
 }
@@ -22,7 +22,7 @@ fn raise(error: Error) -> PyErr {
     }
 }
 
-/// Who can have caused what.
+/// The happens-before order of a trace.
 #[pyclass(module = "distlab._core", name = "Causality")]
 pub struct PyCausality(Causality);
 
@@ -50,12 +50,13 @@ impl PyCausality {
         py.detach(|| Causality::new(&columns, nodes, budget_bytes)).map(Self).map_err(raise)
     }
 
-    /// Node of every row, its place in its chain, and the row of the send of what it receives.
+    /// Returns three columns: each row's node, its index on that node, and for a delivery the row of its
+    /// send.
     fn events<'py>(&self, py: Python<'py>) -> (Column<'py>, Column<'py>, Column<'py>) {
         let layout = self.0.layout();
         let sends = (0..layout.rows()).map(|row| layout.send_of(row).map_or(u32::MAX, |send| send as u32));
-        let (nodes, places) = (layout.node_column(), layout.place_column());
-        (PyArray1::from_slice(py, nodes), PyArray1::from_slice(py, places), PyArray1::from_iter(py, sends))
+        let (nodes, indexes) = (layout.node_column(), layout.local_index_column());
+        (PyArray1::from_slice(py, nodes), PyArray1::from_slice(py, indexes), PyArray1::from_iter(py, sends))
     }
 
     #[getter]
@@ -68,7 +69,7 @@ impl PyCausality {
         self.0.vector_bytes()
     }
 
-    /// For each pair of rows, whether the first happened before the second.
+    /// Returns, for each pair of rows, whether the first happened before the second.
     fn happen_before<'py>(
         &mut self,
         py: Python<'py>,
@@ -88,7 +89,7 @@ impl PyCausality {
         self.0.relation(a, b).map(distlab_components::clocks::Relation::name).map_err(raise)
     }
 
-    /// The vector stamps of the events in these rows, a row each.
+    /// Returns a matrix with the vector timestamp of each event in `rows`.
     fn stamps<'py>(&mut self, py: Python<'py>, rows: Rows<'py>) -> PyResult<Bound<'py, PyArray2<u32>>> {
         let (rows, nodes) = (rows.as_slice()?, self.0.layout().nodes());
         let order = &mut self.0;
@@ -103,12 +104,12 @@ impl PyCausality {
         numpy::PyArrayMethods::reshape(&flat, [rows.len(), nodes])
     }
 
-    /// Which rows happened before the event in `row`.
+    /// Returns a mask of the rows that happened before the event in `row`.
     fn past<'py>(&mut self, py: Python<'py>, row: usize) -> PyResult<Bound<'py, PyArray1<bool>>> {
         self.0.past(row).map(|it| PyArray1::from_vec(py, it)).map_err(raise)
     }
 
-    /// Which rows happened after it.
+    /// Returns a mask of the rows that happened after the event in `row`.
     fn future<'py>(&mut self, py: Python<'py>, row: usize) -> PyResult<Bound<'py, PyArray1<bool>>> {
         self.0.future(row).map(|it| PyArray1::from_vec(py, it)).map_err(raise)
     }
@@ -126,7 +127,7 @@ impl PyCausality {
         Ok(rows(py, path))
     }
 
-    /// What a cut of so many events of each node says; see `cut`.
+    /// Checks the cut that contains the first `frontier[node]` events of each node. See `cut` for the result.
     fn cut_at<'py>(&self, py: Python<'py>, frontier: Rows<'py>) -> PyResult<Bound<'py, PyTuple>> {
         let frontier = frontier.as_slice()?;
         if frontier.len() != self.0.layout().nodes() {
@@ -135,7 +136,7 @@ impl PyCausality {
         cut(py, self.0.cut_at(frontier))
     }
 
-    /// What a cut of the rows of a mask says; see `cut`.
+    /// Checks the cut given by a mask of rows. See `cut` for the result.
     fn cut_of<'py>(
         &self,
         py: Python<'py>,
@@ -152,7 +153,8 @@ fn rows(py: Python<'_>, rows: Vec<usize>) -> Bound<'_, PyArray1<i64>> {
     PyArray1::from_iter(py, rows.into_iter().map(|row| row as i64))
 }
 
-/// Messages received inside and sent outside; events inside with one missing before them; messages in transit.
+/// Converts a cut into three lists of row pairs: messages delivered inside but sent outside, events inside
+/// with an earlier event of their node outside, and messages in flight.
 fn cut(py: Python<'_>, cut: Cut) -> PyResult<Bound<'_, PyTuple>> {
     let messages: Pairs = cut
         .gaps

@@ -1,4 +1,5 @@
-//! Logical and bounded clocks as Python sees them: numbers in, numbers out; the facades make values of them.
+//! Python bindings for logical clocks and round-trip estimation. They take and return plain numbers, which
+//! `distlab.clocks` wraps in classes.
 use std::collections::BTreeMap;
 
 use distlab_components::clocks::possible_relations;
@@ -6,7 +7,7 @@ use distlab_components::clocks::{Entries, Error, Hybrid, Lamport, Relation, Roun
 use distlab_py_convert::errors::class::ClockError;
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Registers this file's functions in the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(lamport_next, m)?)?;
     m.add_function(wrap_pyfunction!(lamport_relations, m)?)?;
@@ -21,7 +22,7 @@ fn raise(error: Error) -> PyErr {
     ClockError::new_err(error.to_string())
 }
 
-/// The counter of the next event, which receives `message` if there is one.
+/// Returns the Lamport counter of the next event, which is a receive if `message` is given.
 #[pyfunction]
 fn lamport_next(counter: u64, message: Option<u64>, notes: bool) -> PyResult<u64> {
     let clock = Lamport { counter, process: () };
@@ -33,7 +34,7 @@ fn lamport_next(counter: u64, message: Option<u64>, notes: bool) -> PyResult<u64
     next.map(|it| it.counter).map_err(raise)
 }
 
-/// What two counters leave open.
+/// Returns the names of the causal relations that are consistent with two Lamport counters.
 #[pyfunction]
 fn lamport_relations(a: u64, b: u64, same_process: bool) -> Vec<&'static str> {
     let second = Lamport { counter: b, process: !same_process };
@@ -41,37 +42,37 @@ fn lamport_relations(a: u64, b: u64, same_process: bool) -> Vec<&'static str> {
     open.into_iter().map(Relation::name).collect()
 }
 
-/// A dense vector, or a sparse one.
+/// A vector clock in dense or sparse form.
 #[derive(FromPyObject, IntoPyObject)]
-enum Either {
+enum AnyVector {
     Dense(Vec<u64>),
     Sparse(BTreeMap<String, u64>),
 }
 
-/// Which process.
+/// A process: an index for a dense vector, or a name for a sparse one.
 #[derive(FromPyObject)]
 enum Process {
     Number(usize),
     Name(String),
 }
 
-/// Runs `body` on two vectors of one kind.
+/// Applies `dense` or `sparse` to two vectors of the same form. Raises `ClockError` if their forms differ.
 fn both<T>(
-    a: Either,
-    b: Either,
+    a: AnyVector,
+    b: AnyVector,
     dense: impl FnOnce(Vector<Vec<u64>>, Vector<Vec<u64>>) -> Result<T, Error>,
     sparse: impl FnOnce(Vector<BTreeMap<String, u64>>, Vector<BTreeMap<String, u64>>) -> Result<T, Error>,
 ) -> PyResult<T> {
     match (a, b) {
-        (Either::Dense(a), Either::Dense(b)) => dense(Vector(a), Vector(b)).map_err(raise),
-        (Either::Sparse(a), Either::Sparse(b)) => sparse(Vector(a), Vector(b)).map_err(raise),
+        (AnyVector::Dense(a), AnyVector::Dense(b)) => dense(Vector(a), Vector(b)).map_err(raise),
+        (AnyVector::Sparse(a), AnyVector::Sparse(b)) => sparse(Vector(a), Vector(b)).map_err(raise),
         _ => Err(ClockError::new_err("a vector of numbered processes and one of named processes do not mix")),
     }
 }
 
-/// The vector of the next event of `process`, which receives `message` if there is one.
+/// Returns the vector timestamp of the next event of `process`, which is a receive if `message` is given.
 #[pyfunction]
-fn vector_next(clock: Either, process: Process, message: Option<Either>) -> PyResult<Either> {
+fn vector_next(clock: AnyVector, process: Process, message: Option<AnyVector>) -> PyResult<AnyVector> {
     fn next<E: Entries>(clock: Vector<E>, process: &E::Process, message: Option<E>) -> Result<E, Error> {
         let next = match message {
             Some(message) => clock.receive(&Vector(message), process),
@@ -82,40 +83,40 @@ fn vector_next(clock: Either, process: Process, message: Option<Either>) -> PyRe
     let mixed =
         || ClockError::new_err("a vector of numbered processes and one of named processes do not mix");
     match (clock, process, message) {
-        (Either::Dense(clock), Process::Number(process), None) => {
-            next(Vector(clock), &process, None).map(Either::Dense).map_err(raise)
+        (AnyVector::Dense(clock), Process::Number(process), None) => {
+            next(Vector(clock), &process, None).map(AnyVector::Dense).map_err(raise)
         }
-        (Either::Dense(clock), Process::Number(process), Some(Either::Dense(message))) => {
-            next(Vector(clock), &process, Some(message)).map(Either::Dense).map_err(raise)
+        (AnyVector::Dense(clock), Process::Number(process), Some(AnyVector::Dense(message))) => {
+            next(Vector(clock), &process, Some(message)).map(AnyVector::Dense).map_err(raise)
         }
-        (Either::Sparse(clock), Process::Name(process), None) => {
-            next(Vector(clock), &process, None).map(Either::Sparse).map_err(raise)
+        (AnyVector::Sparse(clock), Process::Name(process), None) => {
+            next(Vector(clock), &process, None).map(AnyVector::Sparse).map_err(raise)
         }
-        (Either::Sparse(clock), Process::Name(process), Some(Either::Sparse(message))) => {
-            next(Vector(clock), &process, Some(message)).map(Either::Sparse).map_err(raise)
+        (AnyVector::Sparse(clock), Process::Name(process), Some(AnyVector::Sparse(message))) => {
+            next(Vector(clock), &process, Some(message)).map(AnyVector::Sparse).map_err(raise)
         }
         _ => Err(mixed()),
     }
 }
 
-/// The larger of each two entries.
+/// Returns the element-wise maximum of two vectors.
 #[pyfunction]
-fn vector_merge(a: Either, b: Either) -> PyResult<Either> {
+fn vector_merge(a: AnyVector, b: AnyVector) -> PyResult<AnyVector> {
     both(
         a,
         b,
-        |a, b| a.merge(&b).map(|it| Either::Dense(it.0)),
-        |a, b| a.merge(&b).map(|it| Either::Sparse(it.0)),
+        |a, b| a.merge(&b).map(|it| AnyVector::Dense(it.0)),
+        |a, b| a.merge(&b).map(|it| AnyVector::Sparse(it.0)),
     )
 }
 
-/// How the event of the first stands to that of the second.
+/// Returns the name of the causal relation of the first vector to the second.
 #[pyfunction]
-fn vector_relation(a: Either, b: Either) -> PyResult<&'static str> {
+fn vector_relation(a: AnyVector, b: AnyVector) -> PyResult<&'static str> {
     both(a, b, |a, b| a.relation(&b), |a, b| a.relation(&b)).map(Relation::name)
 }
 
-/// Physical time and counter of the next event, which receives `message` if there is one.
+/// Returns the physical time and the counter of the next event, which is a receive if `message` is given.
 #[pyfunction]
 fn hybrid_next(
     clock: (u64, u64),
@@ -131,7 +132,8 @@ fn hybrid_next(
     next.map(|it| (it.physical, it.counter)).map_err(raise)
 }
 
-/// After another round trip: what is known, and the smoothed one, the variation and the timeout.
+/// Adds a round-trip sample. Returns the estimator's new state, the smoothed round-trip time, its variation
+/// and the timeout.
 #[pyfunction]
 fn round_trip(known: Option<(u64, u64)>, took: u64) -> ((u64, u64), u64, u64, u64) {
     let mut trips = known.map_or_else(RoundTrips::default, |(smoothed, variation)| {

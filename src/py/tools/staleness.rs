@@ -1,4 +1,4 @@
-//! How stale reads of quorums are, as Python asks for it.
+//! Python bindings for the Monte Carlo estimates of stale quorum reads.
 use std::sync::atomic::Ordering;
 
 use distlab_components::staleness::{Delays, Quorum};
@@ -9,24 +9,26 @@ use distlab_sim::Distribution;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Registers this file's function in the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(quorum_trials, m)?)
 }
 
 /// The distributions of W, A, R and S.
-type Four<'py> = [Bound<'py, PyAny>; 4];
+type WarsDelays<'py> = [Bound<'py, PyAny>; 4];
 
-/// From when on a read is fresh, how long the write took, and the read; a column each, in nanoseconds.
+/// The columns of `Trials`, in nanoseconds: the time until a read is fresh, the write latency and the read
+/// latency.
 type Columns<'py> = [Bound<'py, PyArray1<i64>>; 3];
 
-/// Writes with a read after each, between replicas with these delays; `local` has those of a coordinator's own copy.
+/// Simulates `trials` writes, each followed by a read. `shape` is (N, R, W), and `local` has the delays to a
+/// coordinator's own replica.
 #[pyfunction]
 fn quorum_trials<'py>(
     py: Python<'py>,
     shape: (u32, u32, u32),
-    delays: Four<'py>,
-    local: Option<Four<'py>>,
+    delays: WarsDelays<'py>,
+    local: Option<WarsDelays<'py>>,
     trials: usize,
     seed: u64,
 ) -> PyResult<Columns<'py>> {
@@ -41,10 +43,10 @@ fn quorum_trials<'py>(
     Ok([found.fresh_after, found.written, found.read].map(|it| PyArray1::from_vec(py, it)))
 }
 
-fn read(four: &Four<'_>) -> PyResult<Delays> {
-    let of = |place: usize, name| from_python::<Distribution>(&four[place], None, name);
+fn read(delays_in: &WarsDelays<'_>) -> PyResult<Delays> {
+    let of = |place: usize, name| from_python::<Distribution>(&delays_in[place], None, name);
     let delays =
         Delays { write: of(0, "write")?, ack: of(1, "ack")?, read: of(2, "read")?, reply: of(3, "reply")? };
-    delays.check().map_err(|it| from_invalid(four[0].py(), &it))?;
+    delays.check().map_err(|it| from_invalid(delays_in[0].py(), &it))?;
     Ok(delays)
 }

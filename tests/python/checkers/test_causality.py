@@ -202,5 +202,5 @@ def test_invalid_arguments_are_refused(call, kind, text):
 def test_rows_that_are_not_events_are_refused():
     order = dl.causality(raft(1).trace)
     row = int(np.flatnonzero(order.position == 0)[0])
-    with pytest.raises(dl.ParameterError, match="is no event of a node"):
+    with pytest.raises(dl.ParameterError, match="is not an event of a node"):
         order.past(row)
