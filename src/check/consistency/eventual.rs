@@ -1,4 +1,4 @@
-//! Checks eventual consistency: after the last write, all processes read the same value (notes 2.5.4).
+//! Checks eventual consistency: after the last write, all processes read the same value (lecture notes 2.5.4).
 //!
 //! A history is finite, so "eventually" is evaluated at its end. A *final read* is the last read of a key by
 //! a process, if it was invoked after the last write to that key completed. All final reads of a key must

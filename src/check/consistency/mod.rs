@@ -1,4 +1,4 @@
-//! Consistency checking: histories of operations, and checkers for consistency models (notes 2.5 and 2.6.1).
+//! Consistency checking: histories of operations, and checkers for consistency models (lecture notes 2.5 and 2.6.1).
 //!
 //! [`checker::check`] is the entry point: it checks any history against any model. Each checker has its own
 //! module, whose header describes the algorithm and cites its source:

@@ -1,4 +1,4 @@
-//! Checks causal consistency and causal convergence (notes 2.5.4).
+//! Checks causal consistency and causal convergence (lecture notes 2.5.4).
 //!
 //! Source: Bouajjani, Enea, Guerraoui, Hamza, *On verifying causal consistency* (POPL 2017). The causal order
 //! is the transitive closure of session order and the reads-from relation.

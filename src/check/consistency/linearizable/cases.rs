@@ -31,7 +31,7 @@ fn linearizable(history: &History) -> Verdict {
 
 #[test]
 fn textbook_examples_have_their_known_verdicts() {
-    // Figure 2.18 of the notes: the initial value is read after another process completed a write.
+    // Figure 2.18 of the lecture notes: the initial value is read after another process completed a write.
     let figure = history(&[("a", W, 1, 0, Some(2)), ("b", R, 0, 3, Some(4)), ("b", R, 1, 5, Some(6))]);
     let flaw = linearizable(&figure).flaw.unwrap();
     assert_eq!(flaw.anomaly, "stale read");

@@ -1,4 +1,4 @@
-//! Checks eager and lazy release consistency of reads and writes that are synchronized by locks (notes
+//! Checks eager and lazy release consistency of reads and writes that are synchronized by locks (lecture notes
 //! 2.5.3).
 //!
 //! Sources: Gharachorloo et al. 1990 (release consistency); Keleher, Cox and Zwaenepoel 1992 (lazy release

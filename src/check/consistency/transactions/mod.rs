@@ -1,4 +1,4 @@
-//! Checks transaction isolation levels, from read committed to strict serializability (notes 2.6.1).
+//! Checks transaction isolation levels, from read committed to strict serializability (lecture notes 2.6.1).
 //!
 //! Each level is a condition on the *commit order*, as defined by Biswas and Enea (*On the Complexity of
 //! Checking Transactional Consistency*, OOPSLA 2019). This is a total order of the committed transactions

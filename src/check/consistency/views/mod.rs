@@ -1,5 +1,5 @@
 //! Checks PRAM and causal memory, in which each process needs a *view*: a legal order of all writes and its
-//! own reads (notes 2.5.4).
+//! own reads (lecture notes 2.5.4).
 //!
 //! Sources: Lipton and Sandberg 1988 (PRAM); Ahamad et al. 1995 (causal memory). The algorithm is the
 //! saturation of Bouajjani, Enea, Guerraoui and Hamza (POPL 2017); PRAM is the case without causality between
